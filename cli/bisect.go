@@ -147,6 +147,15 @@ func (b *bisector) revision(t control.Target, text string) (c control.ShowCommit
 		}
 		return nil
 	})
+	if err == nil && c.Queued != "" && text == "head" { // Only committed revisions are searched.
+		_, err = b.svc.Log(b.ctx, control.LogRequest{Target: control.Target{Folder: c.Folder}, Before: control.FirstQueued - 1, Limit: 1}, func(e control.LogEntry) error {
+			c.LogCommit = *e.Commit
+			return nil
+		})
+	}
+	if err == nil && c.Queued != "" {
+		err = fmt.Errorf("bisect: %q is not committed yet; choose a numbered revision from `lockstep log`", text)
+	}
 	b.a.notice(c.Notice)
 	return c, err
 }

@@ -22,9 +22,9 @@ func newDiffCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff PATH@REV [PATH@REV]",
 		Short: "Compare two versions of a file, directory or folder",
-		Long: `Compare two committed versions. The second defaults to the latest revision of
-the same path, and can be shortened to @REV. Uncommitted local changes are not
-included. A time before the folder's first revision means an empty folder.
+		Long: `Compare two versions. The second defaults to the latest revision of the same
+path, which includes saves that wait for a quorum. It can be shortened to @REV.
+A time before the folder's first revision means an empty folder.
 
 For a file, diff shows the changed lines. For a directory or folder, it lists
 the changed paths; add --patch for a unified diff of text files up to 4 MiB.
@@ -200,7 +200,7 @@ func (d *differ) name(folder, path string, rev uint64) string {
 	if path != "" {
 		folder += ":" + printable(path)
 	}
-	return fmt.Sprintf("%s@%d", folder, rev)
+	return folder + "@" + control.FormatRevision(rev)
 }
 
 // patch is the textual difference between two versions of a path.
@@ -290,13 +290,13 @@ func (d *differ) content(folder, path, b64 string, s *control.PathState) ([]byte
 		Target: control.Target{Folder: folder, Rel: control.RawPath(raw)}, Rev: revNumber(s.Revision),
 	}, func(control.CatInfo) io.Writer { return &buf })
 	if err != nil {
-		return nil, fmt.Errorf("read %s@%d: %w", printable(path), s.Revision, err)
+		return nil, fmt.Errorf("read %s@%s: %w", printable(path), control.FormatRevision(s.Revision), err)
 	}
 	return buf.Bytes(), nil
 }
 
 func revNumber(r uint64) control.Rev {
-	return control.Rev{Kind: control.RevNumber, Number: r, Text: fmt.Sprint(r)}
+	return control.Rev{Kind: control.RevNumber, Number: r, Text: control.FormatRevision(r)}
 }
 
 // patchLabel formats a path for a diff header, with the quoting and octal escapes that git and patch

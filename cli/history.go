@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,9 @@ func newLogCommand(a *app) *cobra.Command {
 		Long: `List a folder's commits or a path's versions, newest first. Renames are
 followed, and deleted paths still have a log. For a directory, the log covers
 everything in it. You can omit PATH if this node syncs only one folder.
+
+Saves that wait for a quorum have a name such as queued~hq3k2m9x1a instead of a
+number. If a revision was committed late, the log also shows when it was saved.
 
 A --match pattern without a slash, such as '*.go', matches file names. One with
 a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
@@ -156,14 +160,25 @@ func logRow(e control.LogEntry) []string {
 		case "directory":
 			length = "-"
 		}
-		return []string{fmt.Sprint(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode, path}
+		return []string{control.FormatRevision(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode, withSaved(path, v.Save)}
 	}
 	c := e.Commit
 	msg := printable(c.Message)
 	if c.Origin == "rollback" {
 		msg = fmt.Sprintf("to revision %d %s", c.Target, msg)
 	}
-	return []string{fmt.Sprint(c.Revision), formatTime(c.Time), c.Node, c.Origin, count(c.Changes), short(c.Hash), msg}
+	return []string{control.FormatRevision(c.Revision), formatTime(c.Time), c.Node, c.Origin, count(c.Changes), cmp.Or(short(c.Hash), "-"), withSaved(msg, c.Save)}
+}
+
+// withSaved adds the time of a save that was committed late to the last cell of a row.
+func withSaved(cell string, s control.Save) string {
+	if s.Saved.IsZero() {
+		return cell
+	}
+	if cell != "" {
+		cell += " "
+	}
+	return cell + "(saved " + formatTime(s.Saved) + ")"
 }
 
 // prunedRow returns a placeholder row for the pruned revisions just before c.
@@ -236,6 +251,9 @@ func newRollbackCommand(a *app) *cobra.Command {
 		Long: `Return PATH to its state at revision REV, on all nodes. Local changes are
 committed first. The rollback is one new revision, so the current state stays in
 history, and the output shows how to undo it.
+
+Without a quorum, the rollback edits the files on this node, and syncs later
+like any other edit. It changes nothing if any content is unavailable.
 
 The command waits for the local files to be updated, unless there is no progress
 for a minute. To get a separate copy of an old version, use "lockstep restore".
@@ -311,15 +329,18 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	if res.Path != "" {
 		source += ":" + printable(res.Path)
 	}
-	n := plural(res.Changes, "path", "paths")
+	n, target := plural(res.Changes, "path", "paths"), control.FormatRevision(res.Target)
 	switch {
+	case res.Local:
+		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %s: %s changed on this node and queued to sync\nundo: lockstep rollback %s@%s\n",
+			source, target, n, source, control.FormatRevision(res.Previous))
 	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
-		_, err = fmt.Fprintf(a.Out, "%s already matches revision %d; nothing to do\n", source, res.Target)
+		_, err = fmt.Fprintf(a.Out, "%s already matches revision %s; nothing to do\n", source, target)
 	case res.DryRun:
 		if err := preview.table.print(a.Out); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %d: %s (%s)\n", source, res.Target, n, summary(res.Counts, 0))
+		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summary(res.Counts, 0))
 	default:
 		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
 			source, res.Target, n, res.Revision, source, res.Previous)

@@ -16,8 +16,8 @@ func newLsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [PATH[@REV]]",
 		Short: "List the files at a revision, or deleted files",
-		Long: `List a directory as it was at revision REV, by default the latest. Uncommitted
-changes are not shown. You can omit PATH if this node syncs only one folder.
+		Long: `List a directory as it was at revision REV, by default the latest. That includes
+queued saves. You can omit PATH if this node syncs only one folder.
 
 With --deleted, list the paths that "lockstep undelete" can recover. Both
 --deleted and --search include subdirectories. A deleted file is listed under
@@ -116,9 +116,9 @@ func lsRow(e control.ListEntry) []string {
 		length = size(e.Size)
 	}
 	if d := e.Deleted; d != nil {
-		return []string{fmt.Sprint(d.Revision), formatTime(d.Time), d.Node, length, path}
+		return []string{control.FormatRevision(d.Revision), formatTime(d.Time), d.Node, length, path}
 	}
-	return []string{fmt.Sprint(e.Revision), formatTime(e.Time), e.Node, length, path}
+	return []string{control.FormatRevision(e.Revision), formatTime(e.Time), e.Node, length, path}
 }
 
 // completeFromHistory completes a path that the shell may not find on disk. With deleted, it
@@ -173,8 +173,9 @@ A deleted directory returns without the files that were deleted more than a
 minute before it was, unless you use --all or --since. Conflict copies that
 "lockstep conflicts resolve" removed return only if you name them or use --all.
 
-Local changes are committed first, except with --dry-run. To see what can be
-recovered, run "lockstep ls --deleted PATH".`,
+Local changes are committed first, except with --dry-run. Without a quorum, the
+files return on this node and sync later. To see what can be recovered, run
+"lockstep ls --deleted PATH".`,
 		Example: `  lockstep undelete docs:letters/tax.txt
   lockstep undelete docs --since 2h --dry-run`,
 		Args: cobra.ExactArgs(1),
@@ -242,6 +243,8 @@ func runUndelete(ctx context.Context, a *app, r control.UndeleteRequest) error {
 			return err
 		}
 		_, err = fmt.Fprintf(a.Out, "would undelete %s: %s\n", source, n)
+	case res.Local:
+		_, err = fmt.Fprintf(a.Out, "undeleted %s: %s recovered on this node and queued to sync\n", source, n)
 	default:
 		_, err = fmt.Fprintf(a.Out, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
 	}

@@ -107,12 +107,12 @@ func runRestore(ctx context.Context, a *app, r control.TreeRequest, o restore.Op
 
 // printRestoreResult prints a summary line, preceded by the plan for a dry run.
 func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
-	format := "restored %s@%d to %s: %s\n"
+	format := "restored %s@%s to %s: %s\n"
 	if r.Failed > 0 {
-		format = "incomplete restore of %s@%d to %s: %s\n"
+		format = "incomplete restore of %s@%s to %s: %s\n"
 	}
 	if r.DryRun {
-		format = "would restore %s@%d to %s: %s\n"
+		format = "would restore %s@%s to %s: %s\n"
 		if err := plan.print(w); err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
 	if r.Same > 0 {
 		counts = append(counts, count(r.Same)+" already up to date")
 	}
-	_, err := fmt.Fprintf(w, format, source, r.Revision, printable(r.To), strings.Join(counts, ", "))
+	_, err := fmt.Fprintf(w, format, source, control.FormatRevision(r.Revision), printable(r.To), strings.Join(counts, ", "))
 	return err
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -76,7 +77,7 @@ func runShow(ctx context.Context, a *app, r control.ShowRequest) error {
 }
 
 func printCommit(a *app, c *control.ShowCommit) error {
-	name := fmt.Sprintf("%s@%d", c.Folder, c.Revision)
+	name := c.Folder + "@" + control.FormatRevision(c.Revision)
 	for _, t := range c.Tags {
 		name += ", " + c.Folder + "@" + t
 	}
@@ -84,11 +85,11 @@ func printCommit(a *app, c *control.ShowCommit) error {
 	if c.Origin == "rollback" {
 		why = fmt.Sprintf("rollback to revision %d", c.Target)
 	}
-	fmt.Fprintf(a.Out, "revision  %s\ntime      %s\nby        %s (%s)\n", name, formatTime(c.Time), c.Node, why)
+	fmt.Fprintf(a.Out, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(formatTime(c.Time), c.Save), c.Node, why)
 	if c.Message != "" {
 		fmt.Fprintf(a.Out, "message   %s\n", printable(c.Message))
 	}
-	_, err := fmt.Fprintf(a.Out, "hash      %s\n\n", c.Hash)
+	_, err := fmt.Fprintf(a.Out, "hash      %s\n\n", cmp.Or(c.Hash, "none until it is committed"))
 	return err
 }
 

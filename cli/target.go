@@ -66,7 +66,7 @@ func ParseTargetRev(arg, cwd string, now time.Time) (control.Target, control.Rev
 	return t, r, nil
 }
 
-// ParseRev parses a revision: a number, head, head~N, a time relative to now, or a tag.
+// ParseRev parses a revision: a number, head, head~N, a queued save, a time relative to now, or a tag.
 func ParseRev(s string, now time.Time) (control.Rev, error) {
 	r := control.Rev{Text: s}
 	switch {
@@ -81,6 +81,10 @@ func ParseRev(s string, now time.Time) (control.Rev, error) {
 		return r, nil
 	case s == "head":
 		r.Kind = control.RevHead
+		return r, nil
+	}
+	if n, ok := control.ParseQueued(s); ok {
+		r.Kind, r.Number = control.RevNumber, n
 		return r, nil
 	}
 	if back, ok := strings.CutPrefix(s, "head~"); ok {
@@ -203,13 +207,17 @@ PATH@REV means PATH as it was at a revision:
   notes@12                    revision 12, as numbered by "lockstep log"
   notes@head                  the latest revision
   notes@head~3                three revisions before the latest
+  notes@queued~hq3k2m9x1a     a save that "lockstep log" shows as queued
   notes:plan.txt@before-move  a tag created with "lockstep tag"
   "notes@2h ago"              also "30m ago", "3 days ago", "1 month ago"
   "notes@yesterday 14:00"     also "9:30", "monday", "last friday 9am", "nov 23"
   "notes@2026-11-23 10:00"    local time; RFC 3339 is also accepted
 
-A time selects the latest revision committed at or before it. A day without a
-time means the start of that day. REV follows the last @ in the argument. Quote
-arguments that contain spaces.`,
+For a file, a time selects the last version saved by then, even if it was
+committed later. For a directory, it selects the last revision in which nothing
+in it is newer. Without a quorum, head includes this node's queued saves.
+
+A day without a time means the start of that day. REV follows the last @ in the
+argument. Quote arguments that contain spaces.`,
 	}
 }

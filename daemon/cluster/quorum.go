@@ -98,6 +98,36 @@ func (q *Quorum) tooFewVotersOnline() bool {
 	return voters > 0 && 2*online <= voters
 }
 
+// Unreachable reports whether this member is cut off from the leader and from a majority of the
+// voters. It waits, for a few seconds at most, only for nodes that are not known to be offline.
+func (q *Quorum) Unreachable(ctx context.Context) bool {
+	self, leader, voters := q.opts.Members.Self(), q.Leader(), q.Voters()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	votes := make(chan int, len(voters))
+	for _, m := range voters {
+		go func() {
+			p := q.opts.Peers
+			offline := leader.IsZero() && !p.Online(m) && (p.LastError(m) != nil || !p.LastSeen(m).IsZero())
+			switch {
+			case m != self && (offline || len(q.Poll(ctx, []id.Node{m})) == 0):
+				votes <- 0
+			case m != self && m == leader:
+				votes <- len(voters)
+			default:
+				votes <- 1
+			}
+		}()
+	}
+	reached := 0
+	for range voters {
+		if reached += <-votes; 2*reached > len(voters) {
+			return false
+		}
+	}
+	return len(voters) > 0 && !q.Removed()
+}
+
 // ErrNoQuorum means that no leader is known, so nothing can be committed.
 var ErrNoQuorum = errors.New("no quorum")
 

@@ -115,7 +115,7 @@ type DiffInfo struct {
 	NewRevision uint64 `json:"new_revision"`
 	// File is true if a single file or symlink was compared.
 	File bool `json:"file"`
-	// LocalChanges counts the folder's uncommitted paths, which the diff does not include.
+	// LocalChanges counts the folder's uncommitted paths, unless the diff can include queued saves.
 	LocalChanges int `json:"local_changes"`
 	// Notices explains any substitution of the requested revisions.
 	Notices []string `json:"notices,omitempty"`
@@ -187,7 +187,7 @@ type LogRequest struct {
 	Limit        int       `json:"limit,omitempty"`
 	Since        time.Time `json:"since,omitzero"`
 	Linearizable bool      `json:"linearizable,omitempty"`
-	// Until excludes entries with a later timestamp.
+	// Until excludes entries that were saved later.
 	Until time.Time `json:"until,omitzero"`
 	// Match restricts the log to paths that match one of the patterns. If it is set, or Target
 	// is a directory, the log lists versions of the paths within Target.
@@ -196,6 +196,8 @@ type LogRequest struct {
 	// request with the last revision received. A directory can have many entries per revision, so
 	// Limit may cut its last revision short; Show lists all of that revision's changes.
 	Before uint64 `json:"before,omitempty"`
+	// Through is like Before, but includes that revision.
+	Through uint64 `json:"through,omitempty"`
 	// Sample is the maximum length of LogCommit.Sample, up to MaxLogSample.
 	Sample int `json:"sample,omitempty"`
 }
@@ -219,6 +221,9 @@ type LogCommit struct {
 	Message  string    `json:"message"`
 	Changes  uint64    `json:"changes"`
 	Hash     string    `json:"hash"`
+	Save
+	// Previous is the number of the preceding revision. It is set, and Hash is empty, for a queued save.
+	Previous uint64 `json:"previous,omitempty"`
 	// Target is the revision that a rollback restored.
 	Target uint64 `json:"target,omitempty"`
 	// DroppedBefore counts the pruned revisions that immediately precede this one.
@@ -233,6 +238,7 @@ type LogVersion struct {
 	Revision uint64    `json:"revision"`
 	Time     time.Time `json:"time"`
 	Node     string    `json:"node"`
+	Save
 	// Action is "create", "modify", "attributes", "rename" or "delete".
 	Action string `json:"action"`
 	// Path is the path at that revision. The log follows renames.
@@ -311,6 +317,9 @@ type RollbackResult struct {
 	// OnDisk is true if this node has applied Revision. A large rollback continues after the
 	// response.
 	OnDisk bool `json:"on_disk"`
+	// Local is true if the files were edited on this node, as happens without a quorum. Revision is
+	// then the newest revision afterwards, which may be queued.
+	Local bool `json:"local,omitempty"`
 	// Counts is the number of changes by action. It is set only in a dry run.
 	Counts map[string]uint64 `json:"counts,omitempty"`
 	// Notice is set if a different revision was used than the one requested, for example

@@ -53,6 +53,7 @@ type ListEntry struct {
 	Time    time.Time `json:"time"`
 	Node    string    `json:"node"`
 	Deleted *Deletion `json:"deleted,omitempty"`
+	Save
 }
 
 // Deletion describes the commit that deleted a path.
@@ -60,6 +61,7 @@ type Deletion struct {
 	Revision uint64    `json:"revision"`
 	Time     time.Time `json:"time"`
 	Node     string    `json:"node"`
+	Save
 	// LastRevision is the newest retained revision at which the path can be read.
 	LastRevision uint64 `json:"last_revision"`
 }
@@ -94,6 +96,9 @@ type UndeleteResult struct {
 	DryRun bool   `json:"dry_run"`
 	// OnDisk is true if this node has applied Revision.
 	OnDisk bool `json:"on_disk"`
+	// Local is true if the files were edited on this node, as happens without a quorum. Revision is
+	// then the newest revision afterwards, which may be queued.
+	Local bool `json:"local,omitempty"`
 }
 
 // List implements Service.

@@ -160,6 +160,8 @@ type FolderStatus struct {
 	Bytes           uint64 `json:"bytes"`
 	Directories     uint64 `json:"directories"`
 	Symlinks        uint64 `json:"symlinks"`
+	// QueuedSaves counts the revisions and commands that wait to be committed.
+	QueuedSaves int `json:"queued_saves,omitempty"`
 	// LocalChanges counts uncommitted paths. PendingFiles and PendingBytes measure what remains
 	// to be pulled.
 	LocalChanges  int           `json:"local_changes"`

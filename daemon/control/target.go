@@ -1,6 +1,10 @@
 package control
 
-import "time"
+import (
+	"strconv"
+	"strings"
+	"time"
+)
 
 // Target identifies a path in a folder. At least one of Folder and Local is set. If both are,
 // the user's argument was ambiguous, and the folder takes precedence if it exists.
@@ -34,7 +38,7 @@ const (
 	RevNumber RevKind = "number" // Number
 	RevHead   RevKind = "head"   // Back: the number of revisions before the head
 	RevTag    RevKind = "tag"    // Text
-	RevTime   RevKind = "time"   // Time: the newest revision stamped at or before it
+	RevTime   RevKind = "time"   // Time: what had been saved by then
 )
 
 // Rev names a revision of a folder.
@@ -49,3 +53,35 @@ type Rev struct {
 
 // String returns the user's original input.
 func (r Rev) String() string { return r.Text }
+
+// FirstQueued is the lowest revision number that identifies a queued save instead of a position in
+// history. Requests accept such a number even after the save is committed. It is exact as a float64.
+const FirstQueued uint64 = 1 << 52
+
+const queuedPrefix = "queued~"
+
+// IsQueued reports whether a revision number identifies a queued save.
+func IsQueued(n uint64) bool { return n >= FirstQueued && n < 2*FirstQueued }
+
+// FormatRevision returns a revision number as the user writes it after an @.
+func FormatRevision(n uint64) string {
+	if IsQueued(n) {
+		return queuedPrefix + strconv.FormatUint(n-FirstQueued, 36)
+	}
+	return strconv.FormatUint(n, 10)
+}
+
+// ParseQueued is the inverse of FormatRevision for queued saves. It reports whether s names one.
+func ParseQueued(s string) (uint64, bool) {
+	digits, ok := strings.CutPrefix(s, queuedPrefix)
+	n, err := strconv.ParseUint(digits, 36, 52)
+	return FirstQueued + n, ok && err == nil
+}
+
+// Save describes a revision that was not committed at once.
+type Save struct {
+	// Saved is when its author saved it, if that was at least a second before the commit.
+	Saved time.Time `json:"saved,omitzero"`
+	// Queued is its name, such as "queued~hq3k2m9x1a", while it is not committed.
+	Queued string `json:"queued,omitempty"`
+}

@@ -89,6 +89,28 @@ func tripPlan(day string) string {
 	return "# Trip to Lisbon\n\nWe leave on " + day + ".\n\n- Book the train\n- Find a hotel near the river\n"
 }
 
+func TestBrowserOffline(t *testing.T) {
+	u := newUITest(t)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	u.save(u.laptop, "plan.md", "first")
+	must(t, u.desktop.Kill())
+	u.signIn(u.laptop)
+	u.click(folderName, "Timeline")
+	for _, text := range []string{"good", "oops"} {
+		writeFile(t, u.laptop, "plan.md", []byte(text))
+		waitSave(t, u.ctx, u.laptop, "plan.md", "modify", text)
+	}
+	u.see("Only on this machine")
+	u.click("Files")
+	u.see("(queued)")
+	u.click("Timeline", "Undo this change, a queued save")
+	u.see("This changes 1 item")
+	u.click("Roll back")
+	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), "good")
+	u.click("Undo")
+	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), "oops")
+}
+
 func TestBrowserSetup(t *testing.T) {
 	u := newUITest(t)
 	u.signIn(u.desktop)

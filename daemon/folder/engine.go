@@ -161,6 +161,7 @@ type Engine struct {
 	pulls    *schedule.Queue
 	reserved reconcile.Subtrees // replaced, never modified
 	git      *gitrepo.Guard
+	editErr  error // halts the folder, because an Edit needs recovery
 }
 
 // New returns an engine. It does no I/O.

@@ -103,7 +103,7 @@ func (l *loop) run(ctx context.Context) error {
 		case <-committed:
 		case <-timer.C:
 		}
-		if err == nil {
+		if err = cmp.Or(err, l.editErr); err == nil {
 			err = l.withTrees(func(t trees) error { return l.step(ctx, t) })
 		}
 		if err != nil {
@@ -416,6 +416,7 @@ func (l *loop) publish() {
 	l.board.update(func(s *snapshot) {
 		s.phase, s.applied, s.local, s.pulls = StateScanning, applied, local, pulls
 		s.queued, s.rejected, s.authors, s.reserved = l.outbox.Len(), rejected, l.authors, l.reserved
+		s.proposals = l.outbox.Proposals()
 	})
 	for p, wasNew := range before.pulls.NewIgnoreFiles {
 		if wasNew && !pulls.NewIgnoreFiles[p] {

@@ -40,6 +40,7 @@ type snapshot struct {
 	local      ingest.Status
 	pulls      schedule.Status
 	queued     int
+	proposals  int
 	rejected   []Blocked
 	authors    []id.Node
 	reserved   []id.Path
@@ -158,6 +159,8 @@ type Info struct {
 	OnDisk id.Revision
 	// LocalChanges counts the paths that are not committed.
 	LocalChanges int
+	// QueuedSaves counts the proposals in the outbox.
+	QueuedSaves int
 	// PendingFiles and PendingBytes measure what remains to be pulled. ReceiveRate is in bytes per
 	// second, or 0 if it is unknown.
 	PendingFiles              int
@@ -187,6 +190,7 @@ func (e *Engine) Info() (Info, error) {
 		ID: e.ws.ID, Root: e.ws.Root, Mode: e.opts.Mode, Only: e.opts.Only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
 		LocalChanges: max(watch.Dirty, watch.Backlog+s.local.Active) + s.queued + len(s.local.LocalOnly),
+		QueuedSaves:  s.proposals,
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),

@@ -17,7 +17,10 @@ func (s *Service) Activity(ctx context.Context, r control.ActivityRequest) (res 
 	if err != nil {
 		return res, err
 	}
-	v := s.machine.View()
+	v, err := s.view(control.Rev{}, f.ID)
+	if err != nil {
+		return res, err
+	}
 	defer v.Close()
 	pruned, err := v.PrunedRanges(f.ID)
 	if err != nil {

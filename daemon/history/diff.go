@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,7 +17,10 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	if err != nil {
 		return err
 	}
-	v := s.machine.View()
+	v, err := s.view(r.Rev, f.ID)
+	if err != nil {
+		return err
+	}
 	defer v.Close()
 	c, err := s.resolve(v, f, "", r.Rev) // resolve for the whole folder: no other commit can substitute
 	if err != nil {
@@ -29,7 +33,7 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	if err != nil {
 		return err
 	}
-	head := control.ShowCommit{Folder: f.Name, LogCommit: *s.logCommit(c.Commit), Tags: []string{}, Notice: c.notice}
+	head := control.ShowCommit{Folder: f.Name, LogCommit: *s.logCommit(v, c.Commit), Tags: []string{}, Notice: c.notice}
 	for _, t := range tags {
 		if t.Revision == c.Revision {
 			head.Tags = append(head.Tags, t.Name)
@@ -40,7 +44,7 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	}
 	remaining := r.Limit
 	err = v.Log(f.ID, p, c.Revision, c.Revision, meta.MaxChanges, func(before, after meta.Version) error {
-		x := pathChange(before, after, after.From)
+		x := pathChange(v, f.ID, f.ID, before, after, after.From)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -61,7 +65,7 @@ func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []co
 		return nil, nil
 	}
 	err = v.Log(f, "", r, r, control.MaxLogSample, func(before, after meta.Version) error {
-		if sample = append(sample, pathChange(before, after, after.From)); len(sample) == n {
+		if sample = append(sample, pathChange(v, f, f, before, after, after.From)); len(sample) == n {
 			return errStop
 		}
 		return nil
@@ -70,13 +74,13 @@ func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []co
 }
 
 // pathChange describes the difference between old and cur. from is the source of a copy, if any.
-func pathChange(old, cur meta.Version, from id.Path) control.PathChange {
+func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Version, from id.Path) control.PathChange {
 	lost := cur.Lost.Kind != meta.Absent
 	if lost {
 		cur.Entry = cur.Lost
 	}
 	moved := old.Path != cur.Path && old.Entry.Kind != meta.Absent && cur.Entry.Kind != meta.Absent
-	out := control.PathChange{Old: pathState(old), New: pathState(cur)}
+	out := control.PathChange{Old: pathState(v, oldFolder, old), New: pathState(v, newFolder, cur)}
 	if moved {
 		from = old.Path
 		out.Action, out.Edited = "rename", !old.Entry.SameContent(cur.Entry)
@@ -95,12 +99,12 @@ func pathChange(old, cur meta.Version, from id.Path) control.PathChange {
 	return out
 }
 
-func pathState(x meta.Version) *control.PathState {
+func pathState(v *meta.View, f id.Folder, x meta.Version) *control.PathState {
 	e := x.Entry
 	if e.Kind == meta.Absent {
 		return nil
 	}
-	out := &control.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: uint64(x.Revision)}
+	out := &control.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
 	out.User, out.Group, out.Xattrs = e.User, e.Group, []byte(e.Xattrs)
 	if e.Kind == meta.File || !e.MTime.IsZero() {
 		out.MTime = new(e.MTime.Time())
@@ -127,7 +131,19 @@ type diffSide struct {
 // are detected only if both sides name the same path. A time before a folder's first revision
 // means the empty folder.
 func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(control.DiffItem) error) error {
-	v := s.machine.View()
+	oldFolder, _, _, err1 := s.folders.Resolve(r.Old)
+	newFolder, _, _, err2 := s.folders.Resolve(r.New)
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	var upTo control.Rev
+	if n := max(r.OldRev.Number, r.NewRev.Number); control.IsQueued(n) {
+		upTo = control.Rev{Kind: control.RevNumber, Number: n}
+	}
+	v, err := s.view(upTo, oldFolder.ID, newFolder.ID)
+	if err != nil {
+		return err
+	}
 	defer v.Close()
 	var info control.DiffInfo
 	old, err := s.resolveSide(v, r.Old, r.OldRev, nil)
@@ -138,7 +154,8 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 	if err != nil {
 		return err
 	}
-	info.Folder, info.OldRevision, info.NewFolder, info.NewRevision = old.folder.Name, uint64(old.rev), cur.folder.Name, uint64(cur.rev)
+	info.Folder, info.OldRevision = old.folder.Name, publicNumber(v, old.folder.ID, old.rev)
+	info.NewFolder, info.NewRevision = cur.folder.Name, publicNumber(v, cur.folder.ID, cur.rev)
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
 	info.OldPath, info.OldPathB64 = control.EncodePath(string(old.path))
 	info.NewPath, info.NewPathB64 = control.EncodePath(string(cur.path))
@@ -166,7 +183,7 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		x := pathChange(old, cur, from)
+		x := pathChange(v, oldFolder.ID, newFolder.ID, old, cur, from)
 		if x.Action == "rename" {
 			parent, ok := movedDirs[cur.Path.Dir()]
 			x.Carried = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry.Equivalent(cur.Entry)
@@ -197,14 +214,14 @@ func (s *Service) resolveSide(v *meta.View, t control.Target, r control.Rev, inf
 	if err != nil {
 		return diffSide{}, err
 	}
-	if e != nil && info != nil {
+	if e != nil && info != nil && len(v.Queued(f.ID)) == 0 {
 		in, err := e.Info()
 		if err != nil {
 			return diffSide{}, err
 		}
 		info.LocalChanges = in.LocalChanges
 	}
-	return diffSide{f, p, c.Revision, c.notice}, nil
+	return diffSide{f, cmp.Or(c.path, p), c.Revision, c.notice}, nil
 }
 
 // resolveOrEmpty is like resolve, but returns revision 0 if r refers to a point
@@ -212,7 +229,7 @@ func (s *Service) resolveSide(v *meta.View, t control.Target, r control.Rev, inf
 func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (resolved, error) {
 	switch {
 	case r.Kind == control.RevTime:
-		rev, err := v.NewestUntil(f.ID, r.Time)
+		rev, err := v.NewestSaved(f.ID, r.Time)
 		if err != nil {
 			return resolved{}, err
 		}

@@ -3,7 +3,14 @@
 //
 // Each query reads one consistent view of the local state machine and works
 // offline. Commands that change history are submitted through the folder's
-// engine, so they need a quorum and a node that syncs the folder.
+// engine, so they need a node that syncs the folder. Without a quorum, a rollback
+// or an undelete edits the local files instead.
+//
+// # Queued saves
+//
+// Saves that wait for a quorum are applied to a private copy of the state machine,
+// where they are ordinary revisions after the head. Their positions are provisional,
+// so every revision number in a response goes through publicNumber.
 //
 // # Revisions
 //

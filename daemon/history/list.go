@@ -33,13 +33,17 @@ func (s *Service) List(ctx context.Context, r control.ListRequest) (page control
 	if err != nil {
 		return page, err
 	}
-	v := s.machine.View()
+	v, err := s.view(r.Rev, f.ID)
+	if err != nil {
+		return page, err
+	}
 	defer v.Close()
 	var c resolved
 	if r.Rev.Kind == "" || r.Rev.Kind == control.RevHead && r.Rev.Back == 0 {
 		c.Commit, err = v.Head(f.ID) // unlike resolve, this accepts a folder without commits
 	} else {
 		c, err = s.resolve(v, f, p, r.Rev)
+		p = c.path
 	}
 	if err != nil {
 		return page, err
@@ -51,13 +55,13 @@ func (s *Service) List(ctx context.Context, r control.ListRequest) (page control
 	if p != "" && self.Entry.Kind == meta.Absent && (!r.Deleted || self.Revision == 0) {
 		return page, s.notExistError(v, f, p, c.Revision)
 	}
-	page = control.ListPage{Folder: f.Name, Revision: uint64(c.Revision), Notice: c.notice, List: []control.ListEntry{}}
+	page = control.ListPage{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Notice: c.notice, List: []control.ListEntry{}}
 	page.Path, page.PathB64 = control.EncodePath(string(p))
 
 	search, scanned := strings.ToLower(r.Search), 0
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
-			page.Next = formatCursor(c.Revision, after)
+			page.Next = formatCursor(page.Revision, after)
 			return errStop
 		}
 		after, scanned = x.Path, scanned+1
@@ -86,7 +90,10 @@ func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e contro
 		if err != nil || !ok {
 			return e, false, err
 		}
-		e.Deleted = &control.Deletion{Revision: uint64(x.Revision), Time: d.time, Node: s.members.Name(d.node), LastRevision: uint64(d.until)}
+		e.Deleted = &control.Deletion{
+			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.members.Name(d.commit.Node),
+			Save: saveOf(v, d.commit), LastRevision: publicNumber(v, f, d.until),
+		}
 		x = d.last
 	}
 	c, _, err := v.Commit(f, x.Revision)
@@ -94,13 +101,13 @@ func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e contro
 		return e, false, err
 	}
 	e.Path, e.PathB64 = control.EncodePath(string(x.Path))
-	e.PathState, e.Time, e.Node = *pathState(x), c.Time, s.members.Name(c.Node)
+	e.PathState, e.Time, e.Node, e.Save = *pathState(v, f, x), c.Time, s.members.Name(c.Node), saveOf(v, c)
 	return e, true, nil
 }
 
 // formatCursor encodes a listing's revision and the last path that it examined.
-func formatCursor(r id.Revision, after id.Path) string {
-	return fmt.Sprintf("%d.%s", uint64(r), base64.RawURLEncoding.EncodeToString([]byte(after)))
+func formatCursor(r uint64, after id.Path) string {
+	return fmt.Sprintf("%d.%s", r, base64.RawURLEncoding.EncodeToString([]byte(after)))
 }
 
 func parseCursor(s string) (control.Rev, id.Path, error) {

@@ -30,7 +30,14 @@ func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(contr
 	if err != nil {
 		return fresh, err
 	}
-	v := s.machine.View()
+	var upTo control.Rev
+	if n := max(r.Before, r.Through); n != 0 || r.Linearizable {
+		upTo = control.Rev{Kind: control.RevNumber, Number: n}
+	}
+	v, err := s.view(upTo, f.ID)
+	if err != nil {
+		return fresh, err
+	}
 	defer v.Close()
 	l := &logQuery{s: s, v: v, f: f, match: match, req: r, remaining: r.Limit, send: func(e control.LogEntry) error {
 		if err := ctx.Err(); err != nil {
@@ -65,10 +72,10 @@ type logQuery struct {
 	last      meta.Commit // caches the most recently read commit
 }
 
-// emit builds and sends an entry if at is within the requested time range. It returns errStop
-// once the limit is reached.
-func (l *logQuery) emit(at time.Time, e func() (control.LogEntry, error)) error {
-	if !l.req.Since.IsZero() && at.Before(l.req.Since) || !l.req.Until.IsZero() && at.After(l.req.Until) {
+// emit builds and sends an entry unless c was committed before the requested time range or saved
+// after it. It returns errStop once the limit is reached.
+func (l *logQuery) emit(c meta.Commit, e func() (control.LogEntry, error)) error {
+	if !l.req.Since.IsZero() && c.Time.Before(l.req.Since) || !l.req.Until.IsZero() && c.SavedAt().After(l.req.Until) {
 		return nil
 	}
 	x, err := e()
@@ -101,9 +108,9 @@ func (l *logQuery) listCommits() error {
 		if run.First > newest {
 			continue
 		}
-		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, l.req.Until, func(c meta.Commit) error {
-			return l.emit(c.Time, func() (control.LogEntry, error) {
-				x := l.s.logCommit(c)
+		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
+			return l.emit(c, func() (control.LogEntry, error) {
+				x := l.s.logCommit(l.v, c)
 				if c.Revision == run.Last+1 && i >= 0 {
 					x.DroppedBefore = uint64(run.Last - run.First + 1)
 				}
@@ -120,11 +127,15 @@ func (l *logQuery) listCommits() error {
 	return nil
 }
 
-func (s *Service) logCommit(c meta.Commit) *control.LogCommit {
-	return &control.LogCommit{
-		Revision: uint64(c.Revision), Time: c.Time, Node: s.members.Name(c.Node), Origin: c.Origin.String(),
-		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target),
+func (s *Service) logCommit(v *meta.View, c meta.Commit) *control.LogCommit {
+	out := &control.LogCommit{
+		Revision: publicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.members.Name(c.Node), Origin: c.Origin.String(),
+		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: saveOf(v, c),
 	}
+	if out.Queued != "" {
+		out.Hash, out.Previous = "", publicNumber(v, c.Folder, c.Revision-1)
+	}
+	return out
 }
 
 func (l *logQuery) commit(r id.Revision) (meta.Commit, error) {
@@ -144,12 +155,12 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 	if err != nil {
 		return err
 	}
-	return l.emit(c.Time, func() (control.LogEntry, error) {
+	return l.emit(c, func() (control.LogEntry, error) {
 		old, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
 		if old.Revision == 0 && x.AfterGap {
 			old.Entry.Kind = x.Entry.Kind // The creation was pruned.
 		}
-		return control.LogEntry{Version: l.s.logVersion(c, x, old)}, err
+		return control.LogEntry{Version: l.s.logVersion(l.v, c, x, old)}, err
 	})
 }
 
@@ -165,15 +176,21 @@ func (l *logQuery) oldest() (id.Revision, error) {
 	return r, err
 }
 
-// newest returns the newest revision that can match the request's Until and Before, or 0.
+// newest returns the newest revision that can match the request's Until, Before and Through, or 0.
 func (l *logQuery) newest() (id.Revision, error) {
 	head, err := l.v.Head(l.f.ID)
 	r := head.Revision
 	if err == nil && !l.req.Until.IsZero() {
-		r, err = l.v.NewestUntil(l.f.ID, l.req.Until)
+		r, err = l.v.NewestSaved(l.f.ID, l.req.Until)
 	}
-	if l.req.Before != 0 {
-		r = min(r, id.Revision(l.req.Before-1))
+	for excluded, n := range []uint64{l.req.Through, l.req.Before} {
+		limit := id.Revision(n)
+		if err == nil && control.IsQueued(n) {
+			limit, err = lookupSave(l.v, l.f, n)
+		}
+		if limit != 0 {
+			r = min(r, limit-id.Revision(excluded))
+		}
 	}
 	return r, err
 }
@@ -229,13 +246,13 @@ func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 	})
 }
 
-func (s *Service) logVersion(c meta.Commit, x, before meta.Version) *control.LogVersion {
+func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *control.LogVersion {
 	lost := x.Lost.Kind != meta.Absent
 	if lost {
 		x.Entry = x.Lost
 	}
 	out := &control.LogVersion{
-		Revision: uint64(x.Revision), Time: c.Time, Node: s.members.Name(c.Node),
+		Revision: publicNumber(v, c.Folder, x.Revision), Save: saveOf(v, c), Time: c.Time, Node: s.members.Name(c.Node),
 		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
 	}

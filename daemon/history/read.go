@@ -33,9 +33,9 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 	}
 	defer v.Close()
 	if r.Lease {
-		lease.declare(revisionScope(f.ID, c.Revision))
+		lease.declare(revisionScope(f.ID, committedUpTo(v, f.ID, c.Revision)))
 	}
-	info := control.TreeInfo{Folder: f.Name, Revision: uint64(c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
+	info := control.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
 		if x.Path == p {
@@ -70,7 +70,7 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		it := control.TreeItem{State: pathState(x)}
+		it := control.TreeItem{State: pathState(v, f.ID, x)}
 		it.Path, it.PathB64 = control.EncodePath(string(x.Path))
 		return emit(it)
 	})
@@ -99,10 +99,11 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 		return err
 	}
 	if r.Lease == "" {
-		lease.declare(revisionScope(f.ID, c.Revision))
+		lease.declare(revisionScope(f.ID, committedUpTo(v, f.ID, c.Revision)))
 	} else {
 		lease.declare() // the Tree call's lease covers this read
 	}
+	p = c.path
 	x, ok, err := v.At(f.ID, p, c.Revision)
 	if err != nil {
 		return err
@@ -111,13 +112,11 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 		return control.Errorf(control.CodeFailed, "%s@%s is a directory", r.Target, r.Rev).
 			WithHint("specify a file, or use `lockstep restore` for a directory")
 	}
-	if x.Lost.Kind != meta.Absent && x.Revision == c.Revision {
-		x.Entry = x.Lost // a conflict loser without a conflict copy is addressed by this path
-	}
+	x.Entry = entryAt(x, c.Revision)
 	if !ok || x.Entry.Kind == meta.Absent {
 		return s.notExistError(v, f, p, c.Revision)
 	}
-	info := control.CatInfo{Folder: f.Name, Revision: uint64(x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
+	info := control.CatInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))
 	if x.Entry.Kind == meta.Symlink {
 		info.Size = int64(len(x.Entry.Target))
@@ -190,8 +189,12 @@ func (s *Service) viewFor(r control.CatRequest) (v *meta.View, f meta.Folder, p 
 		if f, _, p, err = s.folders.Resolve(r.Target); err != nil {
 			return nil, f, p, nil, err
 		}
-		v = s.machine.View()
-		return v, f, p, func() { v.Close() }, nil
+		if r.Linearizable {
+			v = s.machine.View()
+		} else {
+			v, err = s.view(r.Rev, f.ID)
+		}
+		return v, f, p, func() { v.Close() }, err
 	}
 	if p, err = folders.ParseRelative(string(r.Target.Rel)); err != nil {
 		return nil, f, p, nil, err

@@ -13,7 +13,9 @@ import (
 // resolved is the result of resolving a revision argument.
 type resolved struct {
 	meta.Commit
-	// notice is a message for the user if Commit substitutes for a pruned revision.
+	// path is where to read. It is the requested path, unless the save ended up at another one.
+	path id.Path
+	// notice is a message for the user if the result is not exactly what was requested.
 	notice string
 }
 
@@ -22,32 +24,54 @@ func (s *Service) openRevision(t control.Target, r control.Rev) (v *meta.View, f
 	if f, _, p, err = s.folders.Resolve(t); err != nil {
 		return nil, f, p, c, err
 	}
-	v = s.machine.View()
+	if v, err = s.view(r, f.ID); err != nil {
+		return nil, f, p, c, err
+	}
 	if c, err = s.resolve(v, f, p, r); err != nil {
 		return nil, f, p, c, errors.Join(err, v.Close())
 	}
-	return v, f, p, c, nil
+	return v, f, c.path, c, nil
 }
 
 // resolve returns the commit to read for path p at r, substituting a retained revision for a
 // pruned one where possible. An empty p means the whole folder.
 func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (resolved, error) {
-	c, err := s.lookupCommit(v, f, r)
-	if err != nil || c.Revision == 0 {
-		return resolved{Commit: c}, err
+	commit, err := s.lookupCommit(v, f, r)
+	c := resolved{Commit: commit, path: p}
+	switch {
+	case err != nil:
+	case r.Kind == control.RevTime:
+		if err = c.includeLateSaves(v, f.ID, r.Time); err == nil && c.Revision == 0 {
+			err = control.Errorf(control.CodeFailed, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime)).
+				WithHint("see `lockstep log %s`", f.Name)
+		}
+	case r.Kind == control.RevNumber && control.IsQueued(r.Number):
+		err = c.followSave(v)
+	}
+	if err != nil {
+		return c, err
 	}
 	if retained, _, _, err := v.Retained(f.ID, c.Revision); err != nil || retained {
-		return resolved{Commit: c}, err
+		return c, err
 	}
-	other, notice, err := s.substitute(v, f, p, r, c.Revision)
+	other, notice, err := s.substitute(v, f, c.path, r, c.Revision)
 	if err != nil {
 		return resolved{}, err
 	}
-	c, _, err = v.Commit(f.ID, other)
-	return resolved{c, notice}, err
+	c.notice = joinNotices(c.notice, notice)
+	c.Commit, _, err = v.Commit(f.ID, other)
+	return c, err
 }
 
-// lookupCommit returns the commit that r refers to, even if it was pruned.
+func joinNotices(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "; " + b
+}
+
+// lookupCommit returns the commit that r refers to, even if it was pruned. For a time, that is the
+// last commit by then, and is zero if there is none.
 func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r control.Rev) (meta.Commit, error) {
 	head, err := v.Head(f.ID)
 	if err != nil {
@@ -56,7 +80,13 @@ func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r control.Rev) (meta
 	var want id.Revision
 	switch r.Kind {
 	case control.RevNumber:
-		want = id.Revision(r.Number)
+		if n := id.Revision(r.Number); control.IsQueued(r.Number) {
+			if want, err = lookupSave(v, f, r.Number); err != nil {
+				return head, err
+			}
+		} else if committedUpTo(v, f.ID, n) == n {
+			want = n
+		}
 	case control.RevHead:
 		if r.Back >= uint64(head.Revision) && r.Back > 0 {
 			return head, control.Errorf(control.CodeFailed, "folder %q has only %d revisions", f.Name, head.Revision)
@@ -87,12 +117,9 @@ func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r control.Rev) (meta
 		return head, control.Errorf(control.CodeUsage, "revision %q: unknown kind %q", r.Text, string(r.Kind))
 	}
 	c, ok, err := v.Commit(f.ID, want)
-	if err == nil && !ok {
-		notFound := control.Errorf(control.CodeFailed, "folder %q has no revision %s; the latest is %d", f.Name, r.Text, head.Revision)
-		if r.Kind == control.RevTime {
-			notFound = control.Errorf(control.CodeFailed, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime))
-		}
-		err = notFound.WithHint("see `lockstep log %s`", f.Name)
+	if err == nil && !ok && r.Kind != control.RevTime {
+		err = control.Errorf(control.CodeFailed, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, label(v, f.ID, head.Revision)).
+			WithHint("see `lockstep log %s`", f.Name)
 	}
 	return c, err
 }
@@ -126,7 +153,7 @@ func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r control.Rev,
 			return err
 		}
 		paths = append(paths, control.BlockedPath{
-			Path:   fmt.Sprintf("%s@%d", f.Name, x.r),
+			Path:   fmt.Sprintf("%s@%s", f.Name, label(v, f.ID, x.r)),
 			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.reason),
 		})
 	}
@@ -136,7 +163,7 @@ func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r control.Rev,
 
 // notExistError explains why p does not exist at revision r.
 func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
-	name := f.Name + ":" + displayPath(p)
+	name, at := f.Name+":"+displayPath(p), label(v, f.ID, r)
 	x, ok, err := v.At(f.ID, p, r)
 	if err != nil {
 		return err
@@ -148,9 +175,9 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		}
 		author := s.members.Name(c.Node)
 		if x.To != "" {
-			return control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was renamed to %s:%s in revision %d by %s", name, r, f.Name, displayPath(x.To), x.Revision, author)
+			return control.Errorf(control.CodeFailed, "%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
 		}
-		notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was deleted in revision %d by %s", name, r, x.Revision, author)
+		notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, label(v, f.ID, x.Revision), author)
 		retained, err := retainedBefore(v, f.ID, x.Revision)
 		if err != nil {
 			return err
@@ -158,7 +185,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if old, _, err := v.At(f.ID, p, retained); err != nil || old.Entry.Kind == meta.Absent {
 			return errors.Join(notFound, err)
 		}
-		return notFound.WithHint("the previous version is %s@%d", name, retained)
+		return notFound.WithHint("the previous version is %s@%s", name, label(v, f.ID, retained))
 	}
 	var first meta.Version
 	err = v.History(f.ID, p, func(x meta.Version) error { first = x; return nil })
@@ -168,13 +195,13 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 	if first.Path == "" {
 		return noHistoryError(f, p)
 	}
-	notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it first appears in revision %d", name, r, first.Revision)
+	notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %s: it first appears in revision %s", name, at, label(v, f.ID, first.Revision))
 	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}
 	if prev != "" {
-		return notFound.WithHint("use its earlier name, %s:%s@%d", f.Name, displayPath(prev), r)
+		return notFound.WithHint("use its earlier name, %s:%s@%s", f.Name, displayPath(prev), at)
 	}
 	return notFound.WithHint("see `lockstep log %s`", name)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -11,10 +12,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Rollback commits a new revision that returns the target to an earlier state. With r.DryRun it
-// emits the changes instead.
+// emits the changes instead. Without a quorum, it edits the local files.
 func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit func(control.RollbackChange) error) (control.RollbackResult, error) {
 	var res control.RollbackResult
 	f, e, p, err := s.folders.Resolve(r.Target)
@@ -23,12 +25,16 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	}
 	res.Folder, res.DryRun = f.Name, r.DryRun
 	res.Path, res.PathB64 = control.EncodePath(string(p))
+	offline := false
 	if e != nil && !r.DryRun {
-		if err := s.prepareRollback(ctx, e, r); err != nil {
+		if offline, err = s.prepareRollback(ctx, e, r); err != nil {
 			return res, err
 		}
 	}
-	v := s.machine.View()
+	v, err := s.planningView(f.ID, r.Rev, r.DryRun, offline)
+	if err != nil {
+		return res, err
+	}
 	defer v.Close()
 	c, err := s.resolve(v, f, p, r.Rev)
 	if err != nil {
@@ -38,22 +44,33 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if err != nil {
 		return res, err
 	}
-	res.Target, res.Previous, res.Notice = uint64(c.Revision), uint64(head.Revision), c.notice
+	res.Target, res.Previous, res.Notice = publicNumber(v, f.ID, c.Revision), publicNumber(v, f.ID, head.Revision), c.notice
 	if err := checkKnown(v, f, p); err != nil {
 		return res, err
 	}
-	if err := checkSeen(v, f, p, id.Revision(r.Seen), head.Revision); err != nil {
+	if err := checkSeen(v, f, p, r.Seen, head.Revision); err != nil {
 		return res, err
 	}
-	source, err := rollbackSource(v, f, p, c.Revision, head.Revision)
+	source, err := rollbackSource(v, f, c.path, c.Revision, head.Revision)
 	if err != nil {
 		return res, err
+	}
+	changes := func(fn func(folder.Edit) error) error {
+		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
+	}
+	if offline || c.path != p && e != nil && e.SendsEdits() && !r.DryRun { // No command copies from another path.
+		err := s.rollBackLocally(ctx, e, f, changes, &res)
+		return res, err
+	}
+	if c.path != p && !r.DryRun {
+		return res, control.Errorf(control.CodeFailed, "%s", c.notice).WithHint("roll it back on a node that sends changes to this folder")
 	}
 	if err := s.checker.CheckRestorable(ctx, v, f, source, c.Revision, head.Revision); err != nil {
 		return res, err
 	}
 	if r.DryRun {
-		return res, rollbackChanges(ctx, v, f.ID, p, source, &res, emit)
+		err := previewRollback(ctx, changes, &res, emit)
+		return res, err
 	}
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
@@ -80,14 +97,36 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	return res, err
 }
 
-// prepareRollback commits local changes, so that history preserves what the rollback replaces. If
-// r.Seen is set, it also catches up with the leader, so that checkSeen has the current head.
-func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r control.RollbackRequest) (err error) {
-	if err := flush(ctx, e); err != nil {
-		return s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
+// prepareRollback calls saveChanges. If r.Seen is set, it also catches up with the leader, so that
+// checkSeen has the current head.
+func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r control.RollbackRequest) (offline bool, err error) {
+	if offline, err = s.saveChanges(ctx, e); err != nil {
+		return false, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
 	}
-	if r.Seen != 0 {
+	if r.Seen != 0 && !offline {
 		_, err = s.quorum.Freshness(ctx, true)
+	}
+	return offline, err
+}
+
+// editList calls fn for each change of a rollback, parents first.
+type editList func(fn func(folder.Edit) error) error
+
+func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *control.RollbackResult) error {
+	var edits []folder.Edit
+	err := changes(func(x folder.Edit) error {
+		if e.Includes(x) {
+			edits = append(edits, x)
+		}
+		return ctx.Err()
+	})
+	if err != nil || len(edits) == 0 {
+		return err
+	}
+	res.Local, res.OnDisk, res.Changes = true, true, uint64(len(edits))
+	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
+	if e.HeldDeletes() > 0 {
+		res.Notice = joinNotices(res.Notice, fmt.Sprintf("deletions are held for approval; run `lockstep folder allow %s` to sync them", f.Name))
 	}
 	return err
 }
@@ -105,26 +144,34 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 		return p, err
 	}
 	if now.Entry.Kind == meta.Dir {
-		return p, control.Errorf(control.CodeFailed, "the directory %s was named %s at revision %d", displayPath(p), displayPath(old), target).
-			WithHint("roll back %s:%s@%d to restore it under that name", f.Name, displayPath(old), target)
+		return p, control.Errorf(control.CodeFailed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
+			WithHint("roll back %s:%s@%s to restore it under that name", f.Name, displayPath(old), label(v, f.ID, target))
 	}
 	return old, nil
 }
 
-// checkSeen returns an error if seen is not 0 and a path within p has changed since.
-func checkSeen(v *meta.View, f meta.Folder, p id.Path, seen, head id.Revision) error {
+// checkSeen returns an error if number is not 0 and a path within p has changed since.
+func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Revision) error {
 	const hint = "nothing was rolled back; preview the rollback again"
+	seen := id.Revision(number)
 	if seen == 0 {
 		return nil
 	}
-	if seen > head {
+	if control.IsQueued(number) {
+		i := slices.IndexFunc(v.Queued(f.ID), func(c meta.Commit) bool { return saveID(c) == number })
+		if i < 0 { // Other nodes' changes may now precede it.
+			return control.Errorf(control.CodeFailed, "queued saves have been committed since your preview").WithHint(hint)
+		}
+		seen = v.Queued(f.ID)[i].Revision
+	} else if seen > committedUpTo(v, f.ID, head) {
 		return control.Errorf(control.CodeFailed, "folder %q has no revision %d", f.Name, seen).WithHint(hint)
 	}
 	x, err := lastChange(v, f.ID, p, seen, head)
 	if err != nil || x.Revision == 0 {
 		return err
 	}
-	return control.Errorf(control.CodeFailed, "%s changed in revision %d, after your preview at revision %d", displayPath(x.Path), x.Revision, seen).WithHint(hint)
+	return control.Errorf(control.CodeFailed, "%s changed in revision %s, after your preview at revision %s",
+		displayPath(x.Path), label(v, f.ID, x.Revision), label(v, f.ID, seen)).WithHint(hint)
 }
 
 // lastChange returns a newest version within p from the revisions in (after, last], or the zero
@@ -165,11 +212,11 @@ func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op strin
 	return commit, err
 }
 
-// rollbackChanges emits and counts the changes that a rollback of p would make.
-func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p, source id.Path, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
-	head, target := id.Revision(res.Previous), id.Revision(res.Target)
+// previewRollback emits and counts the changes that a rollback would make.
+func previewRollback(ctx context.Context, changes editList, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
 	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
-	report := func(path id.Path, prev, cur meta.Entry) error {
+	return changes(func(x folder.Edit) error {
+		path, prev, cur := x.Path, x.Old, x.New
 		res.Changes++
 		c := control.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
 		if cur.Kind == meta.Absent {
@@ -181,10 +228,18 @@ func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p, source i
 			return err
 		}
 		return emit(c)
+	})
+}
+
+// rollbackEdits lists the changes that give p the state that source had at target.
+func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id.Revision, fn func(folder.Edit) error) error {
+	report := func(path id.Path, prev, cur meta.Entry) error {
+		return fn(folder.Edit{Path: path, Old: prev, New: cur})
 	}
 	if source != p {
 		then, _, err1 := v.At(f, source, target)
 		now, _, err2 := v.At(f, p, head)
+		then.Entry = entryAt(then, target)
 		if err := errors.Join(err1, err2); err != nil || now.Entry.Equivalent(then.Entry) {
 			return err
 		}
@@ -193,7 +248,13 @@ func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p, source i
 	if err := rollbackParents(v, f, p, head, target, report); err != nil {
 		return err
 	}
-	return v.Compare(f, p, target, head, func(then, now meta.Version) error { return report(then.Path, now.Entry, then.Entry) })
+	entries := v.Entries(f)
+	return v.Compare(f, p, target, head, func(then, now meta.Version) error {
+		if then.Entry.Kind == meta.Absent && entries.At(now.ID, target).State == entry.Forgotten || entries.Err() != nil {
+			return entries.Err() // The file existed then, although it was not synced.
+		}
+		return report(then.Path, now.Entry, then.Entry)
+	})
 }
 
 // rollbackParents reports the parent directories that a rollback of p would recreate.
@@ -208,14 +269,15 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 		if c != '/' {
 			continue
 		}
-		now, _, err := v.At(f, p[:i], head)
-		if err != nil {
+		now, _, err1 := v.At(f, p[:i], head)
+		then, _, err2 := v.At(f, p[:i], target)
+		if err := errors.Join(err1, err2); err != nil {
 			return err
 		}
 		switch now.Entry.Kind {
 		case meta.Dir:
 		case meta.Absent:
-			if err := report(p[:i], meta.Entry{}, meta.Entry{Kind: meta.Dir}); err != nil {
+			if err := report(p[:i], meta.Entry{}, then.Entry); err != nil {
 				return err
 			}
 		default:

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -16,6 +17,8 @@ import (
 
 // Quorum is the part of *cluster.Quorum that this package uses.
 type Quorum interface {
+	Leader() id.Node
+	Unreachable(ctx context.Context) bool
 	WaitLeader(ctx context.Context) error
 	CommitError(action string, err error, hint string) error
 	Freshness(ctx context.Context, linearizable bool) (control.Freshness, error)
@@ -29,6 +32,7 @@ type RestoreChecker interface {
 // Options holds the dependencies of a Service.
 type Options struct {
 	Machine *meta.Machine
+	Local   *local.DB
 	Chunks  *chunks.Store
 	Members *cluster.Members
 	Peers   *peers.Peers
@@ -43,6 +47,7 @@ type Options struct {
 type Service struct {
 	self    id.Node
 	machine *meta.Machine
+	local   *local.DB
 	chunks  *chunks.Store
 	members *cluster.Members
 	peers   *peers.Peers
@@ -53,6 +58,7 @@ type Service struct {
 	checker RestoreChecker
 
 	views leasedViews
+	cache viewCache
 }
 
 // New returns a Service.
@@ -60,6 +66,7 @@ func New(o Options) *Service {
 	return &Service{
 		self:    o.Members.Self(),
 		machine: o.Machine,
+		local:   o.Local,
 		chunks:  o.Chunks,
 		members: o.Members,
 		peers:   o.Peers,

@@ -25,7 +25,7 @@ func newFixture(t testing.TB) *fixture { return withService(historytest.New(t)) 
 
 func withService(h *historytest.Fixture) *fixture {
 	return &fixture{h, New(Options{
-		Machine: h.Machine, Members: h.Members, Folders: h.Folders, Quorum: localQuorum{}, Checker: allRestorable{},
+		Machine: h.Machine, Local: h.Local, Members: h.Members, Folders: h.Folders, Quorum: localQuorum{}, Checker: allRestorable{},
 	})}
 }
 
@@ -35,6 +35,8 @@ type localQuorum struct{ Quorum }
 func (localQuorum) Freshness(context.Context, bool) (control.Freshness, error) {
 	return control.Freshness{}, nil
 }
+
+func (localQuorum) Leader() id.Node { return id.Node{} }
 
 type allRestorable struct{}
 

@@ -30,10 +30,9 @@ const (
 
 // deletion is a deleted path that can be recovered.
 type deletion struct {
-	last  meta.Version // the last retained version
-	until id.Revision  // the newest retained revision that has it
-	time  time.Time
-	node  id.Node
+	last   meta.Version // the last retained version
+	until  id.Revision  // the newest retained revision that has it
+	commit meta.Commit
 
 	discarded bool // the user deleted it by resolving a conflict
 }
@@ -48,7 +47,7 @@ func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool,
 	if err != nil || c.Origin == meta.OriginForget {
 		return d, false, err
 	}
-	d.time, d.node, d.discarded = c.Time, c.Node, c.Origin == meta.OriginResolve
+	d.commit, d.discarded = c, c.Origin == meta.OriginResolve
 	if d.until, err = retainedBefore(v, f, x.Revision); err != nil {
 		return d, false, err
 	}
@@ -69,24 +68,29 @@ func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit 
 	plan := undeletePlan{req: r, folder: f.ID, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
 	plan.res = control.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
 	plan.res.Path, plan.res.PathB64 = control.EncodePath(string(p))
+	offline := false
 	if !r.DryRun {
 		if e == nil {
 			return plan.res, control.Errorf(control.CodeFailed, "folder %q is not on this node; run the command on a node that syncs it", f.Name)
 		}
-		if err := flush(ctx, e); err != nil {
+		if offline, err = s.saveChanges(ctx, e); err != nil {
 			return plan.res, s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
 		}
 	}
 	if e != nil {
 		plan.root, plan.res.Held = e.Root(), uint64(e.HeldDeletes())
 	}
-	v := s.machine.View()
+	v, err := s.planningView(f.ID, control.Rev{}, r.DryRun, offline)
+	if err != nil {
+		return plan.res, err
+	}
 	defer v.Close()
 	head, err := v.Head(f.ID)
 	if err != nil {
 		return plan.res, err
 	}
-	plan.view, plan.head, plan.res.Previous = v, head.Revision, uint64(head.Revision)
+	plan.offline = offline
+	plan.view, plan.head, plan.res.Previous = v, head.Revision, publicNumber(v, f.ID, head.Revision)
 	self, _, err := v.At(f.ID, p, head.Revision)
 	if err != nil {
 		return plan.res, err
@@ -107,6 +111,14 @@ func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit 
 		return plan.res, s.notExistError(v, f, p, head.Revision)
 	}
 	if err := plan.checkTarget(self); err != nil {
+		return plan.res, err
+	}
+	if offline {
+		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Includes(x) })
+		if plan.res.Changes = uint64(len(edits)); len(edits) > 0 {
+			plan.res.Local, plan.res.OnDisk = true, true
+			plan.res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
+		}
 		return plan.res, err
 	}
 	for _, d := range plan.paths {
@@ -174,6 +186,9 @@ type undeletePlan struct {
 	paths []deletion
 	res   control.UndeleteResult
 
+	offline bool
+	edits   []folder.Edit // collected only if offline
+
 	targetDiscarded bool // the user asked for a discarded conflict version by name
 }
 
@@ -204,7 +219,7 @@ func (u *undeletePlan) add(x meta.Version) error {
 	if since.IsZero() && !u.req.All {
 		since = parent.since
 	}
-	if d.time.Before(since) {
+	if d.commit.SavedAt().Before(since) {
 		u.res.Older++
 		return nil
 	}
@@ -221,10 +236,10 @@ func (u *undeletePlan) add(x meta.Version) error {
 	}
 	u.paths = append(u.paths, d)
 	if isDir {
-		return u.createDir(x.Path)
+		return u.createDir(x.Path, d.until)
 	}
 	u.dirs[x.Path] = &plannedDir{occupied: true} // it may once have been a directory
-	return u.create(x.Path, d.last.Entry)
+	return u.create(x.Path, d.last.Entry, d.until)
 }
 
 // dir returns the state of p as a parent.
@@ -251,29 +266,36 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !c.Time.Before(parent.since) {
-			d.since = c.Time.Add(-deleteWindow)
+		if !c.SavedAt().Before(parent.since) {
+			d.since = c.SavedAt().Add(-deleteWindow)
 		}
 	}
 	u.dirs[p] = d
 	return d, nil
 }
 
-func (u *undeletePlan) createDir(p id.Path) error {
+func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
 	d, err := u.dir(p)
 	if err != nil || d.exists {
 		return err
 	}
 	d.exists = true
-	return u.create(p, meta.Entry{Kind: meta.Dir})
+	then, _, err := u.view.At(u.folder, p, at)
+	if err != nil {
+		return err
+	}
+	return u.create(p, then.Entry, at)
 }
 
-// create reports that p and its missing parents will be created.
-func (u *undeletePlan) create(p id.Path, e meta.Entry) error {
-	if err := u.createDir(p.Dir()); err != nil {
+// create reports that p and its missing parents will be created as they were at a revision.
+func (u *undeletePlan) create(p id.Path, e meta.Entry, at id.Revision) error {
+	if err := u.createDir(p.Dir(), at); err != nil {
 		return err
 	}
 	u.res.Changes++
+	if u.offline {
+		u.edits = append(u.edits, folder.Edit{Path: p, New: e})
+	}
 	if !u.req.DryRun {
 		return nil
 	}

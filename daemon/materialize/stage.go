@@ -59,6 +59,9 @@ type Staged struct {
 // shows after a crash whether the item was installed.
 func (s *Staged) Stat(item int) vfs.Stat { return s.entries[item].stat }
 
+// Err returns why an item could not be staged, or nil.
+func (s *Staged) Err(item int) error { return s.entries[item].err }
+
 // stagedEntry is the staged file, symlink or directory of one item.
 type stagedEntry struct {
 	// path is the current location, and treePath is the location within the staging directory.

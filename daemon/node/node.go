@@ -121,6 +121,9 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 		return err
 	}
 	defer func() {
+		if n.history != nil {
+			n.history.Close()
+		}
 		// Closing a broken chunk store would only repeat the error.
 		if cerr := n.stores.Close(); !errors.Is(err, chunks.ErrBroken) {
 			err = errors.Join(err, cerr)

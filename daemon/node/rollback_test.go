@@ -69,7 +69,7 @@ func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 	file := filepath.Join(root, "f")
 	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
 	svc := history.New(history.Options{
-		Machine: n.machine, Members: n.members, Folders: n.folders, Checker: n.scrubber,
+		Machine: n.machine, Local: n.local, Members: n.members, Folders: n.folders, Checker: n.scrubber,
 		Quorum: delayedQuorum{n.quorum, func() { commitEach(t, ctx, c, file, []byte("concurrent")) }},
 	})
 	res, err := svc.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: number(1)}, nil)

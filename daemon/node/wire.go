@@ -209,7 +209,7 @@ func (n *node) wireStorage() (err error) {
 		Usage: n.usage, Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
 	})
 	n.history = history.New(history.Options{
-		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
+		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
 		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber,
 	})
 	n.conflicts = history.NewConflictService(history.ConflictOptions{

@@ -155,7 +155,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		State: folders.State(info, hasQuorum), Cause: haltCause(info.Err),
 		HeadRevision: uint64(info.Head.Revision), AppliedRevision: uint64(info.OnDisk), HistoryHash: info.Head.Hash.String(),
 		Files: totals.Files, Bytes: totals.Bytes, Directories: totals.Dirs, Symlinks: totals.Symlinks,
-		LocalChanges: info.LocalChanges, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,
+		LocalChanges: info.LocalChanges, QueuedSaves: info.QueuedSaves, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,
 		Blocked: blockedPaths(rec.Name, info.Blocked), LocalOnly: blockedPaths(rec.Name, info.Kept), Skipped: info.Skipped,
 		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched,
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,

@@ -65,7 +65,11 @@ func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error)
 		if err != nil {
 			return linkResponse{}, err
 		}
-		v.Rev.Number = page.Revision
+		path, err := control.DecodePath(page.Path, page.PathB64) // A time can select a conflict copy.
+		if err != nil {
+			return linkResponse{}, err
+		}
+		v.Target, v.Rev.Number = control.Target{Folder: page.Folder, Rel: control.RawPath(path)}, page.Revision
 	}
 	v.Rev = control.Rev{Kind: control.RevNumber, Number: v.Rev.Number, Text: strconv.FormatUint(v.Rev.Number, 10)}
 	info, _, err := h.read(ctx, v, 0)

@@ -297,6 +297,9 @@ func (o *Outbox) Pending(e entry.ID) bool { return o.dirTimes[e] != nil || o.ent
 // Len returns the number of entries that have queued changes.
 func (o *Outbox) Len() int { return len(o.entries) }
 
+// Proposals returns the length of the queue.
+func (o *Outbox) Proposals() int { return len(o.proposals) }
+
 // Changes yields the queued changes with the times at which they were queued. The time is zero for
 // the changes of an earlier run.
 func (o *Outbox) Changes() iter.Seq2[Change, time.Time] {

@@ -50,11 +50,15 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return j.results(), nil
+}
+
+func (j *Job) results() []Result {
 	results := make([]Result, len(j.tasks))
 	for i, t := range j.tasks {
 		results[i] = t.Result
 	}
-	return results, nil
+	return results
 }
 
 // install runs all kinds of operation except moves.

@@ -164,7 +164,7 @@ func (j *Job) prepare(ctx context.Context) error {
 	j.prepareDatabases(ctx, f)
 	j.checkDisk(f)
 	j.flushOld(f)
-	if err := j.packUntracked(ctx, f); err != nil {
+	if err := j.packOld(ctx, f, func(t *task) bool { return t.Kind == reconcile.Untrack }); err != nil {
 		return err
 	}
 	for {
@@ -229,10 +229,10 @@ func (j *Job) flushOld(f vfs.FS) {
 	}
 }
 
-// packUntracked copies into the chunk store what it would lose with the files that are untracked.
-func (j *Job) packUntracked(ctx context.Context, f vfs.FS) error {
+// packOld copies into the chunk store what it would lose with the old files of the selected tasks.
+func (j *Job) packOld(ctx context.Context, f vfs.FS, selected func(*task) bool) error {
 	ws := j.p.ws
-	files := filter(j.tasks, func(t *task) bool { return t.Kind == reconcile.Untrack && t.Old.File != 0 })
+	files := filter(j.tasks, func(t *task) bool { return selected(t) && t.Old.File != 0 })
 	if len(files) == 0 {
 		return nil
 	}

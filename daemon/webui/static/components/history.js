@@ -15,6 +15,9 @@ export async function loadLog(request, before, signal) {
   return { items, following, next: following && items.at(-1).revision };
 }
 
+/** historyVersion changes whenever the folder gets a revision or a queued save. */
+export const historyVersion = (folder) => `${folder.head_revision}:${folder.state === "offline" && folder.queued_saves}`;
+
 export function Breadcrumbs({ folder, path, query }) {
   const names = path ? path.split("/") : [];
   const crumb = (label, depth) =>

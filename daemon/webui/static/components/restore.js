@@ -1,6 +1,6 @@
 // Rollback and recovery of deleted files.
 import { call, revision } from "../lib/api.js";
-import { count, number } from "../lib/format.js";
+import { count, number, revisionName } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { html } from "../lib/view.js";
@@ -33,7 +33,11 @@ function report(text, folder, path, result) {
       openDialog(RollbackDialog, { folder, path, to: result.previous });
     }
   }
-  const caveats = [result.notice, !result.on_disk && "the files on this machine may not be updated yet"];
+  const caveats = [
+    result.notice,
+    result.local && "the change is queued for the other machines",
+    !result.on_disk && "the files on this machine may not be updated yet",
+  ];
   if (result.revision) notify([text, ...caveats.filter(Boolean)].join("; "), { undo });
   else notify("Nothing had to change");
 }
@@ -50,7 +54,7 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   async function commit() {
     try {
       const { result } = await call("rollback", { ...request, seen: preview.data.result.previous });
-      report(`${path ? "Restored" : "Rolled back"} ${name} to revision ${result.target}`, folder, path, result);
+      report(`${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`, folder, path, result);
     } catch (error) {
       preview.reload();
       throw error;
@@ -65,7 +69,7 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
           </p>
           <${Preview} ...${plan} />`;
   return html`<${Dialog}
-    title="${verb} ${name} to revision ${to}?"
+    title="${verb} ${name} to ${revisionName(to)}?"
     submit=${verb}
     action=${commit}
     disabled=${!preview.data?.result.changes}

@@ -35,3 +35,9 @@ export const actionNames = {
   rename: "Renamed",
   delete: "Deleted",
 };
+
+/** revisionName names a revision within a sentence. Numbers from 2^52 on identify queued saves. */
+export const revisionName = (n) => (n >= 2 ** 52 ? "a queued save" : `revision ${n}`);
+
+/** revisionTitle names an entry of the log. */
+export const revisionTitle = ({ revision, queued }) => (queued ? "Queued save" : `Revision ${revision}`);

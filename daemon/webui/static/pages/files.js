@@ -1,10 +1,10 @@
 // A folder's files at any revision, and its deleted files.
 import { Button, openDialog } from "../components/actions.js";
 import { Card, Empty, Icon, Loaded, Notice, Pager, Sentence } from "../components/basic.js";
-import { Breadcrumbs, TimePicker } from "../components/history.js";
+import { Breadcrumbs, historyVersion, TimePicker } from "../components/history.js";
 import { recover, RollbackDialog } from "../components/restore.js";
 import { call, download, revision } from "../lib/api.js";
-import { bytes, dateTime } from "../lib/format.js";
+import { bytes, dateTime, revisionName } from "../lib/format.js";
 import { useDebounced, usePages } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
@@ -58,7 +58,7 @@ export function Files({ folder, path, query }) {
   const past = rev.kind !== "head";
   const pages = useListing(
     { target: target(name, path), rev, search, recursive: search !== "" },
-    past ? 0 : folder.head_revision,
+    past ? 0 : historyVersion(folder),
   );
   const shown = pages.data?.revision;
   const restore = (path) => () => openDialog(RollbackDialog, { folder: name, path, to: shown });
@@ -95,7 +95,7 @@ export function Files({ folder, path, query }) {
   return html`${
       past &&
       html`<${Notice} actions=${pastActions}>
-        You are looking at ${shown ? `revision ${shown}` : "the past"}. <${Sentence} text=${pages.data?.notice} />
+        You are looking at ${shown ? revisionName(shown) : "the past"}. <${Sentence} text=${pages.data?.notice} />
       <//>`
     }
     <${Card}>
@@ -116,7 +116,7 @@ export function Files({ folder, path, query }) {
 export function Deleted({ folder }) {
   const { name } = folder;
   const [search, searchBox] = useSearch();
-  const pages = useListing({ target: target(name), deleted: true, recursive: true, search }, folder.head_revision);
+  const pages = useListing({ target: target(name), deleted: true, recursive: true, search }, historyVersion(folder));
   function row(entry) {
     const path = pathOf(entry);
     const href =
@@ -165,11 +165,11 @@ function EntryRow({ entry, label, href, event, children }) {
   return html`<tr>
     <td>
       <a class="entry ${entry.kind}" href=${href}><${Icon} name=${kindIcons[entry.kind]} />${label}</a>
-      <small class="narrow">${dateTime(event.time)} · ${event.node}</small>
+      <small class="narrow">${dateTime(event.saved ?? event.time)} · ${event.node}${event.queued && " (queued)"}</small>
     </td>
     <td class="wide numeric">${entry.kind === "file" && bytes(entry.size)}</td>
-    <td class="wide">${dateTime(event.time)}</td>
-    <td class="wide">${event.node}</td>
+    <td class="wide">${dateTime(event.saved ?? event.time)}</td>
+    <td class="wide">${event.node}${event.queued && " (queued)"}</td>
     <td class="numeric">${children}</td>
   </tr>`;
 }

@@ -1,10 +1,10 @@
 import { openDialog } from "../components/actions.js";
 import { ActionBadge, Badge, Card, Empty, Loaded, Pager } from "../components/basic.js";
 import { ActivityChart } from "../components/charts.js";
-import { loadLog, TimePicker } from "../components/history.js";
+import { historyVersion, loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, revision } from "../lib/api.js";
-import { clock, count, day, number } from "../lib/format.js";
+import { clock, count, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
@@ -19,14 +19,19 @@ const origins = {
   forget: "Stopped tracking",
 };
 
+const previous = (commit) => (commit.queued ? (commit.previous ?? 0) : commit.revision - 1);
+
 export function Timeline({ folder, query: { until } }) {
-  const { name, head_revision: head } = folder;
+  const { name } = folder;
+  const version = historyVersion(folder);
   const pages = usePages(
     (before, signal) => loadLog({ target: target(name), until, sample: SAMPLE_SIZE }, before, signal),
     [until],
-    head,
+    version,
   );
-  const tags = useLoad((signal) => call("tags", { folder: name }, signal), "", head).data?.items ?? [];
+  const latest = useLoad((signal) => call("log", { target: target(name), limit: 1 }, signal), "", version);
+  const head = Math.max(folder.head_revision, latest.data?.items[0]?.commit.revision ?? 0);
+  const tags = useLoad((signal) => call("tags", { folder: name }, signal), "", version).data?.items ?? [];
   const jump = (time) => navigate(folderURL(name, "timeline", "", { until: time }));
 
   function list({ items }) {
@@ -68,7 +73,9 @@ function Commit({ folder, head, commit, tags }) {
     <time class="muted" datetime=${commit.time}>${clock(commit.time)}</time>
     <div class="grow">
       <div class="inline">
-        <span class="title">Revision ${rev}</span><span class="muted">on ${commit.node}</span>
+        <span class="title">${revisionTitle(commit)}</span><span class="muted">on ${commit.node}</span>
+        ${commit.queued && html`<${Badge} tone="warn" label="Only on this machine" />`}
+        ${commit.saved && html`<span class="muted">saved ${dateTime(commit.saved)}</span>`}
         ${origin && html`<${Badge} tone="warn" label=${origin} />`}
         ${tags.filter((tag) => tag.revision === rev).map((tag) => html`<${Badge} label=${tag.name} />`)}
       </div>
@@ -77,7 +84,7 @@ function Commit({ folder, head, commit, tags }) {
         expanded
           ? html`<${AllChanges} folder=${folder} commit=${commit} />`
           : html`<ul class="changes">
-              ${sample.map((change) => changeRow(folder, rev, change))}
+              ${sample.map((change) => changeRow(folder, commit, change))}
             </ul>`
       }
       ${
@@ -89,9 +96,9 @@ function Commit({ folder, head, commit, tags }) {
       }
     </div>
     <div class="inline">
-      <a class="button" aria-label="Browse revision ${rev}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
-      ${rev < head && html`<button aria-label="Roll back to here, revision ${rev}" onClick=${rollBack(rev)}>Roll back to here</button>`}
-      ${rev === head && rev > 1 && html`<button aria-label="Undo this change, revision ${rev}" onClick=${rollBack(rev - 1)}>Undo this change</button>`}
+      <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
+      ${rev < head && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack(rev)}>Roll back to here</button>`}
+      ${rev === head && previous(commit) > 0 && html`<button aria-label="Undo this change, ${revisionName(rev)}" onClick=${rollBack(previous(commit))}>Undo this change</button>`}
     </div>
   </li>`;
 }
@@ -102,17 +109,18 @@ function AllChanges({ folder, commit }) {
   );
   const list = ({ items, more }) =>
     html`<ul class="changes scroll">
-      ${items.map((change) => changeRow(folder, commit.revision, change))}
+      ${items.map((change) => changeRow(folder, commit, change))}
       ${more && html`<li class="muted">Only the first ${number(items.length)} are shown.</li>`}
     </ul>`;
   return html`<${Loaded} from=${changes}>${list}<//>`;
 }
 
-function changeRow(folder, rev, change) {
+function changeRow(folder, commit, change) {
+  const rev = commit.revision;
   const path = pathOf(change);
   const isDirectory = (change.new ?? change.old)?.kind === "directory";
   const href = isDirectory
-    ? folderURL(folder, "files", path, { rev: change.new ? rev : rev - 1 })
+    ? folderURL(folder, "files", path, { rev: change.new ? rev : previous(commit) })
     : folderURL(folder, "versions", path, { rev });
   return html`<li>
     <${ActionBadge} action=${change.action} />

@@ -2,10 +2,10 @@
 import { Button, openDialog } from "../components/actions.js";
 import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
 import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
-import { Breadcrumbs, loadLog } from "../components/history.js";
+import { Breadcrumbs, historyVersion, loadLog } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, download } from "../lib/api.js";
-import { bytes, dateTime } from "../lib/format.js";
+import { bytes, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
@@ -14,7 +14,8 @@ import { html, useState } from "../lib/view.js";
 const hasContent = (version) => version?.kind === "file" && version.action !== "delete" && !version.to;
 
 export function Versions({ folder, path, query }) {
-  const { name, head_revision: head } = folder;
+  const { name } = folder;
+  const head = historyVersion(folder);
   const request = { target: target(name, path) };
   const pages = usePages((before, signal) => loadLog(request, before, signal), "", head);
   // The selected version is loaded separately, because it need not be on the current page.
@@ -24,7 +25,7 @@ export function Versions({ folder, path, query }) {
         call("log", { ...request, ...options }, signal).then(({ items }) => items.map((entry) => entry.version));
       const [[latest], [version, previous]] = await Promise.all([
         log({ limit: 1 }),
-        log({ limit: 2, before: query.rev && Number(query.rev) + 1 }),
+        log({ limit: 2, through: query.rev && Number(query.rev) }),
       ]);
       return { latest, version, previous };
     },
@@ -40,9 +41,9 @@ export function Versions({ folder, path, query }) {
       aria-current=${version.revision === selection.data?.version?.revision}
     >
       <span class="inline"
-        ><span class="title">Revision ${version.revision}</span><${ActionBadge} action=${version.action}
+        ><span class="title">${revisionTitle(version)}</span><${ActionBadge} action=${version.action}
       /></span>
-      <small>${dateTime(version.time)} · ${version.node}</small>
+      <small>${dateTime(version.saved ?? version.time)} · ${version.node}</small>
       ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}
     </a>`;
   return html`<div><${Breadcrumbs} folder=${name} path=${path} /></div>
@@ -94,12 +95,12 @@ function Version({ folder, version, previous, latest, mode, setMode }) {
       return html`<${Empty} icon="link" title=${version.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
     if (!isImage(path)) return html`<${TextDiff} before=${content(before)} after=${content(after)} />`;
     const image = (v) =>
-      v && html`<${ImagePreview} version=${content(v)} path=${path} size=${v.size} label="Revision ${v.revision}" />`;
+      v && html`<${ImagePreview} version=${content(v)} path=${path} size=${v.size} label=${revisionTitle(v)} />`;
     return html`<div class=${before ? "halves" : ""}>${image(before)}${image(after)}</div>`;
   }
   return html`<header>
       <div class="push">
-        <h2>Revision ${version.revision}</h2>
+        <h2>${revisionTitle(version)}</h2>
         <small>${bytes(version.size)}${isLatest && " · current version"}</small>
       </div>
       ${

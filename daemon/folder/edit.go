@@ -1,0 +1,98 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Edit replaces Old, the newest committed or queued state of a path, with New. Either may be absent.
+type Edit struct {
+	Path     id.Path
+	Old, New meta.Entry
+}
+
+// SendsEdits reports whether changes on this node's disk reach history.
+func (e *Engine) SendsEdits() bool { return e.opts.Mode != ModeReceive }
+
+// Includes reports whether this node's "only" setting selects the path of an edit.
+func (e *Engine) Includes(x Edit) bool {
+	return e.opts.Only.Includes(x.Path, cmp.Or(x.New.Kind, x.Old.Kind) == meta.Dir)
+}
+
+// Edit changes the disk as the user would, so the result syncs like any other local change. It needs
+// no quorum. Parents must precede their children.
+//
+// It changes nothing if content is unavailable or a path differs from Old. A path that the user changes
+// or holds open during the last step is left alone. In both cases the error wraps a *BlockedError.
+func (e *Engine) Edit(ctx context.Context, edits []Edit) error {
+	defer e.ws.Chunks.Lease()()
+	ops, err := e.planEdits(edits)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	job := e.puller.Stage(ctx, ops, 0)
+	defer job.Discard()
+	results, err := job.CheckEdit(ctx)
+	if err := cmp.Or(ctx.Err(), err, failedOps(ops, results)); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return e.do(ctx, func() error {
+		for _, x := range edits {
+			if e.reserved.Contains(x.Path) {
+				return fmt.Errorf("nothing was changed: %w", blockedError([]Blocked{{x.Path, reason.New(reason.InTransaction)}}))
+			}
+		}
+		results, e.editErr = job.CommitEdit()
+		for _, x := range edits { // Some filesystems have no events.
+			e.watch.Recheck(x.Path)
+		}
+		if err := cmp.Or(e.editErr, failedOps(ops, results)); err != nil {
+			return fmt.Errorf("not all paths were changed: %w", err)
+		}
+		return nil
+	})
+}
+
+// planEdits returns the removals, children first, followed by the installs.
+func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
+	var removals, installs []reconcile.Op
+	var blocked []Blocked
+	synced, newID := e.ws.Local.Tree(e.ws.ID), workspace.NewIDs()
+	for _, x := range edits {
+		row := synced.Lookup(x.Path)
+		if !meta.Flatten(row.Entry).SameContent(x.Old) || row.Lost() { // A later pull would undo the edit.
+			blocked = append(blocked, Blocked{x.Path, reason.New(reason.AwaitingPull)})
+		}
+		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})
+		if row.Exists() && row.Kind != value.Kind {
+			removals = append(removals, reconcile.Op{Kind: reconcile.Remove, Update: reconcile.Update{Path: x.Path, Old: row}})
+			row = reconcile.Record{}
+		}
+		if value.Exists() {
+			next := reconcile.Record{ID: cmp.Or(row.ID, newID()), Version: newID(), Entry: value}
+			installs = append(installs, reconcile.Op{Kind: reconcile.Install, Update: reconcile.Update{Path: x.Path, Old: row, New: next}})
+		}
+	}
+	slices.Reverse(removals)
+	return append(removals, installs...), cmp.Or(synced.Err(), blockedError(blocked))
+}
+
+func failedOps(ops []reconcile.Op, results []pull.Result) error {
+	var blocked []Blocked
+	for i, r := range results {
+		if r.Reason != nil {
+			blocked = append(blocked, Blocked{ops[i].Path, r.Reason})
+		}
+	}
+	return blockedError(blocked)
+}

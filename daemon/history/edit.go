@@ -1,0 +1,48 @@
+package history
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// saveChanges commits the folder's local changes, so that history preserves what a rollback replaces.
+// Without a quorum, it only queues them and reports that the rollback must be a local edit.
+func (s *Service) saveChanges(ctx context.Context, e *folder.Engine) (offline bool, err error) {
+	if e.SendsEdits() && s.quorum.Unreachable(ctx) {
+		return true, e.Capture(ctx)
+	}
+	return false, flush(ctx, e)
+}
+
+// planningView returns the history in which to plan a rollback or an undelete.
+func (s *Service) planningView(f id.Folder, r control.Rev, dryRun, offline bool) (*meta.View, error) {
+	switch {
+	case offline, dryRun && control.IsQueued(r.Number):
+		return s.queuedView(f)
+	case dryRun:
+		return s.view(control.Rev{}, f)
+	}
+	return s.machine.View(), nil
+}
+
+// editLocally changes the files on this node, and returns the public number of the resulting head.
+func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder, edits []folder.Edit) (uint64, error) {
+	if err := e.Edit(ctx, edits); err != nil {
+		return 0, control.Errorf(control.CodeFailed, "%w", err).
+			WithHint("try again later, name fewer paths, or use `lockstep restore` to copy what is available")
+	}
+	if err := e.Capture(ctx); err != nil {
+		return 0, err
+	}
+	v, err := s.queuedView(f)
+	if err != nil {
+		return 0, err
+	}
+	defer v.Close()
+	head, err := v.Head(f)
+	return publicNumber(v, f, head.Revision), err
+}

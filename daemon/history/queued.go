@@ -1,0 +1,179 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// commitGrace is how long a save is left out of history while there is a leader to commit it.
+	commitGrace = 3 * time.Second
+	// viewLifetime is how long an unused view of the queue is cached.
+	viewLifetime = 5 * time.Second
+)
+
+// view returns the history in which to resolve r. It includes the folders' queued saves, unless those
+// are about to be committed. The caller must close it.
+func (s *Service) view(r control.Rev, folders ...id.Folder) (*meta.View, error) {
+	if r.Kind == control.RevTag || r.Kind == control.RevNumber && !control.IsQueued(r.Number) {
+		return s.machine.View(), nil
+	}
+	for _, f := range folders {
+		waiting := false
+		err := s.local.Queue(f, 0, func(it local.Item) error {
+			if waiting = r.Kind == control.RevNumber || s.quorum.Leader().IsZero(); !waiting {
+				cmd, _ := propose.Decode(it.Body) // queuedView reports an error.
+				commit, ok := cmd.(meta.CommitCmd)
+				if !ok {
+					return nil
+				}
+				waiting = time.Since(commit.Saved()) > commitGrace
+			}
+			return errStop
+		})
+		if err := ignoreStop(err); err != nil {
+			return nil, err
+		}
+		if waiting {
+			return s.queuedView(slices.Compact(folders)...)
+		}
+	}
+	return s.machine.View(), nil
+}
+
+// queuedView returns the history with the folders' queued saves. The caller must close it.
+func (s *Service) queuedView(folders ...id.Folder) (*meta.View, error) {
+	key := fmt.Sprint(s.machine.AppliedIndex())
+	for _, f := range folders {
+		last, err := s.local.LastSequence(f)
+		if err != nil {
+			return nil, err
+		}
+		key += fmt.Sprintf(" %s:%d", f, last)
+	}
+	return s.cache.get(key, func() (*meta.View, error) {
+		// The queue is read first, so that a save that is committed meanwhile is not missed.
+		var queue []meta.QueuedCommit
+		for _, f := range folders {
+			err := s.local.Queue(f, 0, func(it local.Item) error {
+				cmd, err := propose.Decode(it.Body)
+				if len(meta.Edits(cmd)) > 0 {
+					queue = append(queue, meta.QueuedCommit{Sequence: it.Sequence, CommitCmd: cmd.(meta.CommitCmd)})
+				}
+				return err
+			})
+			if err != nil {
+				return nil, fmt.Errorf("read queued saves: %w", err)
+			}
+		}
+		return s.machine.ViewWith(s.self, queue)
+	})
+}
+
+// Close releases the Service's cache. Call it after the last request and before closing the stores.
+func (s *Service) Close() { s.cache.clear() }
+
+// viewCache holds the last view of the queue, because a diff or a listing can take many requests.
+type viewCache struct {
+	mu     sync.Mutex
+	key    string
+	view   *meta.View
+	expiry *time.Timer
+}
+
+func (c *viewCache) get(key string, open func() (*meta.View, error)) (*meta.View, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.key != key {
+		c.drop()
+		v, err := open()
+		if err != nil {
+			return nil, err
+		}
+		c.key, c.view, c.expiry = key, v, time.AfterFunc(viewLifetime, c.clear)
+	}
+	c.expiry.Reset(viewLifetime)
+	return c.view.Share(), nil
+}
+
+func (c *viewCache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.drop()
+}
+
+func (c *viewCache) drop() {
+	if c.view != nil {
+		c.expiry.Stop()
+		_ = c.view.Close() // Its readers have seen any error.
+		c.key, c.view = "", nil
+	}
+}
+
+// saveID returns the number by which clients know c while it is queued. It consists of the time of the
+// save in milliseconds and three digits of the sequence number, so the commit does not change it.
+func saveID(c meta.Commit) uint64 {
+	return control.FirstQueued + uint64(max(cmp.Or(c.Saved, c.Time).UnixMilli(), 0))*1000 + uint64(c.Sequence)%1000
+}
+
+// lookupSave returns the revision with the given saveID, which may have been committed since.
+func lookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err error) {
+	newest, err := v.NewestSaved(f.ID, time.UnixMilli(int64((n-control.FirstQueued)/1000+1)))
+	if err != nil {
+		return 0, err
+	}
+	err = v.Commits(f.ID, newest, 1, func(c meta.Commit) error {
+		if saveID(c) != n {
+			return nil
+		}
+		found = c.Revision
+		return errStop
+	})
+	if err == nil {
+		err = control.Errorf(control.CodeFailed, "folder %q has no save %s on this node", f.Name, control.FormatRevision(n)).
+			WithHint("it may be queued on another node, or another node committed the same change first; see `lockstep log %s`", f.Name)
+	}
+	return found, ignoreStop(err)
+}
+
+// committedUpTo returns the newest revision up to r that is not queued.
+func committedUpTo(v *meta.View, f id.Folder, r id.Revision) id.Revision {
+	if queued := v.Queued(f); len(queued) > 0 {
+		return min(r, queued[0].Revision-1)
+	}
+	return r
+}
+
+// publicNumber returns the number by which clients know r. The position of a queued revision must
+// never reach them, because another node's commit can take it.
+func publicNumber(v *meta.View, f id.Folder, r id.Revision) uint64 {
+	if n := r - committedUpTo(v, f, r); n > 0 {
+		return saveID(v.Queued(f)[n-1])
+	}
+	return uint64(r)
+}
+
+// label formats r for a message.
+func label(v *meta.View, f id.Folder, r id.Revision) string {
+	return control.FormatRevision(publicNumber(v, f, r))
+}
+
+// saveOf describes when c was saved and whether it is queued.
+func saveOf(v *meta.View, c meta.Commit) (s control.Save) {
+	if c.Time.Sub(c.SavedAt()) >= time.Second {
+		s.Saved = c.SavedAt()
+	}
+	if n := publicNumber(v, c.Folder, c.Revision); control.IsQueued(n) {
+		s.Queued = control.FormatRevision(n)
+	}
+	return s
+}

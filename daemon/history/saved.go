@@ -1,0 +1,146 @@
+package history
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// includeLateSaves advances c, the last commit up to t, to what was saved by t but committed later.
+func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) error {
+	last, err := v.NewestSaved(f, t)
+	if err != nil || last <= c.Revision {
+		return err
+	}
+	kind, err := lastKind(v, f, c.path)
+	if err != nil {
+		return err
+	}
+	if kind == meta.Dir {
+		return c.advanceDir(v, f, t, last)
+	}
+	return c.advanceFile(v, f, t, last)
+}
+
+// advanceDir stops before the first change in the directory that was saved after t.
+func (c *resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
+	for r, stopped := c.Revision+1, false; r <= last; r++ {
+		next, _, err1 := v.Commit(f, r)
+		change, err2 := lastChange(v, f, c.path, r-1, r)
+		retained, _, _, err3 := v.Retained(f, r)
+		switch err := errors.Join(err1, err2, err3); {
+		case err != nil:
+			return err
+		case change.Revision == 0 && c.path != "" && (retained || next.SavedAt().After(t)):
+		case next.SavedAt().After(t):
+			stopped = true
+		case stopped:
+			c.notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, from revision %s on; name a single file to get them",
+				label(v, f, c.Revision), label(v, f, r))
+			return nil
+		default:
+			c.Commit = next
+		}
+	}
+	return nil
+}
+
+// advanceFile selects the file's last save up to t, on any node.
+func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
+	p := c.path
+	current, _, err1 := v.At(f, p, c.Revision)
+	best, _, err2 := v.Commit(f, current.Revision)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	var tooNew meta.Entry // the file after its last change, if that was saved after t
+	for r := c.Revision + 1; r <= last; r++ {
+		next, _, err1 := v.Commit(f, r)
+		x, _, err2 := v.At(f, p, r)
+		retained, _, _, err3 := v.Retained(f, r)
+		if err := errors.Join(err1, err2, err3); err != nil {
+			return err
+		}
+		if next.SavedAt().After(t) {
+			if x.Revision == r {
+				tooNew = x.Entry
+			}
+			continue
+		}
+		switch path, err := findSave(v, p, next); {
+		case err != nil:
+			return err
+		case path == "" && !retained:
+			c.notice = "saves up to that time were pruned by the retention policy; using the last retained version"
+		case path == "", path != p && next.SavedAt().Before(best.SavedAt()):
+		case path == p && tooNew.Kind != meta.Absent && x.Entry.SameContent(tooNew): // Only its attributes are old enough.
+		default:
+			best, *c = next, resolved{Commit: next, path: path, notice: divertedNotice(p, path)}
+		}
+	}
+	return nil
+}
+
+// followSave adjusts c, which the user selected by the name that it had in the queue.
+func (c *resolved) followSave(v *meta.View) error {
+	path, err1 := findSave(v, c.path, c.Commit)
+	kind, err2 := lastKind(v, c.Folder, c.path)
+	if path != "" && kind != meta.Dir {
+		c.path, c.notice = path, divertedNotice(c.path, path)
+	}
+	if c.notice == "" && committedUpTo(v, c.Folder, c.Revision) == c.Revision {
+		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other nodes committed first", control.FormatRevision(saveID(c.Commit)), c.Revision)
+	}
+	return errors.Join(err1, err2)
+}
+
+func divertedNotice(p, actual id.Path) string {
+	if p == actual {
+		return ""
+	}
+	return fmt.Sprintf("that version of %s is in history as %s, because another node changed or moved the file first", displayPath(p), displayPath(actual))
+}
+
+// findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is
+// another path if the save became a conflict copy or followed another node's move.
+func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error) {
+	at, _, err := v.At(c.Folder, p, c.Revision)
+	if err != nil || p == "" || at.Revision == c.Revision {
+		return p, err
+	}
+	changed, _, err := v.Commit(c.Folder, at.Revision)
+	if err != nil || changed.Node == c.Node && at.Revision != 0 {
+		return "", err
+	}
+	err = v.Versions(c.Folder, "", c.Revision, c.Revision, func(x meta.Version) error {
+		if x.ID == at.ID && changed.Time.After(c.SavedAt()) {
+			found = x.Path
+			return errStop
+		}
+		if x.Path.Dir() != p.Dir() || rules.OriginalName(x.Path.Base()) != p.Base() {
+			return nil
+		}
+		// If the copy existed at the time of the save, the user edited it under its own name.
+		known, err1 := v.NewestUntil(c.Folder, c.SavedAt())
+		before, _, err2 := v.At(c.Folder, x.Path, committedUpTo(v, c.Folder, min(known, c.Revision-1)))
+		if before.Revision == 0 {
+			found = x.Path
+		}
+		return errors.Join(err1, err2)
+	})
+	return found, ignoreStop(err)
+}
+
+// entryAt returns the entry that reading x at revision r yields. The loser of a conflict that has
+// no conflict copy is readable only at its own revision.
+func entryAt(x meta.Version, r id.Revision) meta.Entry {
+	if x.Lost.Kind != meta.Absent && x.Revision == r {
+		return x.Lost
+	}
+	return x.Entry
+}
