@@ -61,7 +61,7 @@ func TestOfflineHistory(t *testing.T) {
 	runGC(t, ctx, laptop)
 	must(t, laptop.Kill())
 	must(t, laptop.Start(ctx))
-	deleted = waitSave(t, ctx, laptop, deleted.Path, "delete", "")
+	waitSave(t, ctx, laptop, "gone", "delete", "")
 	prints := func(n *harness.Node, want string, args ...string) {
 		t.Helper()
 		if got := lockstep(t, ctx, n, 0, args...).Stdout; !strings.Contains(got, want) {
@@ -84,6 +84,7 @@ func TestOfflineHistory(t *testing.T) {
 	checkFails(t, ctx, laptop, 1, []string{"no revision"}, "diff", fmt.Sprintf("%s@%d", folderName, head+1))
 	checkFails(t, ctx, desktop, 1, []string{"no save"}, "cat", good[0])
 
+	time.Sleep(time.Until(deleted.Time.Add(time.Second))) // A shorter delay is not shown in the log.
 	laptop.Heal()
 	lockstep(t, ctx, laptop, 0, "wait", folderName)
 	waitIdle(t, ctx, c)
@@ -167,6 +168,7 @@ func TestOfflineRollbackChangesNothingIfItCannotFinish(t *testing.T) {
 	writeFile(t, desktop, "missed", []byte("never on the laptop"))
 	lockstep(t, ctx, desktop, 0, "tag", "then", folderName+"@head")
 	writeFile(t, desktop, "missed", []byte("second"))
+	must(t, os.Remove(treePath(desktop, "d/b")))
 	lockstep(t, ctx, desktop, 0, "wait", folderName)
 	lockstep(t, ctx, laptop, 0, "status", "--linearizable")
 	lockstep(t, ctx, laptop, 0, "folder", "resume", folderName)
@@ -183,7 +185,6 @@ func TestOfflineRollbackChangesNothingIfItCannotFinish(t *testing.T) {
 		}
 	}
 	writeFile(t, laptop, "d/a", []byte("second"))
-	must(t, os.Remove(treePath(laptop, "d/b")))
 	refused("", "no online node has its content")
 
 	// An ignored file is not in history.

@@ -121,7 +121,7 @@ func FuzzCursor(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if r2, p2, err := parseCursor(formatCursor(id.Revision(r.Number), p)); err != nil || r2.Number != r.Number || p2 != p {
+		if r2, p2, err := parseCursor(formatCursor(r.Number, p)); err != nil || r2.Number != r.Number || p2 != p {
 			t.Fatalf("%q does not survive a round trip: %v", s, err)
 		}
 	})

@@ -250,8 +250,10 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 	}
 	entries := v.Entries(f)
 	return v.Compare(f, p, target, head, func(then, now meta.Version) error {
-		if then.Entry.Kind == meta.Absent && entries.At(now.ID, target).State == entry.Forgotten || entries.Err() != nil {
-			return entries.Err() // The file existed then, although it was not synced.
+		// A file stays if it existed at the target, but history does not have it.
+		old := entries.At(now.ID, target)
+		if then.Purged || then.Entry.Kind == meta.Absent && old.State == entry.Forgotten || entries.Err() != nil {
+			return entries.Err()
 		}
 		return report(then.Path, now.Entry, then.Entry)
 	})
