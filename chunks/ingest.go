@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"sync"
-	"time"
 
 	"github.com/zeebo/blake3"
 	"golang.org/x/sync/errgroup"
@@ -237,43 +236,6 @@ func (in *ingester) importRecords(ctx context.Context, b []byte) (n int, err err
 		return 0, fmt.Errorf("import: %w", err)
 	}
 	return n, in.writer.flush(ctx, in.folder, t)
-}
-
-// ensureStored implements Store.EnsureStored.
-func (in *ingester) ensureStored(ctx context.Context, ids []id.Digest, limit time.Duration, checkSpace func() error) (stored []bool, err error) {
-	for end := time.Now().Add(limit); len(stored) < len(ids) && (len(stored) == 0 || time.Now().Before(end)); {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		k := key{Chunk, ids[len(stored)]}
-		ok, err := in.stored(ctx, k)
-		if err == nil && !ok {
-			ok, err = in.packLocated(ctx, k, checkSpace)
-		}
-		if err != nil {
-			return nil, err
-		}
-		stored = append(stored, ok)
-	}
-	return stored, in.writer.sync(ctx)
-}
-
-// packLocated copies a chunk from a working file into a pack. It returns false if no file
-// contains the chunk or there is no space.
-func (in *ingester) packLocated(ctx context.Context, k key, checkSpace func() error) (bool, error) {
-	if checkSpace == nil || !in.objects.has(k) || checkSpace() != nil {
-		return false, nil
-	}
-	buf := getBuf(MaxChunk)
-	defer putBuf(buf)
-	data, err := in.objects.get(ctx, k, *buf)
-	if errors.Is(err, ErrMissing) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	return true, in.put(ctx, k, data)
 }
 
 // packFile implements Store.PackFile.

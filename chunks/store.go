@@ -10,7 +10,6 @@ import (
 	"os"
 	"runtime"
 	"sync"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -266,14 +265,24 @@ func (s *Store) Import(ctx context.Context, b []byte) (n int, err error) {
 	return s.ingester.importRecords(ctx, b)
 }
 
-// EnsureStored reports for each chunk whether a pack or clone has a verified,
-// durable copy that another node may rely on. It stops once the time limit has
-// passed, so the result covers a prefix of ids with at least one element.
-//
-// A chunk that exists only in working files is packed first, provided that
-// checkSpace is not nil and returns nil.
-func (s *Store) EnsureStored(ctx context.Context, ids []id.Digest, limit time.Duration, checkSpace func() error) ([]bool, error) {
-	return s.ingester.ensureStored(ctx, ids, limit, checkSpace)
+// EnsureStored packs chunk d from a working file, which it reads through r, unless a pack or clone has
+// a verified copy. It returns ErrMissing if there is no local copy. The chunk is durable after Sync.
+// If space is low, it returns ErrNoSpace instead, to leave room for new changes.
+func (s *Store) EnsureStored(ctx context.Context, d id.Digest, r *Reader) error {
+	k := key{Chunk, d}
+	if ok, err := s.ingester.stored(ctx, k); ok || err != nil {
+		return err
+	}
+	if s.Space().Low {
+		return ErrNoSpace
+	}
+	buf := getBuf(MaxChunk)
+	defer putBuf(buf)
+	data, err := r.Get(ctx, d, Chunk, *buf)
+	if err != nil {
+		return err
+	}
+	return s.ingester.put(ctx, k, data)
 }
 
 // Sync makes all completed writes durable. Concurrent callers share one round of

@@ -350,6 +350,9 @@ Settings shared by all nodes:
   retention=all|RULES
       Keep every revision (the default), or only those that RULES select. See
       "lockstep folder retention --help".
+  copies=N
+      Store every retained version on at least N nodes or buckets. The default
+      is 2, or 1 on a single node. An empty value restores the default.
   xattrs=false|true
       Sync extended attributes, such as tags. ACLs stay on their machine.
   owners=false|true
@@ -367,12 +370,10 @@ Settings for this node only:
       patterns. "!" excludes, and the last match wins. Excluded files stay on
       disk; once the command returns, deleting them does not affect other
       nodes. An empty value syncs everything.
-  history=full|thin
-      With thin, save space by leaving old versions to nodes with full history
-      and by not storing a second copy of current files. This needs such a
-      node, or the folder and the node's home directory on the same XFS or
-      Btrfs filesystem. --accept-loss lifts that requirement, but versions that
-      you overwrite or delete may then be lost permanently.
+  history=auto|full|thin
+      With auto (the default), store the folder's whole history here if that is
+      needed for "copies". With full, always store it. With thin, leave it to
+      other nodes and buckets.
   privileged=false|true
       Apply the owners and privileged extended attributes that the folder
       syncs, and send changes to them. The daemon must run as root. With
@@ -386,7 +387,7 @@ Settings for this node only:
 			return runFolderSet(cmd.Context(), a, args[0], args[1:], acceptLoss)
 		},
 	}
-	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "allow history=thin even if old versions may be lost")
+	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "has no effect; history=thin never discards the last copy")
 	return c
 }
 

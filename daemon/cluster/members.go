@@ -25,9 +25,8 @@ type Members struct {
 	machine *meta.Machine
 	local   *local.DB
 
-	Disconnect func(id.Node)         // closes the connections to a removed member
-	OnChange   func()                // called after the membership changes
-	OnLeave    func([]id.Node) error // called with the removed members before the change is saved
+	Disconnect func(id.Node) // closes the connections to a removed member
+	OnChange   func()        // called after the membership changes
 
 	mu    sync.RWMutex // guards the fields below
 	nodes map[id.Node]meta.NodeRecord
@@ -60,7 +59,6 @@ func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeR
 		self: self, machine: m, local: l,
 		Disconnect: func(id.Node) {},
 		OnChange:   func() {},
-		OnLeave:    func([]id.Node) error { return nil },
 		nodes:      make(map[id.Node]meta.NodeRecord),
 		introduced: make(map[id.Node]introduction),
 	}
@@ -178,9 +176,6 @@ func (m *Members) Refresh() error {
 	}
 	if same {
 		return nil
-	}
-	if err := m.OnLeave(removed); err != nil {
-		return err
 	}
 	m.OnChange()
 	data, err := json.Marshal(SavedMembers{Index: index, Nodes: records})

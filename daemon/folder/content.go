@@ -15,9 +15,6 @@ import (
 // Content returns the folder's files as a source of committed content.
 func (e *Engine) Content() content.Files { return content.NewFiles(e.ws, e.do) }
 
-// Replicator returns the component that stores the versions of nodes that leave.
-func (e *Engine) Replicator() *content.Replicator { return e.replicator }
-
 // OpenLocation opens a file so that the chunk store can read from it.
 func (e *Engine) OpenLocation(p id.Path) (chunks.LocationFile, error) {
 	return e.packer.OpenLocation(p)
@@ -30,9 +27,6 @@ func (e *Engine) Verify(ctx context.Context, o integrity.VerifyOptions) error {
 
 // Thin returns Options.Thin.
 func (e *Engine) Thin() bool { return e.opts.Thin }
-
-// Lossy returns Options.Lossy.
-func (e *Engine) Lossy() bool { return e.opts.Lossy }
 
 // Whole reports whether this node syncs all paths of the folder.
 func (e *Engine) Whole() bool { return e.opts.Only == nil }

@@ -95,8 +95,8 @@ type Options struct {
 	// Paused stops syncing. OnDisk is then the revision that was applied before.
 	Paused bool
 	OnDisk id.Revision
-	// Thin and Lossy are the folder's history settings. See docs/thin.md.
-	Thin, Lossy bool
+	// Thin is true for history=thin.
+	Thin bool
 	// SharedAttrs and Privileged are described at workspace.Workspace.
 	SharedAttrs attrs.Scope
 	Privileged  bool
@@ -148,9 +148,8 @@ type Engine struct {
 	board    *board
 	requests chan request
 
-	packer     *content.Packer
-	replicator *content.Replicator
-	checker    *integrity.Checker
+	packer  *content.Packer
+	checker *integrity.Checker
 
 	transactions *Transactions
 
@@ -185,7 +184,7 @@ func New(o Options) *Engine {
 		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
 	})
-	e.packer, e.replicator = content.NewPacker(ws, e.do, o.Thin, e.upload), content.NewReplicator(ws, o.Peers)
+	e.packer = content.NewPacker(ws, e.do, o.Thin, e.upload)
 	e.checker = integrity.New(ws, integrity.Options{Peers: o.Peers, Do: e.do, Stopped: e.Stopped, Reinstall: e.reinstall})
 	index := watcherIndex{ws, o.Only, e.board}
 	e.watch = watcher.New(watcher.Options{
@@ -233,7 +232,7 @@ func (e *Engine) run(ctx context.Context) error {
 	if err := e.checker.Load(); err != nil {
 		return err
 	}
-	components := []func(context.Context) error{e.packer.Run, e.replicator.Run}
+	components := []func(context.Context) error{e.packer.Run}
 	if e.opts.Paused {
 		components = append(components, e.serveWhilePaused)
 	} else {

@@ -231,7 +231,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
 		Room: m.opts.Home.CheckSpace, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
-		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin, Lossy: set.Lossy,
+		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		Upload: func() content.Upload {
 			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}

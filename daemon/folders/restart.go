@@ -69,9 +69,6 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 		return m.updateOnly(ctx, f, cause, old, next)
 	}
 	return m.restart(f, cause, func() error {
-		if err := m.scheduleRepack(f, old, next); err != nil {
-			return err
-		}
 		b := m.opts.Local.NewBatch()
 		b.SetSettings(f, next)
 		return b.Commit(true)
@@ -114,15 +111,6 @@ func (m *Manager) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
 	return s, err
 }
 
-// scheduleRepack schedules packing of the data that thin history left out, if the new settings
-// need it.
-func (m *Manager) scheduleRepack(f id.Folder, old, next local.Settings) error {
-	if old.History == next.History && old.Lossy == next.Lossy || next.Lossy || old.History != HistoryThin {
-		return nil
-	}
-	return m.opts.Local.RequestReplication(f, m.opts.Self)
-}
-
 // updateOnly applies settings whose "only" patterns changed. The old engine first queues
 // pending local changes. The new engine then updates the index.
 // The caller must hold changeMu.
@@ -138,7 +126,7 @@ func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old,
 	}
 	return m.restart(f, cause, func() error {
 		mapping, _, err := m.opts.Local.Folder(f)
-		if err = errors.Join(err, m.scheduleRepack(f, old, next)); err != nil {
+		if err != nil {
 			return err
 		}
 		b := m.opts.Local.NewBatch()

@@ -29,10 +29,8 @@ type ServiceOptions struct {
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Raft     *raftnode.Node
-	// CheckThin returns an error if thin history would be unsafe for the folder.
-	CheckThin func(context.Context, id.Folder) error
-	// WaitPacked waits until the folder's latest versions are stored in packs.
-	WaitPacked func(context.Context, id.Folder) error
+	// Detach waits briefly for the folder's keepers, and reports whether enough of them hold all of it.
+	Detach func(context.Context, id.Folder) (bool, error)
 	// WaitError converts an error from waiting for an engine to an API error.
 	WaitError func(id.Folder, *folder.Engine, error) error
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -47,6 +48,7 @@ var settings = []setting{
 	{key: "conflicts", values: "copy|history", check: oneOf("copy", "history"), defaultValue: "copy"},
 	{key: meta.OptionMerge, values: "none|text", check: oneOf("none", meta.MergeText), defaultValue: "none"},
 	{key: retention.Option, values: "all|RULES, such as all=30d,daily=1y", normalize: normalizeRetention, defaultValue: retention.Everything},
+	{key: meta.OptionCopies, values: "a number from 1 to 256", check: validCopies},
 	{key: keyXattrs, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
 	{key: keyOwners, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
 	{
@@ -60,13 +62,8 @@ var settings = []setting{
 		put: func(s *local.Settings, v string) { s.Only = v },
 	},
 	{
-		key: keyHistory, values: "full|thin", check: oneOf("full", HistoryThin), defaultValue: "full",
-		get: func(s local.Settings) string {
-			if s.Lossy {
-				return s.History + " --accept-loss"
-			}
-			return s.History
-		},
+		key: keyHistory, values: "auto|full|thin", check: oneOf("auto", "full", HistoryThin), defaultValue: "auto",
+		get: func(s local.Settings) string { return s.History },
 		put: func(s *local.Settings, v string) { s.History = v },
 	},
 	{
@@ -74,6 +71,24 @@ var settings = []setting{
 		get: func(s local.Settings) string { return s.Privileged },
 		put: func(s *local.Settings, v string) { s.Privileged = v },
 	},
+}
+
+// validCopies also accepts an empty value, which restores the default.
+func validCopies(v string) bool {
+	n, err := strconv.Atoi(v)
+	return v == "" || err == nil && n >= 1 && n <= meta.MaxCopies
+}
+
+// Offer returns this node's offer to keep the history of f, and whether it syncs only part of f.
+func (m *Manager) Offer(f id.Folder) (offer meta.Offer, partial bool) {
+	set, err := m.opts.Local.Settings(f)
+	switch {
+	case err != nil || m.Engine(f) == nil || set.History == HistoryThin:
+		return meta.OfferNone, false
+	case set.History == "":
+		return meta.OfferAuto, set.Only != ""
+	}
+	return meta.OfferFull, set.Only != ""
 }
 
 // keyOnly is the setting that selects the paths a node syncs.
@@ -208,11 +223,6 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 	if r.AcceptLoss && own[keyHistory] != HistoryThin {
 		return res, control.Errorf(control.CodeUsage, "set folder: --accept-loss requires history=thin")
 	}
-	if own[keyHistory] == HistoryThin && !r.AcceptLoss {
-		if err := s.opts.CheckThin(ctx, rec.ID); err != nil {
-			return res, err
-		}
-	}
 	if len(replicated) > 0 {
 		if err := s.setOptions(ctx, rec, replicated); err != nil {
 			return res, err
@@ -220,24 +230,12 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 	}
 	if len(own) > 0 {
 		if err := s.manager.updateSettings(ctx, rec.ID, errSettingsChanged, func(st *local.Settings) {
-			if _, ok := own[keyHistory]; ok {
-				st.Lossy = r.AcceptLoss
-			}
 			applySettings(st, own)
 		}); err != nil {
 			if errors.Is(err, folder.ErrPaused) {
 				return res, PausedError("set folder", r.Name)
 			}
 			return res, control.Errorf(control.CodeFailed, "set folder: %w", err)
-		}
-		if history, ok := own[keyHistory]; ok && !r.AcceptLoss {
-			if e := s.manager.Engine(rec.ID); e != nil {
-				e.Replicator().Wake() // retry now if an earlier attempt failed
-			}
-			if err := s.opts.WaitPacked(ctx, rec.ID); err != nil {
-				return res, control.Errorf(control.CodeFailed, "set folder: history=%s is set, but the latest versions are not all stored yet: %w", history, err).
-					WithHint("storing continues in the background; files you overwrite before `lockstep status` shows it finished may be missing from history")
-			}
 		}
 		if only, ok := own[keyOnly]; ok {
 			if err := s.manager.waitReconciled(ctx, rec.ID); err != nil && only != "*" {
@@ -282,5 +280,8 @@ func (s *Service) settingsOf(f id.Folder) (res control.FolderSettings, err error
 		}
 		own = &st
 	}
-	return control.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(rec.Options, own)}, nil
+	replication, err := v.Replication(f)
+	options := map[string]string{meta.OptionCopies: strconv.Itoa(replication.Copies)}
+	maps.Copy(options, rec.Options)
+	return control.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(options, own)}, err
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/liveset"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
-	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -44,7 +43,6 @@ type Options struct {
 	Members  *cluster.Members
 	Peers    *peers.Peers
 	Folders  *folders.Manager
-	Thin     *thin.Manager
 	Marker   *Marker
 	Pruner   *Pruner
 	Usage    *Usage
@@ -64,7 +62,6 @@ type Collector struct {
 	members  *cluster.Members
 	peers    *peers.Peers
 	folders  *folders.Manager
-	thin     *thin.Manager
 	marker   *Marker
 	pruner   *Pruner
 	usage    *Usage
@@ -84,7 +81,6 @@ func New(o Options) *Collector {
 		members:  o.Members,
 		peers:    o.Peers,
 		folders:  o.Folders,
-		thin:     o.Thin,
 		marker:   o.Marker,
 		pruner:   o.Pruner,
 		usage:    o.Usage,
@@ -107,7 +103,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 		return res, err
 	}
 	if !r.DryRun {
-		if _, err := c.thin.UpdateClones(ctx); err != nil {
+		if _, err := c.updateClones(ctx); err != nil {
 			if ctx.Err() != nil {
 				return res, context.Cause(ctx)
 			}
@@ -153,7 +149,6 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 	if err := c.marker.CheckReady(ctx); err != nil {
 		return stats, nil, err
 	}
-	endEviction := func() {}
 	resumeRepair := func() {}
 	defer func() { resumeRepair() }()
 	var leaseErr error
@@ -161,22 +156,18 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
 			resumeRepair = c.repairer.Pause()
 		}
-		eviction := c.thin.StartEviction(ctx, r.DryRun)
-		endEviction = eviction.Done
+		exempt := liveset.Exemptions{}
 		if r.Ended {
-			if err := c.exemptRemoved(eviction.Exemptions); err != nil {
+			if err := c.exemptRemoved(exempt); err != nil {
 				return err
 			}
 		}
 		if r.DryRun {
-			if err := c.exemptPrunable(ctx, eviction.Exemptions); err != nil {
+			if err := c.exemptPrunable(ctx, exempt); err != nil {
 				return err
 			}
 		}
-		err := c.marker.Mark(ctx, live, eviction.Exemptions)
-		if err == nil {
-			err = eviction.MarkUnreplicated(ctx, live)
-		}
+		err := c.marker.Mark(ctx, live, exempt)
 		lost = live.Lost()
 		if err != nil || r.DryRun {
 			return err
@@ -184,12 +175,11 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 		leaseErr = c.checkPeerLeases(ctx) // after marking, so that it covers every prune the mark saw
 		return leaseErr
 	}})
-	endEviction()
 	if leaseErr != nil {
 		return stats, nil, leaseErr
 	}
 	if err == nil && !r.DryRun {
-		err = c.thin.Collected()
+		err = c.collected()
 		c.log.Info("garbage collection finished", "objects", stats.Objects, "freed", stats.Freed, "kept", stats.Remaining, "needed", stats.Live)
 	}
 	return stats, lost, err

@@ -16,7 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
-	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -182,7 +181,6 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 			}
 			collector := New(Options{
 				Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Log: discard,
-				Thin: thin.New(thin.Options{Machine: fx.Machine, Local: fx.Local, Members: fx.Members, Folders: fx.Folders}),
 			})
 			_, _, err := collector.collect(t.Context(), control.GCRequest{})
 			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {

@@ -146,8 +146,8 @@ func (c *Collector) thinLoop(ctx context.Context) error {
 
 // compactThin updates clones and then frees pack data that clones or keepers also store.
 func (c *Collector) compactThin(ctx context.Context) error {
-	_, terr := c.thin.UpdateClones(ctx)
-	due, err := c.thin.CollectionDue()
+	_, terr := c.updateClones(ctx)
+	due, err := c.collectionDue()
 	if due {
 		if _, _, err = c.collect(ctx, control.GCRequest{}); err != nil {
 			err = fmt.Errorf("collect garbage of thin folders: %w", err)

@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
-	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -143,15 +142,18 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 // missingHint suggests where to find the content of a version that author committed.
 func (s *Service) missingHint(v *meta.View, f meta.Folder, author id.Node) string {
 	name := s.members.Name(author)
-	offline := thin.OfflineKeepers(s.members, s.peers)
-	lossy, _ := thin.AcceptsLoss(v, f, author) // on error, fall back to a less specific hint
+	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint
+	var offline []string
+	for _, k := range keepers {
+		if k.Watermark > 0 && k.Writer != author && !s.peers.Online(k.Writer) {
+			offline = append(offline, s.members.Name(k.Writer))
+		}
+	}
 	switch {
-	case thin.EverThin(f) && len(offline) > 0:
-		return fmt.Sprintf("%s committed this version, but it may now be stored only on a member with history=full; start %s and try again", name, strings.Join(offline, " or "))
+	case len(offline) > 0:
+		return fmt.Sprintf("%s committed this version, but it may now be stored only on a keeper; start %s and try again", name, strings.Join(offline, " or "))
 	case !s.members.IsMember(author) && author != s.self:
 		return fmt.Sprintf("%s committed this version but is no longer a member", name)
-	case lossy:
-		return fmt.Sprintf("%s committed this version and may have discarded it because of history=thin --accept-loss", name)
 	case author == s.self:
 		return "this node committed this version; run `lockstep verify` to check for corruption"
 	case s.peers.Online(author):

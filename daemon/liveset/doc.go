@@ -11,8 +11,4 @@
 // [Mark] skips the old versions of thin folders. [MarkUnreplicated] then marks
 // their manifests, asks peers about each chunk that is still unmarked, and marks
 // the chunks that no peer promises to store.
-//
-// [Promises] ensures that a node never promises a chunk while it may be evicting
-// it. Each eviction therefore happens after the promise it relies on, so members
-// cannot rely on each other in a cycle and the last one still has the chunk.
 package liveset

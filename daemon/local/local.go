@@ -27,8 +27,6 @@ type DB struct {
 	// missingDirs has the keys that were not found since the last batch.
 	dirs, missingDirs atomic.Pointer[sync.Map]
 
-	replicationMu sync.Mutex // serializes changes to replication requests
-
 	dirtyMu  sync.Mutex
 	dirty    dirtyFolders
 	lastUndo atomic.Uint64 // orders the undo log

@@ -14,10 +14,8 @@ type Settings struct {
 	Mode string `json:"mode,omitempty"`
 	// Only has the patterns of the paths to sync, or is "" for all.
 	Only string `json:"only,omitempty"`
-	// History is "thin", or "" for full history.
+	// History is "full", "thin", or "" for auto.
 	History string `json:"history,omitempty"`
-	// Lossy allows a version to be lost when the only file that holds it is overwritten.
-	Lossy bool `json:"lossy,omitempty"`
 	// Privileged is "true" if this node applies owners and privileged extended attributes.
 	Privileged string `json:"privileged,omitempty"`
 	// Paused stops syncing. OnDisk is the revision that had been applied by then.

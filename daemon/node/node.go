@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
+	"github.com/lockstep-sync/lockstep/daemon/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/memory"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
@@ -30,7 +31,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
-	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -92,8 +92,7 @@ type node struct {
 	history   *history.Service
 	conflicts *history.ConflictService
 	leases    *history.Leases
-	thin      *thin.Manager
-	drainer   *thin.Drainer
+	keepers   *keeper.Service
 	clock     *gc.Clock
 	collector *gc.Collector
 	pruner    *gc.Pruner
@@ -237,6 +236,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.proposer.Run,
 		n.detector.Run,
 		n.admission.Run,
+		n.keepers.Run,
 		n.introducer.Run,
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)

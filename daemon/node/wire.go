@@ -18,12 +18,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/gc"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
-	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -62,8 +62,6 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 		return err
 	}
 	n.members.Disconnect = n.forgetMember
-	// The first refresh may find removed members before peers and folders exist.
-	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft
 	if err := n.members.Refresh(); err != nil {
 		return err
 	}
@@ -169,7 +167,12 @@ func (n *node) wireFolders() error {
 	n.folders = folders.NewManager(folders.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
-		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, Changed: n.changes.Notify,
+		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve,
+		Changed: func() { n.changes.Notify(); n.keepers.Wake() },
+	})
+	n.keepers = keeper.New(keeper.Options{
+		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,
+		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Uptime: n.memberUptime, Log: n.log,
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()
@@ -179,21 +182,13 @@ func (n *node) wireFolders() error {
 func (n *node) wireStorage() (err error) {
 	puller := history.NewPuller(n.members, n.quorum, n.peers)
 	n.leases = history.NewLeases(n.machine, n.chunks, n.raft)
-	n.thin = thin.New(thin.Options{
-		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members,
-		Quorum: n.quorum, Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Log: n.log,
-	})
-	n.drainer = thin.NewDrainer(thin.DrainerOptions{
-		Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Folders: n.folders,
-	})
-	n.members.OnLeave = n.drainer.MembersLeft
 	marker := gc.NewMarker(gc.MarkerOptions{
 		ClusterID: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local,
 		WaitReady: n.folders.WaitReady, Fatal: n.fatal, Log: n.log,
 	})
 	n.repairer = scrub.NewRepairer(scrub.RepairerOptions{
 		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
-		Marker: marker, Changed: n.changes.Notify, Log: n.log,
+		Marker: marker, Changed: n.changes.Notify, Lost: func() { n.keepers.Void(n.self) }, Log: n.log,
 	})
 	if n.scrubber, err = scrub.New(n.scrubOptions()); err != nil {
 		return err
@@ -205,7 +200,7 @@ func (n *node) wireStorage() (err error) {
 	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders)
 	n.collector = gc.New(gc.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
-		Peers: n.peers, Folders: n.folders, Thin: n.thin, Marker: marker, Pruner: n.pruner,
+		Peers: n.peers, Folders: n.folders, Marker: marker, Pruner: n.pruner,
 		Usage: n.usage, Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
 	})
 	n.history = history.New(history.Options{
@@ -270,7 +265,7 @@ func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector,
-		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
+		Keeper: n.keepers, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
 	}
 }
 
@@ -287,7 +282,7 @@ func (n *node) memberUptime(m id.Node) int {
 func (n *node) folderService() *folders.Service {
 	return folders.NewService(n.folders, folders.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
-		CheckThin: n.thin.CheckSupported, WaitPacked: n.drainer.WaitPacked, WaitError: n.waiter.WaitError,
+		Detach: n.keepers.Detach, WaitError: n.waiter.WaitError,
 	})
 }
 
@@ -297,7 +292,7 @@ func (n *node) api() control.Service {
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
 		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
-		AnyThin: n.thin.UsedInCluster, FetchOldVersions: n.thin.OldVersions, Drain: n.drainer.Drain,
+		Keepers: n.keepers,
 	})
 	return &api.Service{
 		FolderService:   folderService,

@@ -18,9 +18,8 @@ const (
 	proposePath   = "/v1/propose"
 	heartbeatPath = "/v1/heartbeat"
 	hasPath       = "/v1/has"
-	retainPath    = "/v1/keeps"
 	readsPath     = "/v1/reads"
-	drainPath     = "/v1/inherit"
+	catchUpPath   = "/v1/catchup"
 )
 
 // ErrStatus means that a peer responded with an HTTP error status.

@@ -53,23 +53,17 @@
 //
 // /v1/heartbeat carries a [Heartbeat] as JSON in each direction.
 //
-// /v1/keeps asks the peer to store chunks durably for as long as history has the
-// versions up to a revision. With the query flag "look", it stores nothing new.
-//
-//	request:  folder[16] revision[8], then for each chunk: id[32]
-//	response: one byte per chunk, 1 if retained; may stop after the first chunk
-//
 // /v1/reads asks whether the peer is reading history pruned up to a log index.
 // Unsure is 1 if the peer has not applied that index yet. Revision 0 is a backup.
 //
 //	request:  index[8]
 //	response: empty, or folder[16] revision[8] unsure[1]
 //
-// /v1/inherit asks the peer to store current versions before a node is removed.
-// Step 1 starts on the peer's share, 2 starts on all its folders, and 0 polls.
+// /v1/catchup waits until the peer's keepers have caught up with a log index.
+// A zero folder means all folders.
 //
-//	request:  node[32] step[1]
-//	response: done[1]
+//	request:  folder[16] index[8]
+//	response: empty
 //
 // # Limits
 //

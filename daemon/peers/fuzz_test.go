@@ -18,7 +18,7 @@ type fullBackend struct{ *fakeBackend }
 
 func (fullBackend) Holds(want []Want) []bool { return make([]bool, len(want)) }
 
-func (fullBackend) Drain(context.Context, id.Node, DrainStep) (bool, error) { return true, nil }
+func (fullBackend) CatchUp(context.Context, id.Folder, uint64) error { return nil }
 
 func (fullBackend) ReadsPruned(context.Context, uint64) (Read, bool, error) {
 	return Read{}, true, nil
@@ -48,7 +48,7 @@ func FuzzExchanges(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := New(Options{Transport: carrier, Backend: fullBackend{new(fakeBackend)}, Members: m})
 		ctx := context.WithValue(t.Context(), nodeKey{}, other)
-		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveHas, p.serveReads, p.serveDrain} {
+		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveHas, p.serveReads, p.serveCatchUp} {
 			serve(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/?folder="+id.Folder{7}.String(), bytes.NewReader(b)))
 		}
 		p.streams = new(http.Transport)
@@ -56,15 +56,10 @@ func FuzzExchanges(f *testing.F) {
 		if has, err := p.Has(ctx, other, want); err == nil && len(has) != len(want) {
 			t.Errorf("Has = %v, want %d results", has, len(want))
 		}
-		if retained, err := p.Retain(ctx, other, id.Folder{7}, 1, []id.Digest{{1}, {2}}, false); err == nil && (len(retained) == 0 || len(retained) > 2) {
-			t.Errorf("got %v, want 1 or 2 retention results", retained)
-		}
 		if _, reads, err := p.ReadsPruned(ctx, other, 1); err == nil && reads != (len(b) == readLen) {
 			t.Errorf("reading = %v for a response of %d bytes", reads, len(b))
 		}
-		if done, err := p.Drain(ctx, other, id.Node{2}, DrainPoll); err == nil && done != bytes.Equal(b, []byte{1}) {
-			t.Errorf("done = %v for response %x", done, b)
-		}
+		_ = p.CatchUp(ctx, other, id.Folder{7}, 1)
 		_, _ = p.ListMembers(ctx, other)
 		_, _ = p.sendState(ctx, other)
 		_, _, _ = p.proposeTo(ctx, other, id.Folder{7}, nil)

@@ -48,9 +48,8 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+heartbeatPath, p.serveHeartbeat)
 	mux.HandleFunc("POST "+membersPath, p.serveMembers)
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
-	mux.HandleFunc("POST "+retainPath, p.serveRetain)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)
-	mux.HandleFunc("POST "+drainPath, p.serveDrain)
+	mux.HandleFunc("POST "+catchUpPath, p.serveCatchUp)
 	s := &http.Server{
 		Handler:           p.admit(mux),
 		ReadHeaderTimeout: requestTimeout,

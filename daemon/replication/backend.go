@@ -32,9 +32,8 @@ type Backend struct {
 	Folders  *folders.Manager
 	Detector *recovery.Detector
 
-	// Requests about thin history, draining, leases and members go to the components that own that state.
-	peers.Retainer
-	peers.Drainer
+	// Requests about keepers, leases and members go to the components that own that state.
+	peers.Keeper
 	peers.HistoryReader
 	peers.MemberLister
 }

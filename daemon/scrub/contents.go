@@ -15,7 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
-	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -29,7 +28,7 @@ type contentCheck struct {
 	v              *verification
 	f              meta.Folder
 	view           *meta.View
-	evicted        bool // this node may have evicted its own old versions
+	replication    meta.Replication
 	seen           map[id.Digest]bool
 	batch          []missingObject
 	authors        map[id.Node]*meta.NodeRecord // nil for former members
@@ -47,7 +46,7 @@ type incomplete struct {
 	path   id.Path
 	rev    id.Revision
 	author id.Node
-	own    bool // this node committed the content, so it should have all of it
+	own    bool // this node should have all of the content
 
 	source   id.Node          // a peer that has one of the missing objects
 	answered map[id.Node]bool // if some object was on no peer, the peers that answered; otherwise nil
@@ -68,9 +67,9 @@ type repairItem struct {
 }
 
 func newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
-	evicted, err := thin.MayHaveEvicted(view, f, v.s.self)
+	replication, err := view.Replication(f.ID)
 	return &contentCheck{
-		v: v, f: f, view: view, evicted: evicted, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
+		v: v, f: f, view: view, replication: replication, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
 		remote: make(map[id.Node]int), offline: make(map[id.Node]int), unresponsive: make(map[id.Node]bool),
 	}, err
 }
@@ -105,11 +104,22 @@ func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err er
 	return err
 }
 
+// acceptedLoss reports whether a member used history=thin --accept-loss for f in home format 1, where
+// that could discard the last copy of a version.
+func acceptedLoss(f meta.Folder) bool {
+	for key, value := range f.Options {
+		if strings.HasPrefix(key, "thin.") && strings.HasSuffix(value, " loses") {
+			return true
+		}
+	}
+	return false
+}
+
 // CheckRestorable returns an error if rolling p back to target needs content that was discarded
 // under --accept-loss. No node could sync the resulting head. Content that an offline member
 // may have counts as available.
 func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
-	if !thin.EverLossy(f) {
+	if !acceptedLoss(f) {
 		return nil
 	}
 	c, err := newContentCheck(&verification{s: s, repairBatch: math.MaxInt}, view, f)
@@ -225,8 +235,10 @@ func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete,
 		return nil, err
 	}
 	own, err := c.view.SameNode(c.v.s.self, commit.Node)
-	// The author of a rename or rollback need not have the content, nor need a thin node.
-	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.evicted
+	// An author needs the content only until a keeper has it, and not for a rename or rollback.
+	at := meta.Position{Revision: x.Revision, ID: x.ID}
+	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Covered(at, 1) && !acceptedLoss(c.f)
+	own = own || c.replication.Keeper(c.v.s.self).Holds(at)
 	return &incomplete{file: folder.FileOf(e), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
 }
 
@@ -306,14 +318,14 @@ func (c *contentCheck) classify(l *incomplete) error {
 			c.offline[author.ID]++
 			return nil
 		}
-		if m, ok := c.unansweredPeer(answered); ok && thin.EverThin(c.f) { // that peer may store what the author evicted
+		if m, ok := c.unansweredKeeper(l); ok {
 			c.offline[m]++
 			return nil
 		}
-		if lost, err := thin.AcceptsLoss(c.view, c.f, l.author); lost || err != nil {
+		if acceptedLoss(c.f) {
 			c.v.res.Abandoned++
 			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
-			return err // the user accepted this loss
+			return nil
 		}
 		fallthrough
 	default:
@@ -322,11 +334,11 @@ func (c *contentCheck) classify(l *incomplete) error {
 	return nil
 }
 
-// unansweredPeer returns a peer that is not in answered.
-func (c *contentCheck) unansweredPeer(answered map[id.Node]bool) (id.Node, bool) {
-	for _, m := range c.v.s.members.Records() {
-		if m.ID != c.v.s.self && !answered[m.ID] {
-			return m.ID, true
+// unansweredKeeper returns a peer that has not answered and whose watermark has reached l.
+func (c *contentCheck) unansweredKeeper(l *incomplete) (id.Node, bool) {
+	for _, k := range c.replication.Keepers {
+		if k.Writer != c.v.s.self && k.Watermark >= l.rev && !l.answered[k.Writer] {
+			return k.Writer, true
 		}
 	}
 	return id.Node{}, false

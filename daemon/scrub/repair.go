@@ -52,7 +52,9 @@ type RepairerOptions struct {
 	Folders *folders.Manager
 	Marker  Marker
 	Changed func() // called when the status has changed
-	Log     *slog.Logger
+	// Lost, if set, is called when a pass leaves objects missing that the previous one did not.
+	Lost func()
+	Log  *slog.Logger
 }
 
 // Repairer recovers chunks and manifest nodes that were lost to corruption, from local files
@@ -66,11 +68,14 @@ type Repairer struct {
 	folders *folders.Manager
 	marker  Marker
 	changed func()
+	lost    func()
 	log     *slog.Logger
 
 	passMu sync.Mutex // held during a repair pass; acquired before mu
 	// needed is the set of lost objects at the last reference check. It is guarded by passMu.
 	needed map[id.Digest]bool
+	// reported is the set of lost objects after the last pass. It is guarded by passMu.
+	reported map[id.Digest]bool
 
 	mu        sync.Mutex
 	recovered int      // objects recovered since startup
@@ -90,6 +95,7 @@ func NewRepairer(o RepairerOptions) *Repairer {
 		folders: o.Folders,
 		marker:  o.Marker,
 		changed: o.Changed,
+		lost:    o.Lost,
 		log:     o.Log,
 	}
 }
@@ -121,6 +127,7 @@ func (r *Repairer) Run(ctx context.Context) error {
 func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 	r.passMu.Lock()
 	defer r.passMu.Unlock()
+	defer func() { err = errors.Join(err, r.reportLost()) }()
 	if err := r.chunks.Verifier().Check(ctx); err != nil {
 		return 0, err
 	}
@@ -165,6 +172,20 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 		r.changed()
 	}
 	return len(p.lost), nil
+}
+
+// reportLost calls RepairerOptions.Lost if objects are newly lost, even if the pass has failed.
+func (r *Repairer) reportLost() error {
+	p := repairPass{r: r, lost: make(map[id.Digest]bool)}
+	err := p.reload()
+	for d := range p.lost {
+		if !r.reported[d] && r.lost != nil {
+			r.lost()
+			break
+		}
+	}
+	r.reported = p.lost
+	return err
 }
 
 // Pause waits for the current repair pass and blocks new ones until resume is called.

@@ -160,7 +160,6 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched,
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
 	}
-	_, st.Storing, _ = e.Replicator().Status() // the engine logs the error
 	if time.Since(watch.LastOverflow) < noticePeriod {
 		st.EventsLost, st.Rescanning = watch.LastOverflow, watch.RescanPending
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -37,14 +38,7 @@ type Options struct {
 	Folders  *folders.Manager
 	// Addresses stores the addresses that the user sets.
 	Addresses *addrbook.Book
-	// AnyThin reports whether any member has ever used thin history.
-	AnyThin func() (bool, error)
-	// FetchOldVersions finds the versions after the given revisions that only
-	// node may have, and copies them here if fetch is set. It returns the names
-	// of the folders that still have such versions.
-	FetchOldVersions func(ctx context.Context, node id.Node, after map[id.Folder]id.Revision, fetch bool) ([]string, error)
-	// Drain runs a step of re-replicating a leaving member's data on this node.
-	Drain func(ctx context.Context, leaving id.Node, step peers.DrainStep) (done bool, err error)
+	Keepers   *keeper.Service
 	// Fail stops the node with an error.
 	Fail func(error)
 }

@@ -2,8 +2,8 @@
 //
 // A large local file is committed before it is packed, and a pulled file is not packed at all. The
 // chunk index refers to such a file by number (see reconcile.Storage), but the user may overwrite it
-// at any time. [Packer] therefore stores large local files soon after their commit, [Replicator]
-// stores pulled files when their author leaves, and [Files] does the same on demand.
+// at any time. [Packer] therefore stores large local files soon after their commit, and [Files]
+// stores pulled files on demand.
 package content
 
 import (

@@ -9,7 +9,11 @@ import { html, useEffect, useRef, useState } from "../lib/view.js";
 const fields = {
   mode: { label: "Direction", options: { both: "Send and receive", send: "Send only", receive: "Receive only" } },
   only: { label: "Paths to sync", help: "Comma-separated patterns, such as docs,/photos/2026. Use * for everything." },
-  history: { label: "Old versions", options: { full: "Store them here", thin: "Leave them to other machines" } },
+  history: {
+    label: "Old versions",
+    options: { auto: "Store them here if needed", full: "Always store them here", thin: "Leave them to other machines" },
+  },
+  copies: { label: "Copies of history", help: "How many machines or buckets store every version." },
   conflicts: {
     label: "On a conflict",
     options: { copy: "Keep a copy next to the file", history: "Keep the other version in history only" },

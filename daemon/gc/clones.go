@@ -1,4 +1,4 @@
-package thin
+package gc
 
 import (
 	"context"
@@ -14,22 +14,22 @@ import (
 // thinnedKey is a local note that is set while packs duplicate cloned data.
 const thinnedKey = "thinned"
 
-// CollectionDue reports whether a garbage collection could free space because of
+// collectionDue reports whether a garbage collection could free space because of
 // thin history.
-func (t *Manager) CollectionDue() (bool, error) {
-	note, err := t.local.Note(thinnedKey)
-	return err == nil && (len(note) > 0 || t.folders.AnyThin()), err
+func (c *Collector) collectionDue() (bool, error) {
+	note, err := c.local.Note(thinnedKey)
+	return err == nil && (len(note) > 0 || c.folders.AnyThin()), err
 }
 
-// Collected records that a garbage collection has completed.
-func (t *Manager) Collected() error { return t.local.SetNote(thinnedKey, nil, false) }
+// collected records that a garbage collection has completed.
+func (c *Collector) collected() error { return c.local.SetNote(thinnedKey, nil, false) }
 
-// UpdateClones creates reflink clones of the files in thin folders and drops the clones of
+// updateClones creates reflink clones of the files in thin folders and drops the clones of
 // content that is no longer in any of them. It returns the number of packed bytes that new
 // clones made redundant.
-func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
+func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	var thin []*folder.Engine
-	for _, e := range t.folders.Engines() {
+	for _, e := range c.folders.Engines() {
 		if e.Thin() {
 			thin = append(thin, e)
 		}
@@ -42,7 +42,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 		})
 	}
 	if bytes > 0 {
-		errs = append(errs, t.local.SetNote(thinnedKey, []byte{1}, false))
+		errs = append(errs, c.local.SetNote(thinnedKey, []byte{1}, false))
 	}
 	now := &contentSet{list: func(fn func(chunks.File) error) error {
 		for _, e := range thin {
@@ -53,12 +53,12 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 		return nil
 	}}
 	dropped := 0
-	vfs.WithLowIOPriority(func() { dropped, err = t.chunks.Clones().Drop(ctx, now.has, t.home.CheckSpace) })
+	vfs.WithLowIOPriority(func() { dropped, err = c.chunks.Clones().Drop(ctx, now.has, nil) })
 	if errors.Is(err, chunks.ErrCollecting) {
 		err = nil // retry on the next pass
 	}
 	if bytes > 0 || dropped > 0 {
-		t.log.Info("updated clones of thin folders", "cloned", bytes, "dropped", dropped)
+		c.log.Info("updated clones of thin folders", "cloned", bytes, "dropped", dropped)
 	}
 	return bytes, errors.Join(append(errs, err)...)
 }
