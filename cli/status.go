@@ -37,9 +37,9 @@ the reason.
 
 Use --check for monitoring. It fails if there is no quorum, a folder is halted or
 paused, changes are blocked or need your decision, a conflict is open, data is
-corrupt, or an online node has been behind for an hour without progress. Halted
-folders and blocked changes on other online nodes fail the check too. Work in
-progress does not.`,
+corrupt, a full disk leaves history with too few copies, or an online node has
+been behind for an hour without progress. Halted folders and blocked changes on
+other online nodes fail the check too. Work in progress does not.`,
 		Example: `  lockstep status
   lockstep status docs --watch
   lockstep status --check --json`,
@@ -218,6 +218,9 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 		fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
 		if f.Only != "" {
 			fmt.Fprintf(w, "%sthis node syncs only=%s\n", indent, printable(f.Only))
+		}
+		if f.Replication != nil {
+			wrapPhrase(w, indent, len(indent), f.Replication.Summary)
 		}
 		writeFolderDetails(w, f)
 		writePeerDetails(w, f)

@@ -155,6 +155,10 @@ func verifySummary(v control.VerifyResult) string {
 		line("no node has the contents of %s, as permitted by history=thin --accept-loss",
 			plural(uint64(v.Abandoned), "old version", "old versions"))
 	}
+	for _, u := range v.UnderReplicated {
+		line("%s: %s (%s) not yet confirmed on %s (see `lockstep status`); the oldest: %s", u.Folder, plural(uint64(u.Versions), "version", "versions"),
+			size(u.Bytes), plural(uint64(u.Copies), "keeper", "keepers"), printable(strings.Join(u.Oldest, ", ")))
+	}
 	for _, b := range v.Behind {
 		if b.Paths > 0 {
 			line("%s: %s not synced yet (not corruption; see `lockstep status`)", b.Folder, plural(uint64(b.Paths), "path", "paths"))

@@ -22,11 +22,15 @@ func newWaitCommand(a *app) *cobra.Command {
 and this node is up to date. Files that are open for writing are not waited for,
 except SQLite databases that are between transactions or in WAL mode.
 
+With --copies N, also wait until N nodes or buckets have durably stored all
+history up to that revision.
+
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
 because the folder is paused or a path is blocked. With --all, this includes
 blocked paths and changes that need your decision on the other nodes.`,
 		Example: `  lockstep wait
-  lockstep wait docs --all --timeout 10m`,
+  lockstep wait docs --all --timeout 10m
+  lockstep wait --copies 2`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -38,6 +42,7 @@ blocked paths and changes that need your decision on the other nodes.`,
 	f := cmd.Flags()
 	f.DurationVar(&r.Timeout, "timeout", time.Minute, "give up after `TIME`, such as 10m")
 	f.BoolVar(&r.All, "all", false, "also wait for every node that is currently online")
+	f.IntVar(&r.Copies, "copies", 0, "also wait until `N` keepers hold the history")
 	f.BoolVar(&r.Linearizable, "linearizable", false, "catch up with the leader first")
 	return cmd
 }
@@ -45,6 +50,9 @@ blocked paths and changes that need your decision on the other nodes.`,
 func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
 	if r.Timeout <= 0 {
 		return badUsage("--timeout %s: the timeout must be positive", r.Timeout)
+	}
+	if r.Copies < 0 {
+		return badUsage("--copies %d: the number of copies must be positive", r.Copies)
 	}
 	if r.Folder != "" && !isName(r.Folder) {
 		return badUsage("wait: %q is not a valid folder name; see `lockstep folder ls`", r.Folder)
@@ -75,6 +83,9 @@ func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
 	for _, f := range res.Folders {
 		if _, err := fmt.Fprintf(a.Out, "%s: %s (%s)\n", f.Name, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
 			return err
+		}
+		if f.Replication != nil {
+			fmt.Fprintf(a.Out, "%s: %s\n", f.Name, f.Replication.Summary)
 		}
 	}
 	return nil

@@ -93,6 +93,13 @@ func (x *Paths) At(p id.Path, r id.Revision) (Version, bool, error) {
 // Close releases the reader's iterators.
 func (x *Paths) Close() error { return x.t.Close() }
 
+// PathOf returns the path of the version at p.
+func (v *View) PathOf(f id.Folder, p Position) (id.Path, error) {
+	t := v.paths(f)
+	x := t.Locate(p.ID, p.Revision)
+	return x.Path, t.Close()
+}
+
 // PathAt returns the path at oldRev of the entry that is at p at newRev, or "" if it had none.
 func (v *View) PathAt(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
 	t := v.paths(f)

@@ -203,6 +203,8 @@ type FolderStatus struct {
 	// names the members that supplied the data.
 	ReceiveRate int64    `json:"receive_rate"`
 	Sources     []string `json:"sources"`
+	// Replication is nil while the node is halted.
+	Replication *Replication `json:"replication,omitempty"`
 	// Reasons describes the state. See Summarize.
 	Reasons []*reason.Reason `json:"reasons"`
 }
@@ -273,6 +275,8 @@ type WaitRequest struct {
 	Timeout      time.Duration `json:"timeout_ns"`
 	All          bool          `json:"all,omitempty"`
 	Linearizable bool          `json:"linearizable,omitempty"`
+	// Copies, if positive, also waits until that many keepers hold all history up to the revision.
+	Copies int `json:"copies,omitempty"`
 }
 
 // WaitResult describes a successful wait.
@@ -297,6 +301,8 @@ type WaitFolder struct {
 	InSync bool `json:"in_sync"`
 	// Caveat is set if this node cannot tell whether there is a newer revision.
 	Caveat *reason.Reason `json:"caveat,omitempty"`
+	// Replication describes the history up to Revision. It is set if the request had Copies.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
 // TraceRequest asks for the timing of a path's most recent sync.

@@ -266,6 +266,13 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 	}
 	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	if f.Replication != nil {
+		for _, r := range f.Replication.Reasons {
+			if r.Is(reason.KeepersFull) {
+				out = append(out, r)
+			}
+		}
+	}
 	for _, n := range f.Nodes {
 		out = append(out, n.problems()...)
 		if !n.Paused && n.lag(now) >= BehindTime {

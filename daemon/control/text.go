@@ -46,6 +46,7 @@ func (st *Status) renderText() {
 		setText(&f.Summary, f.Reasons...)
 		setText(&f.Error, f.Cause)
 		renderPaths(f.Blocked)
+		f.Replication.renderText()
 		// The summary already has the hints for these.
 		for j := range f.LocalOnly {
 			setMessage(&f.LocalOnly[j].Reason, f.LocalOnly[j].Cause)
@@ -64,7 +65,18 @@ func (w *WhyResult) renderText() {
 	}
 }
 
-func (w *WaitResult) renderText() { renderPaths(w.Warnings) }
+func (w *WaitResult) renderText() {
+	renderPaths(w.Warnings)
+	for _, f := range w.Folders {
+		f.Replication.renderText()
+	}
+}
+
+func (r *Replication) renderText() {
+	if r != nil {
+		setText(&r.Summary, r.Reasons...)
+	}
+}
 
 func (e *Error) renderText() {
 	setMessage(&e.Message, e.Cause)

@@ -71,6 +71,9 @@ type VerifyResult struct {
 	Elsewhere []VerifyElsewhere `json:"elsewhere"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
 	Abandoned int `json:"given_up,omitempty"`
+	// UnderReplicated lists the folders in which some versions have too few copies. That is not
+	// counted as a problem.
+	UnderReplicated []UnderReplicated `json:"under_replicated"`
 	// Behind lists the folders that are not up to date on this node. That is not a problem,
 	// because files are compared with the local index.
 	Behind     []VerifyBehind `json:"behind"`
@@ -121,7 +124,7 @@ func (c *Client) Verify(ctx context.Context, r VerifyRequest, emit func(VerifyIt
 func (s *Server) verify() http.HandlerFunc {
 	return stream(s, func(ctx context.Context, r VerifyRequest, emit func(VerifyItem) error) (VerifyResult, error) {
 		v, err := s.svc.Verify(ctx, r, emit)
-		v.Elsewhere, v.Behind = nonNil(v.Elsewhere), nonNil(v.Behind)
+		v.Elsewhere, v.Behind, v.UnderReplicated = nonNil(v.Elsewhere), nonNil(v.Behind), nonNil(v.UnderReplicated)
 		return v, err
 	})
 }

@@ -71,6 +71,12 @@ func collectFolderTotals(ch chan<- prometheus.Metric, f control.FolderStatus) {
 	s.gauge("folder_open_conflicts", "The number of unresolved conflicts.", float64(f.ConflictsOpen))
 	s.gauge("folder_held_deletions", "The number of deletions that await approval.", float64(local.Held))
 	s.gauge("folder_blocked_paths", "The number of paths that cannot be synced, excluding special files and mount points.", float64(local.Blocked))
+	if r := f.Replication; r != nil {
+		s.gauge("folder_copies_wanted", "The minimum number of keepers.", float64(r.Copies))
+		s.gauge("folder_copies", "The number of keepers that hold the whole history.", float64(r.CompleteCopies))
+		s.gauge("folder_durable_revision", "The revision up to which history has the wanted number of copies.", float64(r.DurableRevision))
+		s.flag("folder_under_replicated", "Whether part of the history has too few copies.", r.UnderReplicated)
+	}
 	s.send(prometheus.CounterValue, "folder_sent_bytes_total", "The amount of data sent to other nodes.", float64(f.WireBytesSent))
 	s.send(prometheus.CounterValue, "folder_received_bytes_total", "The amount of data received from other nodes.", float64(f.WireBytesReceived))
 }

@@ -256,7 +256,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)
-	n.waiter = status.NewWaiter(reporter)
+	n.waiter = status.NewWaiter(reporter, n.keepers.Flush)
 	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders}
 }
 

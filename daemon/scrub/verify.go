@@ -116,6 +116,11 @@ func (v *verification) run(ctx context.Context) error {
 		}
 		v.at.Step, v.at.Path = "", nil
 	}
+	for _, f := range all {
+		if err := v.countCopies(ctx, f); err != nil {
+			return err
+		}
+	}
 	return v.reportBehind(all)
 }
 

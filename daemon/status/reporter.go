@@ -94,6 +94,11 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 		if err != nil {
 			return st, err
 		}
+		copies, err := v.Replication(f)
+		if err != nil {
+			return st, err
+		}
+		fst.Replication = new(r.Cluster.replication(fst.Name, copies))
 		st.Folders = append(st.Folders, fst)
 	}
 	slices.SortFunc(st.Folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })

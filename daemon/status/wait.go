@@ -31,11 +31,12 @@ type Waiter struct {
 	reporter *Reporter
 	cluster  *ClusterReporter
 	folders  Folders
+	flush    flushFunc
 }
 
 // NewWaiter returns a Waiter for the folders that r reports on.
-func NewWaiter(r *Reporter) *Waiter {
-	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders}
+func NewWaiter(r *Reporter, flush flushFunc) *Waiter {
+	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders, flush: flush}
 }
 
 // Wait implements control.Service.
@@ -84,7 +85,7 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 		})
 	}
 	for f, e := range engines {
-		if err := w.waitFolder(ctx, f, e, online, &res); err != nil {
+		if err := w.waitFolder(ctx, f, e, online, req.Copies, &res); err != nil {
 			return res, w.WaitError(f, e, err)
 		}
 	}
@@ -127,7 +128,7 @@ func onlineAfterProbe(nodes []id.Node, online func(id.Node) bool, probe func(sil
 
 // waitFolder waits for one folder on this node and on the given peers, and adds
 // the outcome to res.
-func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, res *control.WaitResult) error {
+func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, copies int, res *control.WaitResult) error {
 	// Revisions that the leader has already announced are part of the wait.
 	if index, known := w.cluster.leaderIndex(); known {
 		if err := w.cluster.Raft.WaitApplied(ctx, index); err != nil {
@@ -154,6 +155,11 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	out := control.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
 	if _, known := w.cluster.leaderIndex(); !known {
 		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: control.QuorumCause(w.cluster.connectivity())}
+	}
+	if copies > 0 {
+		if out.Replication, err = w.waitCopies(ctx, f, rev, copies); err != nil {
+			return err
+		}
 	}
 	res.Folders = append(res.Folders, out)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)

@@ -83,6 +83,18 @@ const (
 	NotRecognized    Code = "not_recognized"    // Detail
 )
 
+// The number of copies of a folder's history.
+const (
+	Replicated        Code = "replicated"         // Nodes
+	UnderReplicated   Code = "under_replicated"   // Revision, Count, Total
+	TooFewKeepers     Code = "too_few_keepers"    // Folder
+	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total
+	KeepersCopying    Code = "keepers_copying"    // Nodes
+	KeepersOffline    Code = "keepers_offline"    // Nodes
+	KeepersFull       Code = "keepers_full"       // Nodes
+	KeepersIncomplete Code = "keepers_incomplete" // Folder, Nodes
+)
+
 // The ability of the cluster to commit.
 const (
 	FaultTolerant   Code = "fault_tolerant"  // Count, Total

@@ -153,6 +153,34 @@ var messages = map[reason.Code]message{
 	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
 	reason.NotRecognized:    {text: "it does not recognize this node as a member"},
 
+	reason.Replicated: {
+		text: "history is stored on {nodes}",
+		one:  "history is stored only on {nodes}",
+	},
+	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
+	reason.TooFewKeepers: {
+		text: "too few nodes can store it",
+		hint: "sync the folder on another node without history=thin, or add a bucket with `lockstep remote add`",
+	},
+	reason.CopiesTooLow: {
+		text: "the folder is set to copies={count}",
+		hint: "run `lockstep folder set {folder} copies={total}`",
+	},
+	reason.KeepersCopying: {text: "copying it to {nodes}"},
+	reason.KeepersOffline: {
+		text: "copying resumes when {nodes} are online",
+		one:  "copying resumes when {nodes} is online",
+	},
+	reason.KeepersFull: {
+		text: "{nodes} have no room for history",
+		one:  "{nodes} has no room for history",
+		hint: "free some space, or add a node or a bucket",
+	},
+	reason.KeepersIncomplete: {
+		text: "{nodes} could not obtain some versions",
+		hint: "list them with `lockstep verify {folder}`",
+	},
+
 	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
 	reason.VotersRequired: {text: "commits require {nodes} to be online"},
 	reason.NoQuorum: {

@@ -38,16 +38,21 @@ export function Overview({ status }) {
     </div>`;
 }
 
+// Every edit is under-replicated for some seconds, so warn only if something prevents copying.
+const lacksCopies = (replication) => replication?.reasons.slice(1).some(({ code }) => code !== "keepers_copying");
+
 function FolderRow({ folder, status }) {
-  const { name, transferSize } = folder;
+  const { name, transferSize, replication } = folder;
   return html`<li>
     <span class="tile info"><${Icon} name="folder" /></span>
     <div class="grow">
       <div class="inline">
         <a class="title" href=${folderURL(name)}>${name}</a><${Badge} ...${folderState(folder)} />
+        ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
       </div>
       <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}</p>
       <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>
+      <p class="muted"><${Sentence} text=${replication?.summary} /></p>
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
     </div>
     <div class="inline">

@@ -1,0 +1,114 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// flushInterval is how often a wait repeats its request to the keepers, some of which may be new
+// or have just reconnected.
+const flushInterval = time.Second
+
+// flushFunc asks all keepers of a folder to catch up now. See keeper.Service.Flush.
+type flushFunc = func(context.Context, id.Folder) <-chan error
+
+// describeReplication explains how far r is from having r.Copies copies of revision r.Head.
+func describeReplication(folder string, r meta.Replication, name func(id.Node) string, online func(id.Node) bool) control.Replication {
+	out := control.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []control.Keeper{}}
+	var complete []string
+	behind := make(map[reason.Code][]string)
+	candidates := 0
+	for _, k := range r.Keepers {
+		if !k.IsBucket() {
+			k.Name = name(k.ID)
+		}
+		if k.Active {
+			out.Keepers = append(out.Keepers, control.Keeper{Name: k.Name, Bucket: k.IsBucket(), Revision: uint64(k.Complete())})
+		} else if !k.Willing() {
+			continue
+		}
+		candidates++
+		switch {
+		case k.Active && k.Complete() >= r.Head:
+			complete = append(complete, k.Name)
+		case k.NoRoom:
+			behind[reason.KeepersFull] = append(behind[reason.KeepersFull], k.Name)
+		case !k.Active:
+		case !online(k.Writer):
+			behind[reason.KeepersOffline] = append(behind[reason.KeepersOffline], name(k.Writer))
+		case len(k.Missing) > 0:
+			behind[reason.KeepersIncomplete] = append(behind[reason.KeepersIncomplete], k.Name)
+		default:
+			behind[reason.KeepersCopying] = append(behind[reason.KeepersCopying], k.Name)
+		}
+	}
+	slices.SortFunc(out.Keepers, func(a, b control.Keeper) int { return strings.Compare(a.Name, b.Name) })
+	out.CompleteCopies, out.UnderReplicated = len(complete), len(complete) < r.Copies
+	if !out.UnderReplicated {
+		slices.Sort(complete)
+		out.Reasons = []*reason.Reason{{Code: reason.Replicated, Nodes: complete}}
+		return out
+	}
+	out.Reasons = []*reason.Reason{{Code: reason.UnderReplicated, Revision: out.DurableRevision + 1, Count: len(complete), Total: r.Copies}}
+	if candidates < r.Copies {
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.TooFewKeepers, Folder: folder})
+	}
+	for _, code := range slices.Sorted(maps.Keys(behind)) {
+		slices.Sort(behind[code])
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: code, Folder: folder, Nodes: slices.Compact(behind[code])})
+	}
+	return out
+}
+
+func (c *ClusterReporter) replication(folder string, r meta.Replication) control.Replication {
+	return describeReplication(folder, r, c.Members.Name, func(n id.Node) bool { return n == c.Members.Self() || c.connected(n) })
+}
+
+// waitCopies waits until n keepers hold every retained version up to rev.
+func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n int) (*control.Replication, error) {
+	name := w.folders.Name(f)
+	changed, stop := w.reporter.Machine.Watch()
+	defer stop()
+	for flush := time.NewTimer(0); ; {
+		v := w.reporter.Machine.View()
+		r, err := v.Replication(f)
+		if err = errors.Join(err, v.Close()); err != nil {
+			return nil, err
+		}
+		configured := r.Copies
+		r.Copies, r.Head = n, rev
+		state := w.cluster.replication(name, r)
+		if !state.UnderReplicated {
+			return &state, nil
+		}
+		select {
+		case <-changed:
+		case <-flush.C:
+			request, cancel := context.WithCancel(ctx)
+			time.AfterFunc(flushInterval, cancel) // The keepers carry on.
+			w.flush(request, f)
+			flush.Reset(flushInterval)
+		case <-ctx.Done():
+			if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				return nil, err
+			}
+			causes := state.Reasons[1:]
+			if c := w.cluster.snapshot(); !c.HasQuorum {
+				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: control.QuorumCause(c)}}
+			} else if len(causes) == 0 && n > configured {
+				causes = []*reason.Reason{{Code: reason.CopiesTooLow, Folder: name, Count: configured, Total: n}}
+			}
+			return nil, waitTimedOut(name, state.Reasons[0]).WithHint("%s", render.Text(causes...))
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func TestDescribeReplication(t *testing.T) {
+	a, b, offline := id.Node{'a'}, id.Node{'b'}, id.Node{'x'}
+	const short = "history from revision 4 on has 1 of 2 confirmed copies; "
+	for _, c := range []struct {
+		name   string
+		second meta.Keeper
+		want   string
+	}{
+		{"complete", meta.Keeper{ID: b, Writer: b, Active: true, Watermark: 5}, `history is stored on "a" and "b"`},
+		{"offline copies count", meta.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5}, `history is stored on "a" and "x"`},
+		{"bucket", meta.Keeper{ID: b, Writer: a, Name: "s3", Active: true, Watermark: 3}, short + `copying it to "s3"`},
+		{"offline writer", meta.Keeper{ID: b, Writer: offline, Name: "s3", Active: true, Watermark: 3}, short + `copying resumes when "x" is online`},
+		{"full", meta.Keeper{ID: b, Writer: b, Active: true, Watermark: 3, NoRoom: true}, short + `"b" has no room for history`},
+		{
+			"missing versions", meta.Keeper{ID: b, Writer: b, Active: true, Watermark: 5, Missing: []meta.Span{meta.SpanOf(3, 4)}},
+			short + `"b" could not obtain some versions`,
+		},
+		{"thin", meta.Keeper{ID: b, Writer: b}, "history from revision 1 on has 1 of 2 confirmed copies; too few nodes can store it"},
+	} {
+		r := meta.Replication{Copies: 2, Head: 5, Keepers: []meta.Keeper{c.second, {ID: a, Writer: a, Active: true, Watermark: 5}}}
+		state := describeReplication("docs", r, func(n id.Node) string { return string(n[:1]) }, func(n id.Node) bool { return n != offline })
+		got := render.Message(state.Reasons[0])
+		for _, cause := range state.Reasons[1:] {
+			got += "; " + render.Message(cause)
+		}
+		if got != c.want || state.UnderReplicated != (state.DurableRevision < 5) {
+			t.Errorf("%s: got %q (%+v), want %q", c.name, got, state, c.want)
+		}
+	}
+}
