@@ -32,6 +32,8 @@ type CollectOptions struct {
 	// GiveUp frees chunks that only lost manifest nodes refer to. Later collections ignore
 	// those nodes too, until they are stored again.
 	GiveUp bool
+	// Exhaustive rewrites every pack that has any dead record. Collect fails if one must be kept.
+	Exhaustive bool
 }
 
 // CollectStats describes what a garbage collection did or, in a dry run, would do.
@@ -99,11 +101,24 @@ func (gc *collector) collect(ctx context.Context, o CollectOptions) (c CollectSt
 		}
 		c.Freed, err = gc.rewriteAll(ctx, victims)
 		c.Remaining = max(0, c.Dead-c.Freed)
+		if err == nil && o.Exhaustive {
+			err = gc.checkRemoved(victims)
+		}
 	}
 	if err != nil {
 		return c, fmt.Errorf("collect chunks: %w", err)
 	}
 	return c, nil
+}
+
+// checkRemoved returns an error if any of the packs still exists.
+func (gc *collector) checkRemoved(victims []*packUsage) error {
+	for _, u := range victims {
+		if f, err := gc.packs.openRead(u.n); err == nil {
+			return errors.Join(fmt.Errorf("pack %s is corrupt or cannot be removed", packName(u.n)), f.Close())
+		}
+	}
+	return nil
 }
 
 // markAndSweep marks the live objects and deletes the index rows of all others.
@@ -114,6 +129,13 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 	}
 	if err != nil {
 		return nil, err
+	}
+	if o.Exhaustive {
+		n = 4*n + 1<<20 // A false positive would keep a dead object.
+		// So would a pin, so let current writes finish first.
+		if err := errors.Join(gc.leases.wait(ctx), gc.writer.sync(ctx)); err != nil {
+			return nil, err
+		}
 	}
 	live := newBloomFilter(n)
 	gc.pins.start(live)
@@ -143,7 +165,7 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 	if err := failpoint.Hit("chunks.gc.marked"); err != nil {
 		return nil, err
 	}
-	w := &sweep{gc: gc, live: live, dry: o.DryRun}
+	w := &sweep{gc: gc, live: live, dry: o.DryRun, exhaustive: o.Exhaustive}
 	if o.LostOnly {
 		return w, w.dropLost(ctx)
 	}

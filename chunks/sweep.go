@@ -22,6 +22,8 @@ type sweep struct {
 	packs map[uint32]*packUsage
 	dead  []sweptRow
 	count int64 // dead objects found
+
+	exhaustive bool
 }
 
 type sweptRow struct {
@@ -154,7 +156,7 @@ func (w *sweep) victims() (out []*packUsage, kept int64) {
 	for _, u := range all {
 		dead := u.dead()
 		switch {
-		case dead > 0 && dead >= u.size/rewriteRatio,
+		case dead > 0 && (w.exhaustive || dead >= u.size/rewriteRatio),
 			dead > 0 && dead >= u.size/cheapRatio && copied+u.live <= cheapBytes:
 			out = append(out, u)
 			copied += u.live

@@ -121,7 +121,7 @@ a numbered revision that you can inspect, restore or roll back.
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
 	addGroup("maintenance", "Maintenance and recovery:",
-		newGCCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a),
+		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a),
 		newMigrateCommand(a))
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))

@@ -232,6 +232,8 @@ func (d *differ) patch(x control.PathChange) (patch, error) {
 	for _, s := range []*control.PathState{x.Old, x.New} {
 		switch {
 		case s == nil:
+		case s.Purged:
+			return patch{reason: "purged"}, nil
 		case s.Kind == "directory":
 			return patch{reason: "directory"}, nil
 		case s.Kind == "symlink": // patch(1) does not follow or create symlinks

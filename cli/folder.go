@@ -18,7 +18,7 @@ func newFolderCommand(a *app) *cobra.Command {
 		Long: `A folder is a named directory tree that the cluster keeps in sync. Each node
 chooses which folders to sync and where to put them.`,
 	}
-	cmd.AddCommand(newFolderAddCommand(a), newFolderLsCommand(a), newFolderRmCommand(a),
+	cmd.AddCommand(newFolderAddCommand(a), newFolderLsCommand(a), newFolderRmCommand(a), newFolderRestoreCommand(a), newFolderDestroyCommand(a),
 		newFolderSetCommand(a), newFolderPauseCommand(a), newFolderResumeCommand(a), newFolderMoveCommand(a),
 		newFolderAllowCommand(a), newFolderRevertCommand(a), newFolderForgetCommand(a), newFolderRetentionCommand(a))
 	return requireSubcommand(cmd)
@@ -47,18 +47,24 @@ func checkPrefer(s string) error {
 }
 
 func newFolderLsCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var removed bool
+	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List the cluster's folders and their paths on this node",
 		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return runFolderLs(cmd.Context(), a) },
+		RunE:  func(cmd *cobra.Command, _ []string) error { return runFolderLs(cmd.Context(), a, removed) },
 	}
+	cmd.Flags().BoolVar(&removed, "removed", false, "list the removed folders that can be restored")
+	return cmd
 }
 
-func runFolderLs(ctx context.Context, a *app) error {
+func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
+	}
+	if removed {
+		return runFolderLsRemoved(ctx, a, svc)
 	}
 	list, err := svc.Folders(ctx)
 	if err != nil {
@@ -94,8 +100,9 @@ func newFolderRmCommand(a *app) *cobra.Command {
 that history still needs are first copied to the node's home directory; if there
 is not enough space, nothing is changed.
 
-With --everywhere, the folder is removed from all nodes and nothing is copied.
-Its stored history uses disk space until you run "lockstep gc --ended".`,
+With --everywhere, the folder is removed from all nodes. You can undo that for
+30 days with "lockstep folder restore". After that its history is erased. To
+erase it sooner, run "lockstep folder destroy".`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderRm(cmd.Context(), a, control.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
@@ -125,7 +132,7 @@ func runFolderRm(ctx context.Context, a *app, r control.FolderRemoveRequest) err
 	case res.DryRun:
 		format = "would stop syncing %s on this node; no files would be deleted\n"
 	case res.Everywhere:
-		format = "stopped syncing %s on all nodes; no files were deleted\n"
+		format = "stopped syncing %s on all nodes; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
 	_, err = fmt.Fprintf(a.Out, format, res.Name)
 	if n := res.NotPacked; n > 0 {

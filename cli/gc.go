@@ -26,7 +26,7 @@ only after every node has confirmed that it has no copy.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGC(cmd.Context(), a, r) },
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
-	cmd.Flags().BoolVar(&r.Ended, "ended", false, "also free folders removed with \"folder rm --everywhere\"")
+	cmd.Flags().BoolVar(&r.Ended, "ended", false, "first destroy all removed folders, on every node")
 	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
 	return cmd
 }
@@ -106,7 +106,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 		return err
 	}
 	if ended {
-		if _, err := fmt.Fprintln(a.Out, "run `lockstep gc --ended` to free the history of removed folders"); err != nil {
+		if _, err := fmt.Fprintln(a.Out, "removed folders are freed after 30 days, or by `lockstep folder destroy NAME`"); err != nil {
 			return err
 		}
 	}

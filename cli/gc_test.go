@@ -65,7 +65,7 @@ func TestStatusSpace(t *testing.T) {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
 	s.Folders[0].Ended = true
-	if got := w.run(t, 0, "status", "--space"); !strings.Contains(got, "docs (removed)") || !strings.Contains(got, "gc --ended") {
+	if got := w.run(t, 0, "status", "--space"); !strings.Contains(got, "docs (removed)") || !strings.Contains(got, "folder destroy") {
 		t.Errorf("output for a removed folder: %s", got)
 	}
 	w.run(t, 2, "status", "--space", "--watch")

@@ -153,6 +153,9 @@ func logRow(e control.LogEntry) []string {
 		case v.To != "":
 			path += " -> " + printable(v.To)
 		}
+		if v.Purged {
+			path += " (purged)"
+		}
 		kind, length, mode := v.Kind, size(v.Size), v.Mode
 		switch v.Kind {
 		case "absent":

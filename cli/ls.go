@@ -115,6 +115,9 @@ func lsRow(e control.ListEntry) []string {
 	default:
 		length = size(e.Size)
 	}
+	if e.Purged {
+		path += " (purged)"
+	}
 	if d := e.Deleted; d != nil {
 		return []string{control.FormatRevision(d.Revision), formatTime(d.Time), d.Node, length, path}
 	}
@@ -253,6 +256,9 @@ func runUndelete(ctx context.Context, a *app, r control.UndeleteRequest) error {
 	}
 	if res.Occupied > 0 {
 		a.notice(fmt.Sprintf("skipped %s because other files are in the way; see `lockstep ls --deleted %s`", plural(res.Occupied, "path", "paths"), source))
+	}
+	if res.Purged > 0 {
+		a.notice(fmt.Sprintf("skipped %s", plural(res.Purged, "purged file", "purged files")))
 	}
 	if res.Held > 0 {
 		a.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `lockstep folder revert %s`", count(res.Held), res.Folder))

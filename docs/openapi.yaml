@@ -1048,6 +1048,8 @@ components:
           type: string
         path_b64:
           type: string
+        purged:
+          type: boolean
         revision:
           format: int64
           minimum: 0
@@ -1111,6 +1113,26 @@ components:
           format: int64
           minimum: 0
           type: integer
+      type: object
+    ListPurge:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Purge"
+          type: array
+        more:
+          type: boolean
+      type: object
+    ListRemovedFolder:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/RemovedFolder"
+          type: array
+        more:
+          type: boolean
       type: object
     ListRequest:
       additionalProperties: false
@@ -1262,6 +1284,8 @@ components:
           type: string
         path_b64:
           type: string
+        purged:
+          type: boolean
         revision:
           format: int64
           minimum: 0
@@ -1435,6 +1459,8 @@ components:
           type:
             - string
             - "null"
+        purged:
+          type: boolean
         revision:
           format: int64
           minimum: 0
@@ -1472,6 +1498,108 @@ components:
           type:
             - array
             - "null"
+      type: object
+    Purge:
+      additionalProperties: false
+      properties:
+        erased:
+          type: boolean
+        folder:
+          type: string
+        node:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        time:
+          format: date-time
+          type: string
+        versions:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    PurgePath:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        versions:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    PurgeRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        keep_current:
+          type: boolean
+        plan:
+          type: string
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    PurgeResult:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        current:
+          format: int64
+          type: integer
+        dry_run:
+          type: boolean
+        elsewhere:
+          items:
+            $ref: "#/components/schemas/PurgePath"
+          type:
+            - array
+            - "null"
+        folder:
+          type: string
+        identical:
+          items:
+            $ref: "#/components/schemas/PurgePath"
+          type:
+            - array
+            - "null"
+        list:
+          items:
+            $ref: "#/components/schemas/PurgePath"
+          type:
+            - array
+            - "null"
+        path:
+          type: string
+        path_b64:
+          type: string
+        paths:
+          format: int64
+          type: integer
+        plan:
+          type: string
+        versions:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    PurgesRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
       type: object
     Reason:
       additionalProperties: false
@@ -1517,6 +1645,40 @@ components:
         total_bytes:
           format: int64
           type: integer
+      type: object
+    RemovedFolder:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        expires:
+          format: date-time
+          type: string
+        head_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        id:
+          type: string
+        name:
+          type: string
+        node:
+          type: string
+        path:
+          type: string
+        removed:
+          format: date-time
+          type: string
+      type: object
+    RemovedFolderRequest:
+      additionalProperties: false
+      properties:
+        as:
+          type: string
+        dry_run:
+          type: boolean
+        name:
+          type: string
       type: object
     ResolveRequest:
       additionalProperties: false
@@ -1993,6 +2155,10 @@ components:
           format: int64
           minimum: 0
           type: integer
+        purged:
+          format: int64
+          minimum: 0
+          type: integer
         revision:
           format: int64
           minimum: 0
@@ -2278,6 +2444,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Approve a held mass deletion
+  /api/v1/folder/destroy:
+    post:
+      operationId: folder-destroy
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemovedFolderRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemovedFolder"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Erase the history of a removed folder
   /api/v1/folder/move:
     post:
       operationId: folder-move
@@ -2324,6 +2513,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Pause or resume a folder on this node
+  /api/v1/folder/restore:
+    post:
+      operationId: folder-restore
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemovedFolderRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemovedFolder"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Undo the removal of a folder from the cluster
   /api/v1/folder/revert:
     post:
       operationId: folder-revert
@@ -2416,6 +2628,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List the cluster's folders
+  /api/v1/folders/removed:
+    post:
+      operationId: folders-removed
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FoldersRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListRemovedFolder"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the removed folders that can be restored
   /api/v1/ignore/get:
     post:
       operationId: ignore-get
@@ -2641,6 +2876,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get this description
+  /api/v1/purge:
+    post:
+      operationId: purge
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PurgeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PurgeResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Erase a path's content from all history, or preview that
+  /api/v1/purges:
+    post:
+      operationId: purges
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PurgesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListPurge"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List past purges
   /api/v1/rollback:
     post:
       operationId: rollback

@@ -12,6 +12,7 @@ import (
 type Service struct {
 	control.FolderService
 	control.HistoryService
+	control.PurgeService
 	control.ConflictService
 	Reporter
 	Waiter

@@ -232,6 +232,9 @@ func (b *backupJob) describe() error {
 	}
 	engines := s.folders.Engines()
 	return eachFolder(b.v, func(f meta.Folder, head meta.Commit) error {
+		if f.Removed {
+			return nil
+		}
 		t, err := b.v.Totals(f.ID)
 		x := archive.Folder{Name: f.Name, Revision: head.Revision, Files: int64(t.Files), Bytes: int64(t.Bytes)}
 		if e := engines[f.ID]; e != nil {
@@ -242,14 +245,14 @@ func (b *backupJob) describe() error {
 	})
 }
 
-// eachFolder calls fn for each folder that has not been removed.
+// eachFolder calls fn for each folder that has not been destroyed.
 func eachFolder(v *meta.View, fn func(f meta.Folder, head meta.Commit) error) error {
 	all, err := v.Folders()
 	if err != nil {
 		return err
 	}
 	for _, f := range all {
-		if f.Removed {
+		if f.Destroyed() {
 			continue
 		}
 		head, err := v.Head(f.ID)

@@ -55,7 +55,7 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 		return context.Cause(ctx)
 	}
 	for _, e := range []meta.Entry{x.Entry, x.Lost} {
-		if e.Kind != meta.File || e.Size == 0 {
+		if e.Kind != meta.File || e.Size == 0 || x.Purged {
 			continue
 		}
 		name := versionName(g.folder, x)

@@ -81,6 +81,8 @@ type PathState struct {
 	User   string `json:"user,omitempty"`
 	Group  string `json:"group,omitempty"`
 	Xattrs []byte `json:"xattrs,omitempty"`
+	// Purged is true if the content has been erased from history.
+	Purged bool `json:"purged,omitempty"`
 	// Revision is the revision that created this version.
 	Revision uint64 `json:"revision"`
 }
@@ -251,6 +253,8 @@ type LogVersion struct {
 	Content string     `json:"content"` // BLAKE3-256 in hex; empty unless Kind is "file"
 	From    string     `json:"from,omitempty"`
 	FromB64 string     `json:"from_b64,omitempty"`
+	// Purged is true if the content has been erased from history.
+	Purged bool `json:"purged,omitempty"`
 	// To is the destination of a rename. It is set on the last version of the old path.
 	To    string `json:"to,omitempty"`
 	ToB64 string `json:"to_b64,omitempty"`

@@ -91,6 +91,8 @@ type UndeleteResult struct {
 	// because another file is in their place or in that of a parent.
 	Older    uint64 `json:"older"`
 	Occupied uint64 `json:"occupied"`
+	// Purged counts the files that were skipped because their content was purged.
+	Purged uint64 `json:"purged,omitempty"`
 	// Held counts the folder's deletions that await approval on this node. FolderRevert undoes those.
 	Held   uint64 `json:"held"`
 	DryRun bool   `json:"dry_run"`

@@ -131,6 +131,7 @@ func (s *Server) routes() {
 	s.mux.HandleFunc("POST /v1/doctor", unary(s, s.doctor))
 	s.mux.HandleFunc("POST /v1/verify", s.verify())
 	s.historyRoutes()
+	s.purgeRoutes()
 
 	s.mux.HandleFunc("GET /v1/debug/trace", s.trace)
 	s.profileRoutes()

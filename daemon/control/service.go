@@ -14,6 +14,7 @@ type Service interface {
 	StatusService
 	FolderService
 	HistoryService
+	PurgeService
 	ConflictService
 	StorageService
 	ClusterService

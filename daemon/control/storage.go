@@ -87,6 +87,8 @@ type RetentionResult struct {
 
 // GCRequest runs garbage collection on this node.
 type GCRequest struct {
+	// Exhaustive rewrites every pack that has any garbage. Only the daemon sets it, after a purge.
+	Exhaustive bool `json:"-"`
 	// DryRun reports what would be freed without freeing it.
 	DryRun bool `json:"dry_run,omitempty"`
 	// AcceptLoss abandons versions whose chunk lists are lost and not available from any online

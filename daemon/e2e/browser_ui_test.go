@@ -278,6 +278,34 @@ func TestBrowserRecovery(t *testing.T) {
 	u.see("In sync")
 }
 
+func TestBrowserPurge(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.save(u.desktop, "key.txt", "secret")
+	u.save(u.desktop, "key.txt", "redacted")
+	u.click(folderName, "Files", "key.txt", "Purge")
+	u.see("The current content is kept")
+	u.audit("purge")
+	u.click("Purge")
+	u.see("· purged")
+	must(t, os.Remove(treePath(u.desktop, "key.txt")))
+	u.click("Deleted")
+	u.see("Purged from history")
+	u.see("Recover")
+	u.audit("purged")
+
+	lockstep(t, u.ctx, u.desktop, 0, "folder", "rm", folderName, "--everywhere")
+	u.click("Overview", "Restore")
+	u.see("tags and settings come back")
+	u.click("Restore")
+	u.see("Not synced on this machine")
+	lockstep(t, u.ctx, u.desktop, 0, "folder", "rm", folderName, "--everywhere")
+	u.click("Destroy")
+	u.see("cannot undo")
+	u.click("Destroy")
+	u.seeNo("Removed folders")
+}
+
 // The page says so when a restore does not update the file that the user is looking at.
 func TestBrowserRestoreElsewhere(t *testing.T) {
 	u := newUITest(t)

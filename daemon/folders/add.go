@@ -69,6 +69,12 @@ func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local
 	if !f.IsZero() {
 		res.ID = f.String()
 	}
+	if before := s.manager.Removed()[f]; before.Root == root { // a restored folder
+		if r.Only != "" {
+			before.Settings.Only = set.Only
+		}
+		set = before.Settings
+	}
 	if joined {
 		return s.joinFolder(ctx, f, res, r.Prefer, set, !previous.IsZero() && previous != f)
 	}

@@ -359,7 +359,7 @@ func (m *Manager) followLog(ctx context.Context) error {
 		if err := m.opts.Local.SetCommitted(m.opts.Machine.AppliedIndex()); err != nil {
 			return err
 		}
-		if err := m.dropRemoved(); err != nil {
+		if err := m.dropRemoved(ctx); err != nil {
 			return err
 		}
 		if err := m.followOptions(); err != nil && ctx.Err() == nil {
@@ -369,7 +369,7 @@ func (m *Manager) followLog(ctx context.Context) error {
 }
 
 // dropRemoved stops syncing the folders that were removed from the cluster.
-func (m *Manager) dropRemoved() error {
+func (m *Manager) dropRemoved(ctx context.Context) error {
 	v := m.opts.Machine.View()
 	defer v.Close()
 	for f, e := range m.Engines() {
@@ -381,10 +381,8 @@ func (m *Manager) dropRemoved() error {
 			continue
 		}
 		m.opts.Log.Info("folder was removed from the cluster; leaving its files in place", "folder", rec.Name, "root", e.Root())
-		if _, err := m.remove(context.Background(), f, true); err != nil {
+		if _, err := m.remove(ctx, f, true); err != nil && ctx.Err() == nil {
 			m.opts.Log.Error("cannot stop removed folder", "folder", rec.Name, "error", err)
-		} else if err := m.recordRemoved(rec.Name, e.Root()); err != nil {
-			return err
 		}
 	}
 	return nil
@@ -434,7 +432,7 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 		return err
 	}
 	m.saveMappings()
-	return m.open(f, root)
+	return withCleanup(m.open(f, root), m.forgetRemoved(f, root))
 }
 
 // mapped reports whether the folder is in the local store. It assumes so on error.
@@ -459,11 +457,12 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 // remove stops syncing a folder on this node. It leaves the files and deletes the marker, so
 // the directory can be added again.
 //
-// Unless the folder was removed everywhere, file contents that history needs are packed first,
-// and lost counts the files that could not be read. If packing fails, the folder keeps syncing.
+// File contents that history needs are packed first, and lost counts the files that could not be
+// read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
 func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (lost int, err error) {
-	if e := m.Engine(f); e != nil && !everywhere { // slow, so do most of it without the lock
-		if _, err := e.Content().Rescue(ctx); err != nil {
+	rescue := !everywhere || m.needsRescue(f)
+	if e := m.Engine(f); e != nil && rescue { // slow, so do most of it without the lock
+		if _, err := e.Content().Rescue(ctx); err != nil && (!everywhere || ctx.Err() != nil) {
 			return 0, err
 		}
 	}
@@ -474,13 +473,20 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (los
 		return 0, nil
 	}
 	m.close(f)
-	if !everywhere {
+	if rescue {
 		if lost, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass
 			err = e.Content().RescueDisplaced(ctx)
 		}
+	}
+	if everywhere {
 		if err != nil {
-			return 0, errors.Join(err, m.open(f, e.Root()))
+			m.opts.Log.Warn("cannot store the files of a removed folder; keep them if you may want to restore it", "root", e.Root(), "error", err)
 		}
+		set, readErr := m.opts.Local.Settings(f)
+		err = errors.Join(readErr, m.recordRemoved(f, e.Root(), set))
+	}
+	if err != nil {
+		return 0, errors.Join(err, m.open(f, e.Root()))
 	}
 	if err := m.opts.Chunks.Vacate(ctx, f); err != nil {
 		m.opts.Log.Warn("history remains in the folder's .lockstep directory until the folder is added again", "root", e.Root(), "error", err)

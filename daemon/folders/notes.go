@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -61,36 +64,53 @@ func (m *Manager) WaitReady(ctx context.Context) error {
 
 // RemovedFolder is a folder that this node synced until it was removed from the cluster.
 type RemovedFolder struct {
-	Name string    `json:"name"`
-	Root string    `json:"root"`
-	At   time.Time `json:"at"`
+	Root     string         `json:"root"`
+	At       time.Time      `json:"at"`
+	Settings local.Settings `json:"settings"`
 }
 
-const removedNote = "ended" // key of a []RemovedFolder in the local store
+const removedNote = "removed" // key of the result of Removed in the local store
 
-// RecentlyRemoved returns the folders removed in the last day, except those whose root is
-// synced again.
-func (m *Manager) RecentlyRemoved() (out []RemovedFolder) {
-	var all []RemovedFolder
-	if found, err := home.ReadNote(m.opts.Local, removedNote, &all); err != nil || !found {
-		return nil
-	}
-	synced := make(map[string]bool)
-	for _, e := range m.Engines() {
-		synced[e.Root()] = true
-	}
-	for _, e := range all {
-		if time.Since(e.At) < 24*time.Hour && !synced[e.Root] {
-			out = append(out, e)
-		}
-	}
-	return out
+// Removed returns the folders that stopped syncing here because they were removed from the cluster,
+// unless they or their roots have been added again.
+func (m *Manager) Removed() map[id.Folder]RemovedFolder {
+	all := map[id.Folder]RemovedFolder{}
+	_, _ = home.ReadNote(m.opts.Local, removedNote, &all) // Without it, only hints are missing.
+	return all
 }
 
-func (m *Manager) recordRemoved(name, root string) error {
-	data, err := json.Marshal(append(m.RecentlyRemoved(), RemovedFolder{Name: name, Root: root, At: time.Now()}))
+// saveRemoved replaces the result of Removed. The caller must hold changeMu.
+func (m *Manager) saveRemoved(all map[id.Folder]RemovedFolder) error {
+	data, err := json.Marshal(all)
 	if err != nil {
 		return err
 	}
 	return m.opts.Local.SetNote(removedNote, data, true)
+}
+
+func (m *Manager) recordRemoved(f id.Folder, root string, set local.Settings) error {
+	set.Paused, set.OnDisk = false, 0
+	all := m.Removed()
+	all[f] = RemovedFolder{Root: root, At: time.Now(), Settings: set}
+	return m.saveRemoved(all)
+}
+
+// forgetRemoved drops the records of a folder and of a root. The caller must hold changeMu.
+func (m *Manager) forgetRemoved(f id.Folder, root string) error {
+	all := m.Removed()
+	if len(all) == 0 {
+		return nil
+	}
+	maps.DeleteFunc(all, func(g id.Folder, r RemovedFolder) bool { return g == f || r.Root == root })
+	return m.saveRemoved(all)
+}
+
+// needsRescue reports whether restoring a removed folder may need content that is only in its files.
+func (m *Manager) needsRescue(f id.Folder) bool {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	rec, _, err1 := v.Folder(f)
+	head, err2 := v.Head(f)
+	r, err3 := v.Replication(f)
+	return errors.Join(err1, err2, err3) != nil || !rec.Destroyed() && r.Durable(1) < head.Revision
 }

@@ -105,7 +105,9 @@ func (s *Service) addPending(ctx context.Context, p home.PendingFolder) (none co
 		return none, err
 	}
 	if rec.Removed { // while this machine was not a member
-		return none, errors.Join(removePreviousMarker(p), s.manager.recordRemoved(p.Name, p.Root))
+		s.manager.changeMu.Lock()
+		defer s.manager.changeMu.Unlock()
+		return none, errors.Join(removePreviousMarker(p), s.manager.recordRemoved(p.ID, p.Root, p.Settings))
 	}
 	return s.merge(ctx, p, false)
 }

@@ -122,6 +122,11 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 	}
 	res.ID = rec.ID.String()
 	e := s.manager.Engine(rec.ID)
+	if _, restored := s.manager.Removed()[rec.ID]; restored && e == nil && !r.Everywhere && !r.DryRun {
+		s.manager.changeMu.Lock()
+		defer s.manager.changeMu.Unlock()
+		return res, s.manager.forgetRemoved(rec.ID, "")
+	}
 	if e == nil && !r.Everywhere {
 		return res, control.Errorf(control.CodeFailed, "remove folder: %q is not on this node", r.Name).
 			WithHint("use --everywhere to remove it from all nodes")

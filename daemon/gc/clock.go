@@ -135,6 +135,18 @@ func (c *Clock) checkpoint(now time.Time) (notice string) {
 	return notice
 }
 
+// Bounds returns the earliest and the latest plausible value of the current time.
+func (c *Clock) Bounds() (earliest, latest time.Time) {
+	now := time.Now()
+	earliest, _ = c.safeNow(now)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state.Time.After(now) {
+		return earliest, c.state.Time
+	}
+	return earliest, now
+}
+
 // safeNow returns the earliest of now and the clocks of online peers. If no peer is online and
 // the clock has jumped ahead, it returns the trusted time and a notice for the user.
 func (c *Clock) safeNow(now time.Time) (at time.Time, notice string) {

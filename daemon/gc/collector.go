@@ -45,7 +45,6 @@ type Options struct {
 	Folders  *folders.Manager
 	Marker   *Marker
 	Pruner   *Pruner
-	Usage    *Usage
 	Repairer Repairer
 	Connect  func(context.Context) // establishes which peers are online
 	Log      *slog.Logger
@@ -64,7 +63,6 @@ type Collector struct {
 	folders  *folders.Manager
 	marker   *Marker
 	pruner   *Pruner
-	usage    *Usage
 	repairer Repairer
 	connect  func(context.Context)
 	log      *slog.Logger
@@ -83,7 +81,6 @@ func New(o Options) *Collector {
 		folders:  o.Folders,
 		marker:   o.Marker,
 		pruner:   o.Pruner,
-		usage:    o.Usage,
 		repairer: o.Repairer,
 		connect:  o.Connect,
 		log:      o.Log,
@@ -115,9 +112,6 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 	stats, lost, err := c.collect(ctx, first)
 	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
 		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
-	}
-	if r.Ended && !r.DryRun {
-		c.usage.reset()
 	}
 	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Remaining, stats.Live
 	unsure := errors.Is(err, chunks.ErrIncompleteMark)
@@ -152,7 +146,7 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 	resumeRepair := func() {}
 	defer func() { resumeRepair() }()
 	var leaseErr error
-	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Marker) error {
+	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, Mark: func(ctx context.Context, live *chunks.Marker) error {
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
 			resumeRepair = c.repairer.Pause()
 		}
@@ -185,7 +179,7 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 	return stats, lost, err
 }
 
-// exemptRemoved lets the collection free the history of folders that were removed from the
+// exemptRemoved makes a dry run account for the history of folders that were removed from the
 // cluster and have stopped on this node.
 func (c *Collector) exemptRemoved(exempt liveset.Exemptions) (err error) {
 	v := c.machine.View()

@@ -30,23 +30,21 @@ func NewUsage(m *meta.Machine, c *chunks.Store, f *folders.Manager) *Usage {
 	return &Usage{machine: m, chunks: c, folders: f}
 }
 
-// reset discards the cached totals.
-func (u *Usage) reset() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.cache = nil
-}
-
 // cachedTally is a folder's usage up to a commit.
 type cachedTally struct {
 	tally      *chunks.Tally
 	until      meta.Commit
 	pruneState history.PruneState
+	purges     uint64
 }
 
 // tally returns the usage of f up to its head. u.mu must be held.
 func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.Tally, error) {
 	pruneState, err := history.PruneStateOf(v, f)
+	if err != nil {
+		return nil, err
+	}
+	rec, _, err := v.Folder(f)
 	if err != nil {
 		return nil, err
 	}
@@ -57,12 +55,12 @@ func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.T
 		if err != nil {
 			return nil, err
 		}
-		if c.pruneState != pruneState || c.until.Revision != 0 && (!ok || prev.Hash != c.until.Hash) {
+		if c.pruneState != pruneState || c.purges != rec.Purges || c.until.Revision != 0 && (!ok || prev.Hash != c.until.Hash) {
 			c = nil
 		}
 	}
 	if c == nil {
-		c = &cachedTally{tally: u.chunks.NewTally(), pruneState: pruneState}
+		c = &cachedTally{tally: u.chunks.NewTally(), pruneState: pruneState, purges: rec.Purges}
 	}
 	head, err := v.Head(f)
 	if err != nil {
@@ -75,7 +73,7 @@ func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.T
 				return err
 			}
 			for _, e := range []meta.Entry{x.Entry, x.Lost} {
-				if e.Kind == meta.File {
+				if e.Kind == meta.File && !x.Purged {
 					if err := c.tally.Add(ctx, folder.FileOf(e)); err != nil {
 						return err
 					}
@@ -107,7 +105,7 @@ func (u *Usage) Space(ctx context.Context, r control.SpaceRequest) (out control.
 		return out, err
 	}
 	for _, f := range all {
-		if r.Folder != "" && f.Name != r.Folder || r.Folder == "" && !f.Removed && u.folders.Engine(f.ID) == nil {
+		if f.Destroyed() || r.Folder != "" && f.Name != r.Folder || r.Folder == "" && !f.Removed && u.folders.Engine(f.ID) == nil {
 			continue
 		}
 		var now meta.Totals // zero for a removed folder

@@ -111,7 +111,7 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *control.PathState {
 	}
 	switch e.Kind {
 	case meta.File:
-		out.Content = e.Content.String()
+		out.Content, out.Purged = e.Content.String(), x.Purged
 	case meta.Symlink:
 		out.Target, out.TargetB64 = control.EncodePath(e.Target)
 	}

@@ -267,7 +267,7 @@ func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version
 	out.To, out.ToB64 = control.EncodePath(string(x.To))
 	if x.Entry.Kind == meta.File {
 		t := x.Entry.MTime.Time()
-		out.MTime, out.Content = &t, x.Entry.Content.String()
+		out.MTime, out.Content, out.Purged = &t, x.Entry.Content.String(), x.Purged
 	}
 	return out
 }

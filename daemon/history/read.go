@@ -36,7 +36,14 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 	}
 	info := control.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))
+	purged := 0
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
+		if x.Purged {
+			if purged++; x.Path == p {
+				return purgedError(f.Name, x)
+			}
+			return nil
+		}
 		if x.Path == p {
 			info.Kind = x.Entry.Kind.String()
 		}
@@ -57,6 +64,7 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
 		return s.notExistError(v, f, p, c.Revision)
 	}
+	info.Notice = notePurged(info.Notice, purged)
 	if r.Lease {
 		var release func()
 		info.Lease, release = s.views.add(v, f)
@@ -66,7 +74,7 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 		return err
 	}
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
-		if err := ctx.Err(); err != nil {
+		if err := ctx.Err(); err != nil || x.Purged {
 			return err
 		}
 		it := control.TreeItem{State: pathState(v, f.ID, x)}
@@ -114,6 +122,9 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 	x.Entry = entryAt(x, c.Revision)
 	if !ok || x.Entry.Kind == meta.Absent {
 		return s.notExistError(v, f, p, c.Revision)
+	}
+	if x.Purged {
+		return purgedError(f.Name, x)
 	}
 	info := control.CatInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))

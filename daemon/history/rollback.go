@@ -55,6 +55,11 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if err != nil {
 		return res, err
 	}
+	purged, err := countPurged(v, f, source, c.Revision, head.Revision)
+	if err != nil {
+		return res, err
+	}
+	res.Notice = notePurged(res.Notice, purged)
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
 	}

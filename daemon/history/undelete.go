@@ -205,6 +205,12 @@ func (u *undeletePlan) add(x meta.Version) error {
 	if err != nil || !ok {
 		return err
 	}
+	if d.last.Purged {
+		if u.res.Purged++; x.Path == u.target {
+			return purgedError(u.res.Folder, d.last)
+		}
+		return nil
+	}
 	if x.Path == u.target {
 		u.targetDiscarded = d.discarded
 	}

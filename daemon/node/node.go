@@ -28,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/memory"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/purge"
 	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -95,6 +96,7 @@ type node struct {
 	keepers   *keeper.Service
 	clock     *gc.Clock
 	collector *gc.Collector
+	purger    *purge.Service
 	pruner    *gc.Pruner
 	usage     *gc.Usage
 	scrubber  *scrub.Scrubber
@@ -193,6 +195,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.scrubber.Run,
 		n.uptime.Run,
 		n.collector.Run,
+		n.purger.Run,
 		n.observer.Run,
 		status.NewConnectionLog(n.reporter.Cluster, n.log).Run,
 		n.reporter.Cluster.Interruptions.Run,

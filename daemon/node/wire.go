@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/purge"
 	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -201,7 +202,11 @@ func (n *node) wireStorage() (err error) {
 	n.collector = gc.New(gc.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
 		Peers: n.peers, Folders: n.folders, Marker: marker, Pruner: n.pruner,
-		Usage: n.usage, Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
+		Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
+	})
+	n.purger = purge.New(purge.Options{
+		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,
+		Folders: n.folders, Collector: n.collector, Clock: n.clock, Log: n.log,
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
@@ -244,7 +249,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
-		Chunks: n.chunks, DiskErrors: disk, Repair: n.repairer.Notice,
+		Chunks: n.chunks, DiskErrors: disk, Repair: n.repairer.Notice, Purge: n.purger.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
@@ -309,7 +314,8 @@ func (n *node) api() control.Service {
 		MemberAdmin:     memberAdmin,
 		UsageReporter:   n.usage,
 		Pruner:          n.pruner,
-		Collector:       n.collector,
+		Collector:       n.purger,
+		PurgeService:    n.purger,
 		Verifier:        n.scrubber,
 		BackupWriter:    n.backup,
 	}

@@ -165,7 +165,7 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 	if x.Lost.Kind != meta.Absent {
 		e = x.Lost // a conflict loser without a conflict copy
 	}
-	if e.Kind != meta.File || e.Size == 0 || !c.firstVisit(e.Content) {
+	if e.Kind != meta.File || e.Size == 0 || x.Purged || !c.firstVisit(e.Content) {
 		return nil
 	}
 	var l *incomplete

@@ -34,12 +34,14 @@ type Notices struct {
 	DiskErrors *DiskErrors
 	// Repair describes the repair of lost chunks, or returns nil if there is none.
 	Repair func() *reason.Reason
+	// Purge says why purged data remains on this node, or returns nil.
+	Purge func() *reason.Reason
 }
 
 // Storage describes damage to this node's data and how it is being repaired.
 func (n *Notices) Storage() []*reason.Reason {
 	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.space())
-	for _, r := range []*reason.Reason{n.Repair(), n.DiskErrors.notice(time.Now())} {
+	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
 		}
@@ -131,11 +133,17 @@ func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 // Cluster describes recent rejoins, recoveries, folder removals and pending folders.
 func (n *Notices) Cluster() []*reason.Reason {
 	out := append(n.rejoin(), n.pendingFolders()...)
-	for _, f := range n.Folders.RecentlyRemoved() {
-		out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: f.Root})
-	}
 	v := n.Machine.View()
 	defer v.Close()
+	all, _ := v.Folders()
+	removed := n.Folders.Removed()
+	for _, f := range all {
+		if r, ok := removed[f.ID]; ok && !f.Removed {
+			out = append(out, &reason.Reason{Code: reason.FolderRestored, Folder: f.Name, Path: r.Root})
+		} else if ok && time.Since(r.At) < 24*time.Hour {
+			out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: r.Root})
+		}
+	}
 	if lost, err := v.LostNodes(); err == nil && len(lost) > 0 {
 		var names []string
 		for _, r := range lost {

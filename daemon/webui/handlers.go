@@ -143,6 +143,16 @@ func (h handlers) folderAllow(ctx context.Context, r control.FolderAllowRequest)
 	return h.node.FolderAllow(ctx, r)
 }
 
+func (h handlers) removedFolders(ctx context.Context, _ foldersRequest) (*list[control.RemovedFolder], error) {
+	folders, err := h.node.RemovedFolders(ctx)
+	return listOf(folders), err
+}
+
+func (h handlers) purges(ctx context.Context, r control.PurgesRequest) (*list[control.Purge], error) {
+	purges, err := h.node.Purges(ctx, r)
+	return listOf(purges), err
+}
+
 func (h handlers) tags(ctx context.Context, r control.TagsRequest) (*list[control.Tag], error) {
 	tags, err := h.node.Tags(ctx, r)
 	return listOf(tags), err

@@ -14,6 +14,8 @@ import (
 // Fake is a control.Service that delegates each method to a function field. A method fails if
 // its field is nil.
 type Fake struct {
+	control.PurgeService // must be set by tests that use it
+
 	OnStatus       func(control.StatusRequest) (control.Status, error)
 	OnFolderAdd    func(control.FolderAddRequest) (control.FolderAddResult, error)
 	OnFolders      func() ([]control.Folder, error)

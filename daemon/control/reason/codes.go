@@ -242,6 +242,8 @@ const (
 	VersionsArchived    Code = "versions_archived"
 	RecoveredAlone      Code = "recovered_alone"       // Time, Detail
 	RecoveredWithout    Code = "recovered_without"     // Nodes
+	FolderRestored      Code = "folder_restored"       // Folder, Path
+	PurgePending        Code = "purge_pending"         // Detail
 	FolderRemoved       Code = "folder_removed"        // Folder, Path
 	FolderPending       Code = "folder_pending"        // Folder
 	FolderPendingFailed Code = "folder_pending_failed" // Folder, Detail

@@ -393,6 +393,11 @@ var messages = map[reason.Code]message{
 		text: "folder {folder:quoted} has not synced since this node joined the cluster: {detail:plain}",
 		hint: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
 	},
+	reason.FolderRestored: {
+		text: "folder {folder:quoted} was restored, but is not synced on this node",
+		hint: "resume with `lockstep folder add {path} --name {folder}`, or dismiss this with `lockstep folder rm {folder}`",
+	},
+	reason.PurgePending:  {text: "this node has not erased all purged data yet, and keeps trying: {detail:plain}"},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
 
 	reason.StoppedPreparing:         {text: "this node stopped: {detail:plain}. It is preparing to repair its state"},

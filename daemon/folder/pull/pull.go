@@ -135,6 +135,9 @@ func (p *Puller) Run(ctx context.Context) error {
 	}
 }
 
+// DropLeftovers removes abandoned downloads now.
+func (p *Puller) DropLeftovers() error { return p.exec.DropLeftovers() }
+
 // Installing reports whether a running Commit changes path. The watcher may skip it for the first second.
 func (p *Puller) Installing(path id.Path) (installing, skip bool) {
 	s := p.installing.Load()

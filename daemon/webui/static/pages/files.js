@@ -1,11 +1,12 @@
 // A folder's files at any revision, and its deleted files.
 import { Button, openDialog } from "../components/actions.js";
-import { Card, Empty, Icon, Loaded, Notice, Pager, Sentence } from "../components/basic.js";
+import { Badge, Card, Empty, Icon, Loaded, Notice, Pager, Sentence } from "../components/basic.js";
 import { Breadcrumbs, historyVersion, TimePicker } from "../components/history.js";
+import { erasures, PurgeDialog, Purges } from "../components/purge.js";
 import { recover, RollbackDialog } from "../components/restore.js";
 import { call, download, revision } from "../lib/api.js";
 import { bytes, dateTime, revisionName } from "../lib/format.js";
-import { useDebounced, usePages } from "../lib/hooks.js";
+import { useDebounced, usePages, useStore } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
@@ -116,20 +117,29 @@ export function Files({ folder, path, query }) {
 export function Deleted({ folder }) {
   const { name } = folder;
   const [search, searchBox] = useSearch();
-  const pages = useListing({ target: target(name), deleted: true, recursive: true, search }, historyVersion(folder));
+  const version = `${historyVersion(folder)} ${useStore(erasures)}`;
+  const pages = useListing({ target: target(name), deleted: true, recursive: true, search }, version);
   function row(entry) {
     const path = pathOf(entry);
     const href =
       entry.kind === "directory"
         ? folderURL(name, "files", path, { rev: entry.deleted.last_revision })
         : folderURL(name, "versions", path, { rev: entry.revision });
-    return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted}>
+    const actions = html`<${Button}
+        class="quiet"
+        icon="trash"
+        title="Purge from history"
+        aria-label="Purge ${display(path)}"
+        action=${() => openDialog(PurgeDialog, { folder: name, path })}
+      />
       <${Button}
         icon="rotate-ccw"
         aria-label="Recover ${display(path)}"
         action=${() => recover(name, path).then(pages.reload)}
         >Recover<//
-      >
+      >`;
+    return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted}>
+      ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
     <//>`;
   }
   function table(page) {
@@ -140,8 +150,9 @@ export function Deleted({ folder }) {
     >`;
   }
   return html`<${Card} title="Deleted files" actions=${searchBox}
-    ><${Loaded} from=${pages}>${table}<//><${Pager} pages=${pages}
-  /><//>`;
+      ><${Loaded} from=${pages}>${table}<//><${Pager} pages=${pages}
+    /><//>
+    <${Purges} folder=${name} />`;
 }
 
 function EntryTable({ event, children }) {

@@ -3,6 +3,7 @@ import { AddFolderDialog } from "../components/addfolder.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { ThroughputChart } from "../components/charts.js";
 import { PauseButton, Problems } from "../components/problems.js";
+import { RemovedFolders } from "../components/purge.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { folderState } from "../lib/status.js";
@@ -28,6 +29,7 @@ export function Overview({ status }) {
         ${elsewhere.map((name) => html`<${AvailableFolder} key=${name} name=${name} />`)}
       </ul>
     <//>
+    <${RemovedFolders} folders=${folders.length + elsewhere.length} />
     <div class="columns">
       <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
         <ul class="rows">

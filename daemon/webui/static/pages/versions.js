@@ -3,19 +3,20 @@ import { Button, openDialog } from "../components/actions.js";
 import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
 import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
 import { Breadcrumbs, historyVersion, loadLog } from "../components/history.js";
+import { erasures, PurgeDialog } from "../components/purge.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, download } from "../lib/api.js";
 import { bytes, dateTime, revisionTitle } from "../lib/format.js";
-import { useLoad, usePages } from "../lib/hooks.js";
+import { useLoad, usePages, useStore } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
-const hasContent = (version) => version?.kind === "file" && version.action !== "delete" && !version.to;
+const hasContent = (version) => version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
 
 export function Versions({ folder, path, query }) {
   const { name } = folder;
-  const head = historyVersion(folder);
+  const head = `${historyVersion(folder)} ${useStore(erasures)}`;
   const request = { target: target(name, path) };
   const pages = usePages((before, signal) => loadLog(request, before, signal), "", head);
   // The selected version is loaded separately, because it need not be on the current page.
@@ -34,6 +35,7 @@ export function Versions({ folder, path, query }) {
   );
   const [mode, setMode] = useState("Changes");
 
+  const purge = html`<${Button} icon="trash" action=${() => openDialog(PurgeDialog, { folder: name, path })}>Purge<//>`;
   const link = (version) =>
     html`<a
       key=${version.revision}
@@ -43,12 +45,12 @@ export function Versions({ folder, path, query }) {
       <span class="inline"
         ><span class="title">${revisionTitle(version)}</span><${ActionBadge} action=${version.action}
       /></span>
-      <small>${dateTime(version.saved ?? version.time)} · ${version.node}</small>
+      <small>${dateTime(version.saved ?? version.time)} · ${version.node}${version.purged && " · purged"}</small>
       ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}
     </a>`;
   return html`<div><${Breadcrumbs} folder=${name} path=${path} /></div>
     <div class="master-detail">
-      <${Card} title="Versions">
+      <${Card} title="Versions" actions=${purge}>
         <${Loaded} from=${pages}
           >${({ items }) => html`<nav class="choices" aria-label="Versions">${items.map(link)}</nav>`}<//
         >
@@ -76,9 +78,10 @@ function Version({ folder, version, previous, latest, mode, setMode }) {
   }
   if (version.action === "delete") {
     return html`<${Empty} icon="trash" title="Deleted on ${version.node}">
-      ${previous && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
+      ${previous && !previous.purged && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
     <//>`;
   }
+  if (version.purged) return html`<${Empty} icon="trash" title="This version was purged" />`;
 
   // Each mode is the pair of versions to show.
   const isLatest = version.revision === latest.revision;

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+)
+
+func runFolderLsRemoved(ctx context.Context, a *app, svc control.Service) error {
+	list, err := svc.RemovedFolders(ctx)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printArray(a.Out, list)
+	}
+	t := newTable("FOLDER", "REMOVED", "NODE", "EXPIRES", "ID")
+	for _, f := range list {
+		t.add(f.Name, formatTime(f.Removed), f.Node, formatTime(f.Expires), f.ID)
+	}
+	return t.print(a.Out)
+}
+
+func (a *app) completeRemoved(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+	return a.complete(toComplete, func(ctx context.Context, svc control.Service) (names []string, err error) {
+		list, err := svc.RemovedFolders(ctx)
+		for _, f := range list {
+			names = append(names, f.Name)
+		}
+		return names, err
+	})
+}
+
+func newFolderRestoreCommand(a *app) *cobra.Command {
+	var as string
+	cmd := &cobra.Command{
+		Use:   "restore NAME",
+		Short: "Undo the removal of a folder from all nodes",
+		Long: `Bring back a folder within 30 days of "lockstep folder rm --everywhere", with
+its history, tags and settings. NAME may also be an ID from
+"lockstep folder ls --removed".
+
+Directories may have been reused meanwhile, so they do not resume syncing by
+themselves. On each node, "lockstep status" shows the command that does it.`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.completeRemoved,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			svc, err := a.service()
+			if err != nil {
+				return err
+			}
+			res, err := svc.FolderRestore(cmd.Context(), control.RemovedFolderRequest{Name: args[0], As: as})
+			if err != nil {
+				return err
+			}
+			if a.json {
+				return printJSON(a.Out, res)
+			}
+			_, err = fmt.Fprintf(a.Out, "restored %s at revision %d\nto sync it here, run `lockstep folder add %s --name %[1]s`; on other nodes, see `lockstep status`\n",
+				res.Name, res.HeadRevision, shellQuote(cmp.Or(res.Path, "PATH")))
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&as, "as", "", "restore the folder under a new `NAME`")
+	return cmd
+}
+
+func newFolderDestroyCommand(a *app) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "destroy NAME",
+		Short: "Erase the history of a removed folder now",
+		Long: `Erase the stored content of a folder on every node and bucket, without waiting
+for 30 days after "lockstep folder rm --everywhere". This cannot be undone. The
+files in its former directories are not deleted. NAME may also be an ID from
+"lockstep folder ls --removed".`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.completeRemoved,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderDestroy(cmd.Context(), a, args[0], dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
+	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	ask := !a.yes && !dryRun
+	res, err := svc.FolderDestroy(ctx, control.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
+	revisions := plural(res.HeadRevision, "revision", "revisions")
+	if err == nil && ask {
+		if err = a.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket?", revisions, res.Name)); err == nil {
+			res, err = svc.FolderDestroy(ctx, control.RemovedFolderRequest{Name: res.ID})
+		}
+	}
+	switch {
+	case err != nil:
+	case a.json:
+		err = printJSON(a.Out, res)
+	case dryRun:
+		_, err = fmt.Fprintf(a.Out, "would destroy %s: %s\n", res.Name, revisions)
+	default:
+		_, err = fmt.Fprintf(a.Out, "destroyed %s: %s; nodes and buckets erase the data in the background\n", res.Name, revisions)
+	}
+	return err
+}

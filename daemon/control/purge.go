@@ -1,0 +1,134 @@
+package control
+
+import (
+	"context"
+	"time"
+)
+
+// PurgeService destroys history, and restores folders that are not destroyed yet.
+type PurgeService interface {
+	// Purge removes the content of files from history. It returns once that is committed. Nodes and
+	// buckets then erase the data in the background.
+	Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error)
+	// Purges lists past purges, oldest first.
+	Purges(ctx context.Context, r PurgesRequest) ([]Purge, error)
+	// RemovedFolders lists the folders that can be restored, oldest removal first.
+	RemovedFolders(ctx context.Context) ([]RemovedFolder, error)
+	// FolderRestore undoes a removal from the cluster. It does not start syncing any directory.
+	FolderRestore(ctx context.Context, r RemovedFolderRequest) (RemovedFolder, error)
+	// FolderDestroy makes a removal final.
+	FolderDestroy(ctx context.Context, r RemovedFolderRequest) (RemovedFolder, error)
+}
+
+// PurgeRequest purges a file or directory.
+type PurgeRequest struct {
+	Target Target `json:"target"`
+	// KeepCurrent allows files that still exist, and purges only their earlier content.
+	KeepCurrent bool `json:"keep_current,omitempty"`
+	DryRun      bool `json:"dry_run,omitempty"`
+	// Plan, if set, comes from a dry run. The purge fails if it would now affect other versions.
+	Plan string `json:"plan,omitempty"`
+}
+
+// MaxPurgePaths limits each list in a PurgeResult.
+const MaxPurgePaths = 100
+
+// PurgeResult describes a purge or its dry run.
+type PurgeResult struct {
+	PurgePath
+	DryRun bool   `json:"dry_run"`
+	Plan   string `json:"plan"`
+	// Bytes is the size of the distinct contents, before compression.
+	Bytes int64 `json:"bytes"`
+	// Paths counts the names that the purged versions had. List has the first ones.
+	Paths int         `json:"paths"`
+	List  []PurgePath `json:"list"`
+	// Current counts the existing files whose current content is kept.
+	Current int `json:"current"`
+	// Identical lists other files, in any folder, that keep some of the same content in history.
+	Identical []PurgePath `json:"identical"`
+	// Elsewhere lists conflict copies and moved entries that exist outside the path and are not purged.
+	Elsewhere []PurgePath `json:"elsewhere"`
+}
+
+// PurgePath is a path and the number of its versions that are concerned.
+type PurgePath struct {
+	Folder   string `json:"folder"`
+	Path     string `json:"path"`
+	PathB64  string `json:"path_b64,omitempty"`
+	Versions uint64 `json:"versions"`
+}
+
+// PurgesRequest lists purges.
+type PurgesRequest struct {
+	Folder string `json:"folder,omitempty"` // empty for all folders
+}
+
+// Purge is the record of a purge.
+type Purge struct {
+	PurgePath
+	Time time.Time `json:"time"`
+	Node string    `json:"node"`
+	// Revision is the folder's head at the time.
+	Revision uint64 `json:"revision"`
+	// Erased is true once this node has erased the data from its own disks.
+	Erased bool `json:"erased"`
+}
+
+// RemovedFolderRequest restores or destroys a removed folder.
+type RemovedFolderRequest struct {
+	// Name is the folder's name or ID.
+	Name string `json:"name"`
+	// As is a new name for a restored folder.
+	As     string `json:"as,omitempty"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// RemovedFolder is a folder that was removed from the cluster.
+type RemovedFolder struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Path is where this node synced the folder, if it did.
+	Path         string    `json:"path"`
+	HeadRevision uint64    `json:"head_revision"`
+	Removed      time.Time `json:"removed"`
+	Node         string    `json:"node"` // the node that removed it
+	// Expires is the earliest time at which the folder is destroyed automatically.
+	Expires time.Time `json:"expires"`
+	DryRun  bool      `json:"dry_run,omitempty"`
+}
+
+// Purge implements Service.
+func (c *Client) Purge(ctx context.Context, r PurgeRequest) (v PurgeResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/purge", r, &v, scanTimeout)
+}
+
+// Purges implements Service.
+func (c *Client) Purges(ctx context.Context, r PurgesRequest) (v []Purge, err error) {
+	return v, c.call(ctx, "POST", "/v1/purges", r, &v, c.Timeout)
+}
+
+// RemovedFolders implements Service.
+func (c *Client) RemovedFolders(ctx context.Context) (v []RemovedFolder, err error) {
+	return v, c.call(ctx, "POST", "/v1/folders/removed", struct{}{}, &v, c.Timeout)
+}
+
+// FolderRestore implements Service.
+func (c *Client) FolderRestore(ctx context.Context, r RemovedFolderRequest) (v RemovedFolder, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/restore", r, &v, c.Timeout)
+}
+
+// FolderDestroy implements Service.
+func (c *Client) FolderDestroy(ctx context.Context, r RemovedFolderRequest) (v RemovedFolder, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/destroy", r, &v, c.Timeout)
+}
+
+func (s *Server) purgeRoutes() {
+	s.mux.HandleFunc("POST /v1/purge", unary(s, s.svc.Purge))
+	s.mux.HandleFunc("POST /v1/purges", unary(s, s.svc.Purges))
+	s.mux.HandleFunc("POST /v1/folder/restore", unary(s, s.svc.FolderRestore))
+	s.mux.HandleFunc("POST /v1/folder/destroy", unary(s, s.svc.FolderDestroy))
+	s.mux.HandleFunc("POST /v1/folders/removed", unary(s, func(ctx context.Context, _ struct{}) ([]RemovedFolder, error) {
+		return s.svc.RemovedFolders(ctx)
+	}))
+}

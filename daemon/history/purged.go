@@ -1,0 +1,40 @@
+package history
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func purgedError(folder string, x meta.Version) error {
+	return control.Errorf(control.CodeFailed, "the content of %s at revision %d was purged", displayPath(x.Path), x.Revision).
+		WithHint("see `lockstep purge --list %s`", folder)
+}
+
+// notePurged adds the number of skipped files to a notice.
+func notePurged(notice string, files int) string {
+	if files == 0 {
+		return notice
+	}
+	return strings.TrimPrefix(fmt.Sprintf("%s; files skipped because their content was purged: %d", notice, files), "; ")
+}
+
+// countPurged counts the purged files that a rollback of p skips. It fails if p itself is one.
+func countPurged(v *meta.View, f meta.Folder, p id.Path, target, head id.Revision) (files int, err error) {
+	if f.Purges == 0 {
+		return 0, nil
+	}
+	err = v.Compare(f.ID, p, target, head, func(then, _ meta.Version) error {
+		if !then.Purged {
+			return nil
+		}
+		if files++; then.Path == p {
+			return purgedError(f.Name, then)
+		}
+		return nil
+	})
+	return files, err
+}
