@@ -120,6 +120,13 @@ func (s *Service) Wake() {
 	}
 }
 
+// WaitBatch waits for the batch that this node is storing, which may predate a purge. A batch ends
+// at the latest when the context of Run does.
+func (s *Service) WaitBatch() {
+	s.node.storing.Lock()
+	defer s.node.storing.Unlock()
+}
+
 // Void makes a running keeper that has lost data reset its watermarks and store everything again.
 // It does not block.
 func (s *Service) Void(keeper id.Node) {

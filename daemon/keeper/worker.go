@@ -34,6 +34,7 @@ type worker struct {
 	requests   sync.Map // id.Folder -> *request
 	failures   sync.Map // id.Folder -> error
 	proposals  sync.WaitGroup
+	storing    sync.Mutex // held from reading a batch until it is stored
 }
 
 // request asks a worker to catch up with a folder now.
@@ -242,6 +243,8 @@ var errStop = errors.New("stop iteration")
 
 // storeBatch stores the first versions in s. rest is the first one that did not fit, or zero.
 func (j *job) storeBatch(ctx context.Context, s meta.Span) (rest meta.Position, missing []meta.Span, err error) {
+	j.w.storing.Lock()
+	defer j.w.storing.Unlock()
 	var batch []meta.Content
 	var size int64
 	v := j.w.s.opts.Machine.View()

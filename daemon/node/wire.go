@@ -206,7 +206,7 @@ func (n *node) wireStorage() (err error) {
 	})
 	n.purger = purge.New(purge.Options{
 		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,
-		Folders: n.folders, Collector: n.collector, Clock: n.clock, Log: n.log,
+		Folders: n.folders, Collector: n.collector, Keepers: n.keepers, Clock: n.clock, Log: n.log,
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,

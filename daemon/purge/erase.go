@@ -111,6 +111,7 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 	if !progress && (waiting == nil || e.partial || time.Since(e.since) < patience) {
 		return waiting
 	}
+	e.opts.Keepers.WaitBatch()
 	if err := e.collecting.Acquire(ctx, exclusive); err != nil {
 		return err
 	}

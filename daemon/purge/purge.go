@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/gc"
+	"github.com/lockstep-sync/lockstep/daemon/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -39,6 +40,7 @@ type Options struct {
 	Proposer  *propose.Proposer
 	Folders   *folders.Manager
 	Collector *gc.Collector
+	Keepers   *keeper.Service
 	Clock     *gc.Clock
 	Log       *slog.Logger
 }
