@@ -119,7 +119,7 @@ a numbered revision that you can inspect, restore or roll back.
 		newUndeleteCommand(a), newCommitCommand(a), newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a))
 	addGroup("cluster", "Nodes and cluster:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
-		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
+		newServiceCommand(a), newNodeCommand(a), newRemoteCommand(a), newConfigCommand(a))
 	addGroup("maintenance", "Maintenance and recovery:",
 		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a),
 		newMigrateCommand(a))

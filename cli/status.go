@@ -203,6 +203,12 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 	if err := writeNodes(w, st.Cluster.Nodes, colour); err != nil {
 		return err
 	}
+	if len(st.Remotes) > 0 {
+		fmt.Fprintln(w)
+		if err := writeRemotes(w, st.Remotes); err != nil {
+			return err
+		}
+	}
 	if len(st.Folders) == 0 && len(st.Elsewhere) == 0 {
 		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
 	}

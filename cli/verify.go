@@ -20,6 +20,8 @@ and check that every version is available on some node. With FOLDER, check only
 that folder. Files that are being modified are skipped. It is safe to interrupt
 the command.
 
+Without FOLDER, the buckets that this node writes are downloaded and checked.
+
 With --repair, corrupt data is replaced from an intact copy on this or another
 node. Corrupt files are saved in .lockstep/damaged in their folder.
 
@@ -114,6 +116,8 @@ func verifyText(p control.VerifyProblem, colour bool) string {
 	word, paint := "corrupt  ", red
 	if p.Repaired {
 		word, paint = "repaired ", green
+	} else if p.Part == control.PartRemote { // It may only be unreachable.
+		word = "problem  "
 	}
 	if colour {
 		word = paint + word + resetColour
@@ -135,6 +139,9 @@ func verifySummary(v control.VerifyResult) string {
 		checked = append(checked, fmt.Sprintf("%s (%s)", plural(uint64(v.Packs), "pack", "packs"), plural(uint64(v.Objects), "object", "objects")))
 	}
 	checked = append(checked, plural(uint64(v.Revisions), "revision", "revisions"), plural(uint64(v.Versions), "version", "versions"))
+	if v.Remotes > 0 {
+		checked = append(checked, plural(uint64(v.Remotes), "remote", "remotes"))
+	}
 	line("checked %s", strings.Join(checked, ", "))
 	if v.Changed > 0 {
 		line("skipped %s being modified", plural(uint64(v.Changed), "file", "files"))
@@ -150,6 +157,9 @@ func verifySummary(v control.VerifyResult) string {
 		} else {
 			line("node %s is offline, but created %s not fully stored on this node", e.Node, versions)
 		}
+	}
+	if v.InRemotes > 0 {
+		line("a remote has %s not fully stored on this node", plural(uint64(v.InRemotes), "version", "versions"))
 	}
 	if v.Abandoned > 0 {
 		line("no node has the contents of %s, as permitted by history=thin --accept-loss",

@@ -99,6 +99,8 @@ const (
 	KeeperResign KeeperOp = 6
 	// KeeperLeave sets or clears Leaving.
 	KeeperLeave KeeperOp = 7
+	// KeeperClaim makes the proposer the writer of a bucket, and resets the watermark.
+	KeeperClaim KeeperOp = 8
 )
 
 // KeeperCmd changes a keeper record. It is proposed in the cluster lane, so that it never queues
@@ -142,6 +144,8 @@ func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
 		return refused("no such keeper"), nil
 	case c.Op <= KeeperDrop && (k.Writer != e.env.Node || member && k.IsBucket()):
 		return refused("the keeper belongs to another node"), nil
+	case c.Op == KeeperClaim && k.IsBucket() && !member:
+		k.Writer, c.Op = e.env.Node, KeeperVoid
 	case c.Op == KeeperDrop:
 		t.delete(keeperKey(c.Folder, k.ID))
 		return acceptedOutcome, nil

@@ -14,6 +14,7 @@ type Service struct {
 	control.HistoryService
 	control.PurgeService
 	control.ConflictService
+	control.RemoteService
 	Reporter
 	Waiter
 	Tracer

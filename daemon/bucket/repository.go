@@ -102,6 +102,10 @@ func (r *Repository) Close() error {
 // Owner returns the owner at the time of Open.
 func (r *Repository) Owner() Owner { return r.owner }
 
+// Ping checks that the server responds and that this node is still the writer. It does not wait
+// for other calls.
+func (r *Repository) Ping(ctx context.Context) error { return r.client.checkOwner(ctx) }
+
 // Bytes returns the total size of the packs.
 func (r *Repository) Bytes() (n int64) {
 	for _, p := range r.index.list() {

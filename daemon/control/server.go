@@ -107,6 +107,8 @@ func (s *Server) routes() {
 		return v, err
 	}))
 	s.mux.HandleFunc("POST /v1/node/lead", unary(s, s.svc.NodeLead))
+	s.mux.HandleFunc("POST /v1/remote/add", unary(s, s.svc.RemoteAdd))
+	s.mux.HandleFunc("POST /v1/remote/rm", unary(s, s.svc.RemoteRemove))
 	s.mux.HandleFunc("POST /v1/recover", unary(s, s.svc.Recover))
 	s.mux.HandleFunc("POST /v1/backup", s.backup)
 	s.mux.HandleFunc("POST /v1/invite", unary(s, s.svc.Invite))

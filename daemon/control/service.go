@@ -18,6 +18,7 @@ type Service interface {
 	ConflictService
 	StorageService
 	ClusterService
+	RemoteService
 }
 
 // StatusService reports the state of the node.

@@ -23,6 +23,7 @@ type Status struct {
 	Node    NodeStatus     `json:"node"`
 	Cluster ClusterStatus  `json:"cluster"`
 	Folders []FolderStatus `json:"folders"`
+	Remotes []Remote       `json:"remotes,omitempty"`
 	// Elsewhere names the cluster's folders that this node does not sync.
 	Elsewhere []string  `json:"elsewhere"`
 	Freshness Freshness `json:"freshness"`

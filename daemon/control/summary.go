@@ -235,6 +235,11 @@ func Problems(st Status, now time.Time) []*reason.Reason {
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
 	out.addCount(reason.Corruption, "", st.Scrub.Problems)
+	for _, r := range st.Remotes {
+		if p := r.Problem(); p != nil {
+			out = append(out, p)
+		}
+	}
 	for _, r := range st.Cluster.Reasons {
 		if r != nil && r.Code == reason.FolderPendingFailed {
 			out.add(*r)

@@ -35,6 +35,7 @@ const (
 	PartIndex   = "index"   // the chunk index or another local table
 	PartHistory = "history" // the hash chain
 	PartContent = "content" // the content that a version refers to
+	PartRemote  = "remote"  // a bucket; Pack is the remote's name
 )
 
 // VerifyProblem describes corrupt or missing data.
@@ -60,6 +61,7 @@ type VerifyResult struct {
 	// Changed counts files that were skipped because they were being modified.
 	Changed   int `json:"changed"`
 	Packs     int `json:"packs"`
+	Remotes   int `json:"remotes,omitempty"`
 	Objects   int `json:"objects"`
 	Revisions int `json:"revisions"`
 	// HeadersOnly counts revisions for which only the header was verified, because some of
@@ -69,6 +71,8 @@ type VerifyResult struct {
 	// Elsewhere counts, by member, the versions whose content is stored there but is incomplete
 	// on this node.
 	Elsewhere []VerifyElsewhere `json:"elsewhere"`
+	// InRemotes counts the other incomplete versions, which a bucket holds.
+	InRemotes int `json:"in_remotes,omitempty"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
 	Abandoned int `json:"given_up,omitempty"`
 	// UnderReplicated lists the folders in which some versions have too few copies. That is not

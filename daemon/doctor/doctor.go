@@ -23,6 +23,7 @@ type Facts struct {
 	Limits  Limits
 	Folders []Folder
 	Members []Member // excludes this node
+	Remotes []control.Remote
 }
 
 // Home describes the node's home directory.
@@ -117,7 +118,8 @@ type Member struct {
 	Ahead, Within time.Duration
 }
 
-// check is one diagnostic. Its run function returns at least one finding.
+// check is one diagnostic. Its run function returns at least one finding, unless it checks an
+// optional feature that is not in use.
 type check struct {
 	name string
 	// linux is true if the check applies only to Linux.
@@ -143,6 +145,7 @@ var checks = []check{
 	{name: "clock", daemon: true, run: checkClock},
 	{name: "version", daemon: true, run: checkVersion},
 	{name: "quorum", daemon: true, run: checkQuorum},
+	{name: "remotes", run: checkRemotes},
 }
 
 // Run runs all checks.

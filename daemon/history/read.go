@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 
@@ -163,6 +164,8 @@ func (s *Service) missingHint(v *meta.View, f meta.Folder, author id.Node) strin
 	switch {
 	case len(offline) > 0:
 		return fmt.Sprintf("%s committed this version, but it may now be stored only on a keeper; start %s and try again", name, strings.Join(offline, " or "))
+	case slices.ContainsFunc(keepers, meta.Keeper.IsBucket):
+		return fmt.Sprintf("%s committed this version, but it may now be stored only in a bucket; see `lockstep remote ls`", name)
 	case !s.members.IsMember(author) && author != s.self:
 		return fmt.Sprintf("%s committed this version but is no longer a member", name)
 	case author == s.self:

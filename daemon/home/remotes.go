@@ -23,6 +23,9 @@ type Remote struct {
 // RemotesFile is remotes.json, which lists the buckets that this node writes.
 func (h Dir) RemotesFile() string { return h.Path("remotes.json") }
 
+// RemotesDir holds the local indexes of the buckets, which are caches.
+func (h Dir) RemotesDir() string { return h.Path("remotes") }
+
 // LoadRemotes reads RemotesFile. A missing file is an empty list.
 func (h Dir) LoadRemotes() (remotes []Remote, err error) {
 	err = ReadJSON(h.RemotesFile(), &remotes)

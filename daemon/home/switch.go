@@ -77,7 +77,7 @@ func (h Dir) archiveNode() error {
 			return err
 		}
 	}
-	parts := append(h.Branches(), h.IdentityDir(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.QuarantineDir(), h.Path(recoveringName))
+	parts := append(h.Branches(), h.IdentityDir(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.QuarantineDir(), h.RemotesFile(), h.RemotesDir(), h.Path(recoveringName))
 	if err := h.moveTo(to, parts...); err != nil {
 		return err
 	}

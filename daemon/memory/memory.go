@@ -40,7 +40,9 @@ const (
 type Trimmer struct {
 	Home   home.Dir
 	Stores *home.Stores
-	Log    *slog.Logger
+	// Release, if set, frees the caches of other stores.
+	Release func()
+	Log     *slog.Logger
 }
 
 // Run frees memory after each burst of work until ctx is done. The runtime only collects while
@@ -61,6 +63,9 @@ func (t *Trimmer) Run(ctx context.Context) error {
 		idle, burst := allocated-before < idleBytes, allocated-flushed >= burstBytes
 		// Flushing reopens the stores, which would be fatal on a full disk.
 		if idle && burst && t.Home.CheckSpace() == nil {
+			if t.Release != nil {
+				t.Release()
+			}
 			err := errors.Join(t.Stores.Meta.ReleaseMemory(), t.Stores.Local.KV().ReleaseMemory())
 			if errors.Is(err, kv.ErrBusy) { // the stores are still working
 				before = allocated

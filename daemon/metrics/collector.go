@@ -40,6 +40,14 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	if last := st.Scrub.Last; last != nil {
 		s.gauge("scrub_last_timestamp_seconds", "The Unix time at which the last full verification finished.", float64(last.Unix()))
 	}
+	for _, r := range st.Remotes {
+		s := sink{ch, prometheus.Labels{"remote": r.Name, "writer": r.Writer}}
+		s.flag("remote_up", "Whether the bucket's writer is online and reports no failure.", r.Cause == nil && r.State != control.RemoteOffline)
+		s.gauge("remote_revisions_behind", "The number of revisions that the bucket has yet to store.", float64(r.Behind))
+		if r.Bytes > 0 {
+			s.gauge("remote_stored_bytes", "The size of the content in the bucket.", float64(r.Bytes))
+		}
+	}
 	for _, m := range st.Cluster.Nodes {
 		s := sink{ch, prometheus.Labels{"member": m.Name}}
 		s.flag("member_online", "Whether the member is reachable from this node.", m.Online)

@@ -29,6 +29,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/daemon/purge"
+	"github.com/lockstep-sync/lockstep/daemon/remote"
 	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -94,6 +95,7 @@ type node struct {
 	conflicts *history.ConflictService
 	leases    *history.Leases
 	keepers   *keeper.Service
+	remotes   *remote.Service
 	clock     *gc.Clock
 	collector *gc.Collector
 	purger    *purge.Service
@@ -182,7 +184,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	joinServer := join.NewServer(join.ServerOptions{
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
 	})
-	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Log: n.log}
+	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Release: n.remotes.ReleaseMemory, Log: n.log}
 	controlServer := control.NewServer(n.api(), n.log).WithStop(n.stop).WithUI(n.uiLogin)
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
@@ -240,6 +242,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.detector.Run,
 		n.admission.Run,
 		n.keepers.Run,
+		n.remotes.Run,
 		n.introducer.Run,
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/daemon/purge"
+	"github.com/lockstep-sync/lockstep/daemon/remote"
 	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -181,6 +182,13 @@ func (n *node) wireFolders() error {
 
 // wireStorage creates the components that read, verify and free stored history.
 func (n *node) wireStorage() (err error) {
+	n.remotes, err = remote.New(remote.Options{
+		Cluster: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Quorum: n.quorum,
+		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Keepers: n.keepers, Changed: n.changes.Notify, Fatal: n.fatal, Log: n.log,
+	})
+	if err != nil {
+		return err
+	}
 	puller := history.NewPuller(n.members, n.quorum, n.peers)
 	n.leases = history.NewLeases(n.machine, n.chunks, n.raft)
 	marker := gc.NewMarker(gc.MarkerOptions{
@@ -257,19 +265,19 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
-		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage,
+		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)
 	n.waiter = status.NewWaiter(reporter, n.keepers.Flush)
-	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders}
+	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Remotes: n.remotes.List}
 }
 
 // wireBackend routes requests from peers to the components.
 func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
-		Folders: n.folders, Detector: n.detector,
+		Folders: n.folders, Detector: n.detector, Remotes: n.remotes,
 		Keeper: n.keepers, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
 	}
 }
@@ -299,6 +307,7 @@ func (n *node) api() control.Service {
 		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
 		Keepers: n.keepers,
 	})
+	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
 	return &api.Service{
 		FolderService:   folderService,
 		HistoryService:  n.history,
@@ -314,9 +323,10 @@ func (n *node) api() control.Service {
 		MemberAdmin:     memberAdmin,
 		UsageReporter:   n.usage,
 		Pruner:          n.pruner,
-		Collector:       n.purger,
 		PurgeService:    n.purger,
-		Verifier:        n.scrubber,
+		Collector:       storage,
+		Verifier:        storage,
+		RemoteService:   n.remotes,
 		BackupWriter:    n.backup,
 	}
 }

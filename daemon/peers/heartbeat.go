@@ -45,6 +45,8 @@ type Heartbeat struct {
 	// AppliedIndex is the last Raft index that the sender has applied.
 	AppliedIndex uint64        `json:"applied_index"`
 	Folders      []FolderState `json:"folders"`
+	// Remotes lists the buckets that the sender writes.
+	Remotes remoteStates `json:"remotes,omitempty"`
 	// Raft lets the two nodes omit Raft's own heartbeats.
 	Raft raftnode.View `json:"raft,omitzero"`
 	// Sent is the sender's wall-clock time. It is used to report clock skew and to keep a fast

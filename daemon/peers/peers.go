@@ -114,7 +114,8 @@ type Peers struct {
 	// Large pulls use bulk, so that they do not delay the other requests, which use streams.
 	bulk, streams *http.Transport
 	memory        *semaphore.Weighted
-	up, down      *throttle // nil if unlimited
+	remoteSlots   *semaphore.Weighted // limits requests for objects in buckets
+	up, down      *throttle           // nil if unlimited
 	compressor    compressor
 
 	run uint64        // Heartbeat.Run
@@ -134,8 +135,8 @@ func New(o Options) *Peers {
 	p := &Peers{
 		transport: o.Transport, backend: o.Backend, membership: o.Members, log: o.Log,
 		interval: o.HeartbeatEvery, stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, now: o.Now, decode: o.Decode,
-		memory: semaphore.NewWeighted(memoryInFlight),
-		up:     newUpload(o.LimitUp), down: newDownload(o.LimitDown),
+		memory: semaphore.NewWeighted(memoryInFlight), remoteSlots: semaphore.NewWeighted(streamsPerMember),
+		up: newUpload(o.LimitUp), down: newDownload(o.LimitDown),
 		links:    make(map[id.Node]*link),
 		serving:  make(map[id.Node]*peerQuota),
 		traffic:  make(map[id.Folder]*counters),

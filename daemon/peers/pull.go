@@ -24,8 +24,9 @@ const (
 )
 
 // Pull downloads objects from online peers, trying those in prefer first. If a peer fails, does
-// not have an object or sends corrupt data, it tries another. missing lists, in ascending
-// order, the indexes of the objects that no peer provided.
+// not have an object or sends corrupt data, it tries another. Buckets come last, because
+// reading them costs money. missing lists, in ascending order, the indexes of the objects that
+// nobody provided.
 //
 // Pull calls got once for each verified object, possibly concurrently. got must not retain
 // data. If got returns an error or ctx is canceled, Pull waits for running calls of got and
@@ -34,6 +35,16 @@ func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, wa
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
+	fromPeers := func(remote bool) Source {
+		return func(ctx context.Context, want []Want, got func(int, []byte) error) ([]int, error) {
+			return p.pull(ctx, folder, prefer, remote, want, got)
+		}
+	}
+	return ReadFirst(ctx, []Source{fromPeers(false), p.readRemotes, fromPeers(true)}, want, got)
+}
+
+// pull reads from the disks of peers or, if remote is set, from their buckets.
+func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, []byte) error) (missing []int, err error) {
 	var size int64
 	for _, w := range want {
 		size += int64(w.maxLen())
@@ -52,6 +63,9 @@ func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, wa
 		small:      size <= smallPull,
 		started:    time.Now(),
 		swarmState: swarmState{owner: make([]int8, len(want)), retryAt: make([]time.Time, len(want)), polls: make([]uint8, len(want))},
+	}
+	if remote {
+		l.remote, l.members = true, p.bucketWriters(l.members)
 	}
 	l.assign()
 	l.meter.startPull(want)
@@ -83,6 +97,7 @@ type pull struct {
 	folder id.Folder
 	want   []Want
 	small  bool // see smallPull
+	remote bool // see remoteQuery
 	got    func(int, []byte) error
 	cancel context.CancelCauseFunc
 	meter  *counters
@@ -267,7 +282,7 @@ func (l *pull) handleResult(f *request, canceled bool) {
 		l.p.sentCorrupt(c.link)
 		c.dead = c.dead || c.corrupt > maxCorrupt
 	}
-	if since := f.sentAt.Load(); since > 0 {
+	if since := f.sentAt.Load(); since > 0 && !l.remote {
 		c.link.observe(f.bytes.Load(), time.Since(time.Unix(0, since)))
 	}
 	switch {

@@ -21,7 +21,7 @@ var (
 
 // send performs one request of a pull. It sets all result fields of f except err.
 func (l *pull) send(ctx context.Context, f *request, to *link) error {
-	if down := l.p.down; down != nil {
+	if down := l.p.down; down != nil && !l.remote {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
 		}
@@ -30,6 +30,9 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	client, slots := l.p.bulk, to.bulk
 	if l.small {
 		client, slots = l.p.streams, to.small
+	}
+	if l.remote { // a slow bucket must not delay other pulls
+		slots = l.p.remoteSlots
 	}
 	if err := slots.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
@@ -76,6 +79,9 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 // query returns the URL query for an object request.
 func (l *pull) query(to *link) string {
 	q := "?folder=" + l.folder.String() + "&" + soonQuery
+	if l.remote {
+		q += "&" + remoteQuery
+	}
 	if rate := to.in.advertised(l.p.down); rate > 0 {
 		q += "&" + rateQuery + "=" + strconv.FormatInt(rate, 10)
 	}

@@ -263,6 +263,12 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 	defer objects.Close() // read-only
 	a := &objectResponse{p: p, objects: objects, ctx: r.Context(), out: out, c: c, soon: q.Has(soonQuery), rate: rate, body: pacedWriter{w, p.up, r.Context()}}
 	out.Reset(a.body)
+	if q.Has(remoteQuery) {
+		if a.sendRemote(want) != nil {
+			panic(http.ErrAbortHandler)
+		}
+		return
+	}
 	for i := range want {
 		// Stop if the peer is removed from the cluster during the response.
 		if r.Context().Err() != nil || !p.transport.IsMember(caller(r)) {
@@ -318,7 +324,7 @@ func (a *objectResponse) next(i int, w Want) error {
 
 // send writes one frame.
 func (a *objectResponse) send(index int, w Want) error {
-	p, ctx, out, c := a.p, a.ctx, a.out, a.c
+	p, ctx := a.p, a.ctx
 	data, zstd, err := a.objects.Object(ctx, w.Kind, w.ID)
 	f := frame{state: frameRaw, index: index, size: len(data)}
 	switch {
@@ -340,6 +346,12 @@ func (a *objectResponse) send(index int, w Want) error {
 			f.state, data = frameZstd, compressed
 		}
 	}
+	return a.write(f, data)
+}
+
+// write writes a frame with the given payload.
+func (a *objectResponse) write(f frame, data []byte) error {
+	out, c := a.out, a.c
 	f.size = len(data)
 	if _, err := out.Write(f.append(out.AvailableBuffer())); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -31,6 +32,7 @@ type Backend struct {
 	Share    *fetch.Share
 	Folders  *folders.Manager
 	Detector *recovery.Detector
+	Remotes  *remote.Service
 
 	// Requests about keepers, leases and members go to the components that own that state.
 	peers.Keeper
@@ -92,15 +94,21 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Level:        meta.FeatureLevel,
 		Raft:         b.Raft.View(),
 		Folders:      b.Folders.States(),
+		Remotes:      b.Remotes.States(),
 		Lineage:      b.Detector.Report(to),
 	}
+}
+
+// ReadRemotes implements peers.RemoteReader.
+func (b *Backend) ReadRemotes(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
+	return b.Remotes.ReadRemotes(ctx, want, got)
 }
 
 // Holds implements peers.Holder.
 func (b *Backend) Holds(want []peers.Want) []bool {
 	out := make([]bool, len(want))
 	for i, w := range want {
-		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0]
+		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0] || b.Remotes.Holds(w)
 	}
 	return out
 }

@@ -228,7 +228,7 @@ func (c *contentCheck) firstVisit(d id.Digest) bool {
 	return true
 }
 
-// newIncomplete describes version x, or returns nil if its commit is unknown.
+// newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket.
 func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete, error) {
 	commit, ok, err := c.view.Commit(c.f.ID, x.Revision)
 	if err != nil || !ok {
@@ -239,6 +239,12 @@ func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete,
 	at := meta.Position{Revision: x.Revision, ID: x.ID}
 	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Covered(at, 1) && !acceptedLoss(c.f)
 	own = own || c.replication.Keeper(c.v.s.self).Holds(at)
+	for _, k := range c.replication.Keepers {
+		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.
+			c.v.res.InRemotes++
+			return nil, err
+		}
+	}
 	return &incomplete{file: folder.FileOf(e), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
 }
 

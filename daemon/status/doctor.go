@@ -30,6 +30,7 @@ type Diagnostics struct {
 	Cluster *ClusterReporter
 	Machine *meta.Machine
 	Folders Folders
+	Remotes func() ([]control.Remote, error)
 }
 
 // Doctor implements control.Service.
@@ -50,6 +51,10 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (cont
 	slices.SortFunc(f.Folders, func(a, b doctor.Folder) int { return strings.Compare(a.Name, b.Name) })
 	f.Members = d.memberFacts(ctx)
 	f.Node = d.nodeFacts()
+	var err error
+	if f.Remotes, err = d.Remotes(); err != nil {
+		return control.DoctorReport{}, err
+	}
 	if err := ctx.Err(); err != nil {
 		return control.DoctorReport{}, fmt.Errorf("probe other nodes: %w", err)
 	}

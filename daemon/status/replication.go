@@ -87,6 +87,11 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 		}
 		configured := r.Copies
 		r.Copies, r.Head = n, rev
+		for i, k := range r.Keepers {
+			if k.IsBucket() && rev > 0 && w.reporter.LacksRecords(k) { // A recovery must find the latest tags too.
+				r.Keepers[i].Watermark = min(k.Watermark, rev-1)
+			}
+		}
 		state := w.cluster.replication(name, r)
 		if !state.UnderReplicated {
 			return &state, nil

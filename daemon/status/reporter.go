@@ -59,6 +59,9 @@ type Reporter struct {
 	Folders Folders
 	Changes *Notifier
 	Scrub   func() control.ScrubStatus
+	Remotes func() ([]control.Remote, error)
+	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
+	LacksRecords func(meta.Keeper) bool
 	// Notices describes recent storage incidents. See Notices.Storage.
 	Notices func() []*reason.Reason
 
@@ -85,6 +88,9 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
 		},
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
+	}
+	if st.Remotes, err = r.Remotes(); err != nil {
+		return st, err
 	}
 	v := r.Machine.View()
 	defer v.Close()

@@ -359,6 +359,16 @@ func (f *Fake) Space(_ context.Context, r control.SpaceRequest) (control.Space, 
 	return f.OnSpace(r)
 }
 
+// RemoteAdd implements control.Service. It always fails.
+func (*Fake) RemoteAdd(context.Context, control.RemoteAddRequest) (control.RemoteAddResult, error) {
+	return control.RemoteAddResult{}, errUnset
+}
+
+// RemoteRemove implements control.Service. It always fails.
+func (*Fake) RemoteRemove(context.Context, control.RemoteRemoveRequest) (control.RemoteRemoveResult, error) {
+	return control.RemoteRemoveResult{}, errUnset
+}
+
 var _ control.Service = (*Fake)(nil)
 
 // HistoryAnswers holds a Fake's handlers for history requests.

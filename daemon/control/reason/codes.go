@@ -281,6 +281,20 @@ const (
 	GitRefsSaved         Code = "git_refs_saved"        // Folder, Path: the Git directory
 )
 
+// Failures of a bucket. The others are causes of RemoteProblem, and on the writer they have the
+// error as their Detail.
+const (
+	RemoteProblem     Code = "remote_problem" // Detail (the remote's name), Nodes (its writer), Cause
+	RemoteUnreachable Code = "remote_unreachable"
+	RemoteDenied      Code = "remote_denied"
+	RemoteWrongKey    Code = "remote_wrong_key"
+	RemoteGone        Code = "remote_gone"
+	RemoteCorrupt     Code = "remote_corrupt"
+	RemoteTakenOver   Code = "remote_taken_over"
+	RemoteInUse       Code = "remote_in_use"
+	RemoteFailed      Code = "remote_failed"
+)
+
 // Causes of a command that could not commit. Detail names the attempted action.
 const (
 	CommitNoQuorum Code = "commit_no_quorum" // Detail, Nodes

@@ -44,6 +44,19 @@ var messages = map[reason.Code]message{
 	},
 	reason.Halted: {text: "halted: {cause}"},
 
+	reason.RemoteProblem:     {text: "remote {detail:plain} on {nodes}: {cause}"},
+	reason.RemoteUnreachable: {text: "the bucket's server is not responding", hint: "check the network and the endpoint"},
+	reason.RemoteDenied: {
+		text: "access to the bucket was denied",
+		hint: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep remote add` again",
+	},
+	reason.RemoteWrongKey:  {text: "the recovery key does not match the bucket", hint: "use the key that `lockstep remote add` printed"},
+	reason.RemoteGone:      {text: "the bucket holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
+	reason.RemoteCorrupt:   {text: "data in the bucket is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
+	reason.RemoteTakenOver: {text: "another node has taken over the bucket", hint: "run `lockstep remote rm` on the former writer"},
+	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
+	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
+
 	reason.DatabaseBusy:    {text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode"},
 	reason.DatabaseOpen:    {text: "a program has a database open here; close it to receive the change"},
 	reason.AwaitingClose:   {text: "{path} is out of date until you close the program that has its database open"},

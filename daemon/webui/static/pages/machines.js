@@ -1,7 +1,7 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { call } from "../lib/api.js";
-import { dateTime } from "../lib/format.js";
+import { bytes, count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { live } from "../lib/status.js";
 import { html, useRef, useState } from "../lib/view.js";
@@ -33,7 +33,39 @@ export function Machines({ status }) {
     <${Notice} tone=${cluster.has_quorum ? "info" : "warn"}>
       <p>Changes sync while most of the voting machines are online.</p>
       <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
-    <//>`;
+    <//>
+    ${
+      status.remotes &&
+      html`<${Card} title="Buckets"
+        ><ul class="rows">
+          ${status.remotes.map(remoteRow)}
+        </ul><//
+      >`
+    }`;
+}
+
+const remoteStates = {
+  current: { tone: "good", label: "Up to date" },
+  behind: { label: "Catching up" },
+  failed: { tone: "bad", label: "Failed" },
+  offline: { label: "Its machine is offline" },
+};
+
+function remoteRow({ name, writer, url, state, cause, stored_bytes, saved, revisions_behind }) {
+  const facts = [
+    `Written by ${writer}`,
+    url,
+    stored_bytes && bytes(stored_bytes),
+    saved && `Last saved ${dateTime(saved)}`,
+    revisions_behind && `${count(revisions_behind, "revision")} behind`,
+  ];
+  return html`<li key="${name} ${writer}">
+    <div class="grow">
+      <div class="inline"><span class="title">${name}</span><${Badge} ...${remoteStates[state]} /></div>
+      <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
+      <p class="muted"><${Sentence} text=${cause?.detail} /></p>
+    </div>
+  </li>`;
 }
 
 function describeConnection({ connection, online, last_seen }) {

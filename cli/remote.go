@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+)
+
+func newRemoteCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remote",
+		Short: "Store an encrypted copy of all history in an S3 bucket",
+		Long: `A remote is an S3-compatible bucket that stores every folder with its history,
+and counts as one of its copies. One node, the writer, has the credentials and
+encrypts everything before uploading it. Other nodes read through that node.`,
+	}
+	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), &cobra.Command{
+		Use:   "ls",
+		Short: "List the cluster's remotes and their state",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return runRemoteLs(cmd.Context(), a) },
+	})
+	return requireSubcommand(cmd)
+}
+
+func newRemoteAddCommand(a *app) *cobra.Command {
+	var r control.RemoteAddRequest
+	var keyFile string
+	cmd := &cobra.Command{
+		Use:   "add NAME s3://BUCKET/PREFIX",
+		Short: "Add a bucket, or replace its credentials",
+		Long: `Check access to a bucket and start uploading to it from this node. The command
+prints a recovery key once. Without that key, nobody can read the bucket.
+
+If AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, they are saved in the
+node's home directory. Otherwise the daemon uses its own environment, its
+user's ~/.aws files or the machine's IAM role. To replace the credentials, run
+the command again.
+
+If the bucket already holds this cluster's history, this node takes over as its
+writer. That needs the recovery key, which is read from --key-file,
+$LOCKSTEP_RECOVERY_KEY or the terminal.`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Name, r.URL = args[0], args[1]
+			return runRemoteAdd(cmd.Context(), a, r, keyFile)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&r.Endpoint, "endpoint", "", "`URL` of the S3 server (default: $AWS_ENDPOINT_URL or AWS)")
+	f.StringVar(&r.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
+	f.StringVar(&keyFile, "key-file", "", "read the bucket's existing recovery key from `FILE`")
+	return cmd
+}
+
+func runRemoteAdd(ctx context.Context, a *app, r control.RemoteAddRequest, keyFile string) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	// A daemon that runs as a service does not see the user's environment.
+	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
+	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
+	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
+	add := func(withKey bool) (res control.RemoteAddResult, err error) {
+		if withKey {
+			if r.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
+				return res, err
+			}
+		}
+		defer a.progress("checking the bucket").stop()
+		return svc.RemoteAdd(ctx, r)
+	}
+	res, err := add(keyFile != "" || a.Getenv("LOCKSTEP_RECOVERY_KEY") != "")
+	if e, ok := errors.AsType[*control.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.shouldAsk() {
+		a.notice(e.Message)
+		res, err = add(true)
+	}
+	if err != nil {
+		return err
+	}
+	if r.SessionToken != "" {
+		a.notice("these credentials are temporary; when they expire, run this command again with new ones")
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	format := "added remote %s (%s); follow the upload with `lockstep remote ls`\n"
+	if res.Action == "updated" {
+		format = "updated the credentials of remote %s (%s)\n"
+	}
+	if _, err = fmt.Fprintf(a.Out, format, res.Name, res.URL); err != nil || res.Key == "" {
+		return err
+	}
+	_, err = fmt.Fprintf(a.Out, `
+Recovery key:
+
+  %s
+
+It is not shown again. Store it away from this machine, for example in a
+password manager. Without it, nobody can recover anything from the bucket.
+`, res.Key)
+	return err
+}
+
+func newRemoteRmCommand(a *app) *cobra.Command {
+	var r control.RemoteRemoveRequest
+	cmd := &cobra.Command{
+		Use:   "rm NAME",
+		Short: "Stop using a bucket, without deleting its objects",
+		Long: `Stop using a bucket, and delete its credentials and recovery key from this node.
+Run this on the remote's writer. The objects stay in the bucket. The command
+fails if the bucket has the only copy of some versions.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			svc, err := a.service()
+			if err != nil {
+				return err
+			}
+			r.Name = args[0]
+			res, err := svc.RemoteRemove(cmd.Context(), r)
+			if err != nil {
+				return err
+			}
+			if a.json {
+				return printJSON(a.Out, res)
+			}
+			_, err = fmt.Fprintf(a.Out, "removed remote %s; the objects in %s were not deleted\n", res.Name, res.URL)
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&r.Force, "force", false, "remove it even if it has the only copy of some versions")
+	return cmd
+}
+
+func runRemoteLs(ctx context.Context, a *app) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	st, err := svc.Status(ctx, control.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printArray(a.Out, st.Remotes)
+	}
+	var sb strings.Builder
+	if len(st.Remotes) == 0 {
+		sb.WriteString("no remotes: add one with `lockstep remote add NAME s3://BUCKET/PREFIX`\n")
+	} else if err := writeRemotes(&sb, st.Remotes); err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(a.Out, sb.String())
+	return err
+}
+
+// writeRemotes prints a table of remotes, followed by their problems.
+func writeRemotes(w *strings.Builder, remotes []control.Remote) error {
+	t := newTable("REMOTE", "WRITER", "STATE", "STORED", "LAST SAVED", "URL")
+	for _, r := range remotes {
+		state, stored, saved := string(r.State), "-", "-"
+		if r.State == control.RemoteBehind && r.Behind > 0 {
+			state = plural(r.Behind, "revision behind", "revisions behind")
+		}
+		if r.Bytes > 0 {
+			stored = size(r.Bytes)
+		}
+		if !r.Saved.IsZero() {
+			saved = formatTime(r.Saved)
+		}
+		t.add(printable(r.Name), r.Writer, state, stored, saved, cmp.Or(printable(r.URL), "-"))
+	}
+	err := t.print(w)
+	for _, r := range remotes {
+		if p := r.Problem(); p != nil {
+			wrapPhrase(w, "", 2, printable(oneLine(render.Text(p))))
+		}
+	}
+	return err
+}

@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"cmp"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+)
+
+func checkRemotes(f Facts) (out []control.Finding) {
+	for _, r := range f.Remotes {
+		x := ok("its writer, %s, reports no failure", r.Writer)
+		switch {
+		case r.Cause != nil:
+			x = withFix(problem("%s", cmp.Or(r.Cause.Detail, render.Message(r.Cause))), "%s", render.Hint(r.Cause))
+			if r.Cause.Is(reason.RemoteFailed) && r.Writer == f.Node.Name {
+				x.Fix = "fix the cause; the upload is retried automatically"
+			}
+		case r.State == control.RemoteOffline:
+			x = withFix(note("its writer, %s, is offline", r.Writer), "start that node or, if it is lost, run `lockstep remote add` here with the recovery key")
+		}
+		out = append(out, about(r.Name, x))
+	}
+	return out
+}
