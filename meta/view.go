@@ -18,7 +18,7 @@ import (
 // error is returned.
 type View struct {
 	d          reader
-	snap       snapshot
+	snap       readCloser
 	queued     map[id.Folder][]Commit
 	shares     atomic.Int32
 	release    func()
@@ -29,7 +29,7 @@ type View struct {
 	trees []*history.Tree // returned by Entries
 }
 
-type snapshot interface {
+type readCloser interface {
 	kv.Reader
 	Close() error
 }

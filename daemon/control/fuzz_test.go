@@ -93,3 +93,14 @@ func TestTruncatedStreamIsNotAShortList(t *testing.T) {
 		}
 	}
 }
+
+func FuzzParseQueued(f *testing.F) {
+	f.Add("queued~hq3k2m9x1a")
+	f.Add("queued~zzzzzzzzzzz")
+	f.Fuzz(func(t *testing.T, s string) {
+		n, ok := ParseQueued(s)
+		if again, valid := ParseQueued(FormatRevision(n)); ok && (!valid || again != n) {
+			t.Errorf("%q is parsed as %d, which does not survive formatting", s, n)
+		}
+	})
+}

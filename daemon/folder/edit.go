@@ -37,7 +37,7 @@ func (e *Engine) Includes(x Edit) bool {
 func (e *Engine) Edit(ctx context.Context, edits []Edit) error {
 	defer e.ws.Chunks.Lease()()
 	ops, err := e.planEdits(edits)
-	if err != nil {
+	if err := cmp.Or(err, e.ws.Local.Sync()); err != nil { // The queue has the versions that are replaced.
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	job := e.puller.Stage(ctx, ops, 0)
