@@ -38,6 +38,10 @@ func goldenCommands() []Command {
 		NodeCmd{Op: NodeReplace, Record: rec, Old: nodeC},
 		RecoverCmd{Recoveries: 2},
 		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}}, Policy: "last=3", DeferSweep: true, SweepUntil: Position{Revision: 2, ID: entry.ID{1}}},
+		KeeperCmd{Op: KeeperAdvance, Folder: f, Keeper: Keeper{
+			ID: nodeA, Writer: nodeB, Name: "s3", Offer: OfferFull, Partial: true, NoRoom: true, Leaving: true, Active: true,
+			Epoch: 3, Watermark: 9, Missing: []Span{SpanOf(1, 2), {Lost: true}},
+		}},
 	}
 }
 

@@ -58,10 +58,12 @@ func (k Keeper) Holds(p Position) bool {
 	return p.Revision <= k.Watermark && !slices.ContainsFunc(k.Missing, func(s Span) bool { return s.Contains(p) })
 }
 
-// Complete returns the revision up to which k lacks nothing.
+// Complete returns the revision up to which k lacks nothing but lost versions.
 func (k Keeper) Complete() id.Revision {
-	if len(k.Missing) > 0 {
-		return k.Missing[0].First.Revision - 1
+	for _, s := range k.Missing {
+		if !s.Lost {
+			return s.First.Revision - 1
+		}
 	}
 	return k.Watermark
 }

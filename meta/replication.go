@@ -55,7 +55,8 @@ func (r Replication) Keeper(n id.Node) Keeper {
 	return Keeper{}
 }
 
-// Durable returns the highest revision up to which n keepers each hold every retained version.
+// Durable returns the highest revision up to which n keepers each hold every retained version that
+// is not lost. To decide what can be evicted, use Covered.
 func (r Replication) Durable(n int) id.Revision {
 	marks := []id.Revision{r.Head} // the result for n = 0
 	for _, k := range r.Keepers {
@@ -96,12 +97,17 @@ func (r Replication) CanResign(n id.Node) bool {
 }
 
 // Span is an inclusive range of a folder's versions.
-type Span struct{ First, Last Position }
+type Span struct {
+	First Position `codec:"a"`
+	Last  Position `codec:"b"`
+	// Lost is true, in Keeper.Missing, if every member has confirmed that it lacks these versions too.
+	Lost bool `codec:"l,omitempty"`
+}
 
 // SpanOf returns the versions of the revisions in (after, upTo].
 func SpanOf(after, upTo id.Revision) Span {
 	last := entry.ID(slices.Repeat([]byte{0xff}, len(entry.ID{})))
-	return Span{Position{Revision: after + 1}, Position{Revision: upTo, ID: last}}
+	return Span{First: Position{Revision: after + 1}, Last: Position{Revision: upTo, ID: last}}
 }
 
 // Contains reports whether p is in s.

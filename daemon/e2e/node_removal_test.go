@@ -110,9 +110,10 @@ func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
 			if joinsLate {
 				n, err := c.Add(ctx, "b")
 				must(t, err)
+				must(t, errors.Join(n.Stop(ctx), n.Start(ctx, failingKeeper)))
 				addFolder(t, ctx, n)
 			} else {
-				must(t, c.Nodes[1].Start(ctx))
+				must(t, c.Nodes[1].Start(ctx, failingKeeper))
 			}
 			b := c.Nodes[1]
 			waitSynced(t, ctx, c, a)
@@ -120,9 +121,12 @@ func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
 			if got := dryRunRemove(t, ctx, b, "a"); !slices.Equal(got.History, []string{folderName}) || len(got.Only) != 0 {
 				t.Errorf("dry run for a = %+v, want only old versions at risk", got)
 			}
+			checkFails(t, ctx, b, 1, []string{"may exist only on a", "--force"}, "node", "rm", "a")
 			if got := dryRunRemove(t, ctx, a, "b"); len(got.History)+len(got.Only) != 0 {
 				t.Errorf("dry run for b = %+v, want nothing at risk", got)
 			}
+			must(t, errors.Join(b.Stop(ctx), b.Start(ctx)))
+			waitSynced(t, ctx, c, a)
 			got := decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
 			if len(got.History)+len(got.Only) != 0 {
 				t.Errorf("node rm = %+v, want nothing lost", got)
@@ -222,8 +226,8 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 	}
 }
 
-// slowReplication delays the re-replication of each file, to simulate a large folder.
-const slowReplication = failpoint.Env + "=takeover/file=slow"
+// slowReplication delays the re-replication of each batch, to simulate a large folder.
+const slowReplication = failpoint.Env + "=keeper/store=slow"
 
 // writeTagged writes a few files on n, syncs them and tags the revision "then".
 func writeTagged(t *testing.T, ctx context.Context, n *harness.Node) harness.Tree {
@@ -266,13 +270,13 @@ func TestOverwriteAfterNodeRemoval(t *testing.T) {
 			var tagged harness.Tree
 			if thin {
 				tagged = writeTagged(t, ctx, remaining)
-				lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "history=thin")
-				must(t, harness.Until(ctx, "the files to be evicted from the packs", func() error {
-					if got := runGC(t, ctx, remaining).Needed; got > 5000 {
-						return fmt.Errorf("%d live bytes", got)
-					}
-					return nil
-				}))
+				lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "history=thin", "copies=1")
+				waitKeepers(t, ctx, remaining, leaving.Name)
+				if got := runGC(t, ctx, remaining).Needed; got > 5000 {
+					t.Fatalf("%d bytes were not evicted", got)
+				}
+				checkFails(t, ctx, other, 1, []string{"history=auto"}, "node", "rm", leaving.Name)
+				lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "history=auto")
 			} else {
 				tagged = writeTagged(t, ctx, leaving)
 			}
@@ -284,7 +288,7 @@ func TestOverwriteAfterNodeRemoval(t *testing.T) {
 	}
 }
 
-// `node rm --force` does not wait for re-replication, and status reports the files that are
+// `node rm --force` does not wait for re-replication, and status reports the history that is
 // still at risk.
 func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
@@ -293,14 +297,14 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 	c := startCluster(t, ctx, 2)
 	remaining, leaving := c.Nodes[0], c.Nodes[1]
 	must(t, remaining.Stop(ctx))
-	must(t, remaining.Start(ctx, failpoint.Env+"=takeover/file=error"))
+	must(t, remaining.Start(ctx, failingKeeper))
 	writeTagged(t, ctx, leaving)
 	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
 	if r := lockstep(t, ctx, remaining, 1, "node", "rm", leaving.Name); !strings.Contains(r.Stderr, "cannot store the latest versions") {
 		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
 	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name, "--force")
-	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files must still be copied into history") {
+	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "0 of 1 confirmed cop") {
 		t.Errorf("status:\n%s", out)
 	}
 }
@@ -342,27 +346,20 @@ func TestRemoveNodeWithHaltedFolder(t *testing.T) {
 	checkFails(t, ctx, remaining, 1, []string{"may have the only up-to-date copy"}, "node", "rm", leaving.Name)
 }
 
-// If the node chosen as the re-replication target dies, another node takes over.
+// If the other keeper has died, another node takes over.
 func TestRemoveNodeWhenReplicationTargetDies(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	c := startCluster(t, ctx, 3)
 	successor, other, leaving := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	var ids []string
-	for _, n := range []*harness.Node{successor, other} {
-		st, err := n.Client().Status(ctx, control.StatusRequest{})
-		must(t, err)
-		ids = append(ids, st.Node.ID)
-	}
-	if ids[1] < ids[0] {
-		successor, other = other, successor
-	}
-	must(t, errors.Join(successor.Stop(ctx), successor.Start(ctx, failpoint.Env+"=takeover/file=kill")))
-	must(t, errors.Join(other.Stop(ctx), other.Start(ctx, slowReplication)))
-	tagged := writeTagged(t, ctx, leaving)
-	must(t, harness.Until(ctx, "all members to be online", func() error { return errors.Join(checkOnline(ctx, other, 3), checkOnline(ctx, successor, 3)) }))
 	lockstep(t, ctx, other, 0, "node", "demote", successor.Name)
+	for _, n := range []*harness.Node{successor, leaving} {
+		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=full")
+	}
+	waitKeepers(t, ctx, other, successor.Name, leaving.Name)
+	must(t, successor.Kill())
+	tagged := writeTagged(t, ctx, leaving)
 	lockstep(t, ctx, other, 0, "node", "rm", leaving.Name)
 	must(t, leaving.Kill())
 	checkSurvivesOverwrite(t, ctx, other, tagged)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -122,11 +123,11 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 }
 
 // hasSoleCopy reports whether member may have a version up to r.Head that no other keeper holds.
-// Versions that it is known to lack are lost already, and do not count.
+// Versions that are lost already do not count.
 func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, r meta.Replication) (bool, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	all, records := r, len(r.Keepers)
+	records := len(r.Keepers)
 	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool { return k.Writer == member })
 	if lane, err := v.Lane(member, f); err != nil || lane.Last == 0 && len(r.Keepers) == records {
 		return false, err // It has never synced the folder.
@@ -136,25 +137,41 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 		after = max(after, k.Complete())
 	}
 	err := v.Contents(f, after, r.Head, func(c meta.Content) error {
-		if r.Covered(c.Position, 1) {
+		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c) {
 			return nil
 		}
-		if !s.opts.Peers.Online(member) || all.Covered(c.Position, 1) {
-			return errStop
-		}
-		root := peers.Want{Kind: chunks.Node, ID: c.Manifest}
-		if c.Manifest.IsZero() {
-			root = peers.Want{Kind: chunks.Chunk, ID: c.Hash}
-		}
-		if has, err := s.opts.Peers.Has(ctx, member, []peers.Want{root}); err != nil || has[0] {
-			return errStop
-		}
-		return nil
+		return errStop
 	})
 	if errors.Is(err, errStop) {
 		return true, nil
 	}
 	return false, err
+}
+
+// isLost reports whether no keeper holds c, and every member confirms that it lacks the same part of it.
+func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content) bool {
+	others := s.opts.Members.Nodes()
+	if slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.Online(m) }) {
+		return false
+	}
+	v := s.opts.Machine.View()
+	r, err := v.Replication(f)
+	if errors.Join(err, v.Close()) != nil || r.Covered(c.Position, 1) {
+		return false
+	}
+	for piece, err := range s.opts.Chunks.Assemble(ctx, workspace.FileOf(c.Content), nil) {
+		want := peers.Want{Kind: chunks.Chunk, ID: piece.ID}
+		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
+			want = peers.Want{Kind: missing.Kind, ID: missing.ID}
+		} else if err != nil || piece.Local {
+			continue
+		}
+		return !slices.ContainsFunc(others, func(m id.Node) bool {
+			has, err := s.opts.Peers.Has(ctx, m, []peers.Want{want})
+			return err != nil || has[0]
+		})
+	}
+	return false
 }
 
 // detachTimeout limits how long Detach waits.

@@ -50,7 +50,9 @@ func compact(a, b []meta.Span) []meta.Span {
 			last := len(out) - 1
 			if last < 0 || s.First.Compare(out[last].Last) > 0 && s.First.Revision-out[last].Last.Revision >= gap {
 				out = append(out, s)
-			} else if s.Last.Compare(out[last].Last) > 0 {
+				continue
+			}
+			if out[last].Lost = out[last].Lost && s.Lost; s.Last.Compare(out[last].Last) > 0 {
 				out[last].Last = s.Last
 			}
 		}

@@ -141,7 +141,7 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 	delay, keeping := never, record.Active && j.want.Offer != meta.OfferNone
 	if !keeping {
 		j.w.failures.Delete(j.folder)
-		j.want.NoRoom = j.want.NoRoom && j.err != nil
+		j.want.NoRoom = j.want.NoRoom && j.w.s.opts.Chunks.For(j.folder).Space().Low
 	} else if j.err == nil {
 		delay = j.advance(ctx, f.Name, r.Head)
 	}
@@ -261,7 +261,8 @@ func (j *job) storeBatch(ctx context.Context, s meta.Span) (rest meta.Position, 
 	}
 	failed, err := j.w.Target.Store(ctx, j.folder, batch)
 	for _, i := range failed {
-		missing = append(missing, meta.Span{First: batch[i].Position, Last: batch[i].Position})
+		lost := s.Lost || j.w.s.isLost(ctx, j.folder, batch[i])
+		missing = append(missing, meta.Span{First: batch[i].Position, Last: batch[i].Position, Lost: lost})
 	}
 	return rest, missing, err
 }

@@ -33,19 +33,19 @@ func TestRemoveMemberCommittingDuringDrain(t *testing.T) {
 	if err := write(); err != nil {
 		t.Fatal(err)
 	}
-	defer failpoint.Set("takeover/file", nil)
-	failpoint.Set("takeover/file", write)
+	defer failpoint.Set("keeper/store", nil)
+	failpoint.Set("keeper/store", write)
 	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that keeps committing: %v", err)
 	}
-	failpoint.Set("takeover/file", nil)
+	failpoint.Set("keeper/store", nil)
 	defer failpoint.Set("node/removing", nil)
 	failpoint.Set("node/removing", write)
 	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that commits at the last moment: %v", err)
 	}
 	failpoint.Set("node/removing", nil)
-	failpoint.Set("takeover/file", sync.OnceValue(write))
+	failpoint.Set("keeper/store", sync.OnceValue(write))
 	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
 		t.Fatal(err)
 	}

@@ -115,15 +115,12 @@ func acceptedLoss(f meta.Folder) bool {
 	return false
 }
 
-// CheckRestorable returns an error if rolling p back to target needs content that was discarded
-// under --accept-loss. No node could sync the resulting head. Content that an offline member
-// may have counts as available.
+// CheckRestorable returns an error if rolling p back to target needs content that no member
+// has. No node could sync the resulting head. Content that an offline member may have counts as
+// available. It checks only folders that are known to lack some versions.
 func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
-	if !acceptedLoss(f) {
-		return nil
-	}
 	c, err := newContentCheck(&verification{s: s, repairBatch: math.MaxInt}, view, f)
-	if err != nil {
+	if err != nil || !acceptedLoss(f) && !slices.ContainsFunc(c.replication.Keepers, func(k meta.Keeper) bool { return len(k.Missing) > 0 }) {
 		return err
 	}
 	c.fetch = c.pullNodes // a node that discards a version keeps its manifest
@@ -154,7 +151,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if count > 1 {
 		files += fmt.Sprintf(" and %d more", count-1)
 	}
-	return control.Errorf(control.CodeFailed, "roll back %s: no member has the content of %s at revision %d, which can happen with history=thin --accept-loss; nothing was rolled back",
+	return control.Errorf(control.CodeFailed, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
 		path, files, target).WithHint("roll back the other paths individually, or use `lockstep restore` to recover what is available")
 }
 

@@ -1,0 +1,102 @@
+package keeper
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+func TestChoose(t *testing.T) {
+	// Each case describes the members a, b and c. "+a" assigns a, and "-a" makes it resign.
+	for members, want := range map[string]string{
+		"new, new, reliable":                  "+a+c",
+		"partial reliable, new, new":          "+b+c",
+		"thin, offline, new":                  "+c",
+		"active, active offline, reliable":    "",
+		"active, active offline gone, new":    "+c",
+		"active, active offline gone, active": "-b",
+		"active, active noroom, new":          "+c",
+		"active, active noroom, noroom":       "",
+		"active, active, active full":         "-b",
+		"active, active, active full behind":  "",
+		"active full,active full,active full": "",
+		"active thin, thin, thin":             "",
+		"active thin, active, thin":           "-a",
+	} {
+		r, states := meta.Replication{Copies: 2, Head: 2}, map[id.Node]health{}
+		for i, words := range strings.Split(members, ",") {
+			is := func(word string) bool { return strings.Contains(words, word) }
+			count := func(word string) int { return strings.Count(words, word) }
+			n := id.Node{byte('a' + i)}
+			states[n] = health{online: !is("offline"), gone: is("gone"), uptime: 99 * count("reliable")}
+			r.Keepers = append(r.Keepers, meta.Keeper{
+				ID: n, Writer: n, Offer: meta.Offer(1 + count("full") - count("thin")), Partial: is("partial"), NoRoom: is("noroom"),
+				Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
+			})
+		}
+		assign, resign := choose(r, func(n id.Node) health { return states[n] })
+		var got []byte
+		for _, n := range assign {
+			got = append(got, '+', n[0])
+		}
+		for _, n := range resign {
+			got = append(got, '-', n[0])
+		}
+		if string(got) != want {
+			t.Errorf("%s: got %q, want %q", members, got, want)
+		}
+	}
+}
+
+func TestWatermarkNeverClaimsMissingVersions(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	p := progress{next: meta.Position{Revision: 900, ID: entry.ID{9}}}
+	var all []meta.Span
+	for i := range 500 {
+		at := meta.Position{Revision: 1 + id.Revision(random.IntN(900)), ID: entry.ID{byte(i % 9)}}
+		all = append(all, meta.Span{First: at, Last: at, Lost: i%3 > 0})
+		if p.missing = compact(p.missing, all[i:]); i%100 == 0 {
+			p.retryMissing()
+		}
+		var k meta.Keeper
+		if k.Watermark, k.Missing = p.watermark(); k.Watermark != 899 || len(k.Missing) > meta.MaxMissing {
+			t.Fatalf("watermark %d with %d spans", k.Watermark, len(k.Missing))
+		}
+		for _, s := range all {
+			if k.Holds(s.First) || !s.Lost && k.Complete() >= s.First.Revision {
+				t.Fatalf("the watermark claims %v", s)
+			}
+		}
+	}
+}
+
+func TestPacer(t *testing.T) {
+	for name, c := range map[string]struct {
+		pending func(second int) int
+		limit   id.Revision
+		working int // seconds out of 65
+	}{
+		"first sync": {func(s int) int { return 1000 - s }, 1, 5},
+		"trickle":    {func(s int) int { return 1 + s%2 }, 1, 65},
+		"stuck":      {func(int) int { return 1000 }, 2, 35},
+	} {
+		var p pacer
+		limit, busy, working := id.Revision(0), false, 0
+		for s := range 65 {
+			now := time.Unix(int64(s), 0)
+			limit, busy = p.observe(folder.Info{Head: meta.Commit{Revision: 2}, OnDisk: 1, PendingFiles: c.pending(s)}, now)
+			if !p.yield(busy, now) {
+				working++
+			}
+		}
+		if limit != c.limit || working != c.working {
+			t.Errorf("%s: worked for %d s up to revision %d, want %d s and %d", name, working, limit, c.working, c.limit)
+		}
+	}
+}

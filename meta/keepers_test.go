@@ -1,0 +1,80 @@
+package meta
+
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// keptWorld returns a world with three revisions, in which all three members are keepers.
+func keptWorld(t *testing.T) *world {
+	w := newWorld(t)
+	for _, n := range []id.Node{nodeA, nodeB, nodeC} {
+		w.must(w.commit(n, put(id.Path(n.Short()), Base{}, file(n.Short()))))
+		w.must(w.keeper(n, KeeperOffer, Keeper{ID: n, Offer: OfferAuto}))
+		w.must(w.keeper(nodeA, KeeperAssign, Keeper{ID: n}))
+	}
+	return w
+}
+
+func (w *world) keeper(by id.Node, op KeeperOp, k Keeper) Outcome {
+	return w.propose(w.next(by, id.Folder{}), KeeperCmd{Op: op, Folder: w.folder, Keeper: k})
+}
+
+func (w *world) replication() Replication {
+	v := w.m.View()
+	r, err := v.Replication(w.folder)
+	w.ok(err, v.Close())
+	return r
+}
+
+func (w *world) advance(n id.Node, to id.Revision, missing ...Span) Outcome {
+	return w.keeper(n, KeeperAdvance, Keeper{ID: n, Epoch: w.replication().Keeper(n).Epoch, Watermark: to, Missing: missing})
+}
+
+func TestKeeperResignsAfterSuccessors(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t)
+	resign := func(n id.Node) OutcomeKind { return w.keeper(nodeA, KeeperResign, Keeper{ID: n}).Kind }
+	w.must(w.advance(nodeA, 3))
+	w.must(w.advance(nodeB, 3))
+	w.must(w.advance(nodeC, 2))
+	w.equal("with a successor that is behind", resign(nodeA), Refused)
+	w.must(w.advance(nodeC, 3, SpanOf(1, 2)))
+	w.equal("with a successor that lacks a version", resign(nodeA), Refused)
+	r := w.replication()
+	w.equal("durable revisions", []id.Revision{r.Durable(2), r.Durable(3), r.Durable(4)}, []id.Revision{3, 1, 0})
+	w.equal("holders", []int{r.Holders(Position{Revision: 2}), r.Holders(Position{Revision: 3})}, []int{2, 3})
+	w.must(w.advance(nodeC, 3))
+	w.equal("with two successors", resign(nodeA), Accepted)
+	w.equal("a second resignation", resign(nodeB), Refused)
+	w.equal("advancing after resigning", w.advance(nodeA, 3).Kind, Refused)
+	w.must(w.keeper(nodeA, KeeperOffer, Keeper{ID: nodeA}))
+	w.must(w.keeper(nodeA, KeeperLeave, Keeper{ID: nodeC, Leaving: true}))
+	w.equal("in favour of a node that is leaving", resign(nodeB), Refused)
+}
+
+func TestInvalidWatermarks(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t)
+	w.must(w.advance(nodeA, 3))
+	old := w.replication().Keeper(nodeA)
+	w.equal("from another node", w.keeper(nodeB, KeeperAdvance, old).Kind, Refused)
+	w.equal("beyond the head", w.advance(nodeA, 4).Kind, Refused)
+	w.equal("overlapping spans", w.advance(nodeA, 3, SpanOf(0, 2), SpanOf(1, 3)).Kind, Refused)
+	w.must(w.keeper(nodeA, KeeperVoid, old))
+	w.equal("from before a void", w.keeper(nodeA, KeeperAdvance, old).Kind, Refused)
+	w.equal("durable revision", w.replication().Durable(1), id.Revision(0))
+}
+
+func TestMembershipChangesDropKeepers(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t)
+	w.must(w.keeper(nodeC, KeeperOffer, Keeper{ID: id.Node{1}, Name: "bucket", Offer: OfferFull}))
+	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeC}}))
+	w.equal("after a removal", len(w.replication().Keepers), 2)
+	w.must(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: nodeB, Record: NodeRecord{ID: id.Node{2}}}))
+	w.equal("after a rejoin", len(w.replication().Keepers), 1)
+	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, RecoverCmd{Recoveries: 1}))
+	w.equal("after a recovery", w.replication(), Replication{Copies: 1, Head: 3})
+}
