@@ -83,15 +83,15 @@ func TestKeepersSurviveLossOfAnyNode(t *testing.T) {
 				runGC(t, ctx, n)
 			}
 			waitSynced(t, ctx, c, c.Nodes[2])
-			var freed int64
+			var evicted int64
 			for _, n := range c.Nodes {
 				lockstep(t, ctx, n, 0, "wait", folderName, "--copies", "2")
 				if runGC(t, ctx, n).Needed < 300_000 {
-					freed++
+					evicted++
 				}
 			}
-			if freed != 1 {
-				t.Errorf("%d nodes have evicted their old versions, want 1", freed)
+			if evicted != 1 {
+				t.Errorf("%d nodes have evicted their old versions, want 1", evicted)
 			}
 			lost := c.Nodes[victim]
 			must(t, errors.Join(lost.Kill(), os.RemoveAll(lost.Home), os.RemoveAll(lost.Tree)))
@@ -159,7 +159,7 @@ func TestKeepersSkipVersionsThatNobodyHas(t *testing.T) {
 	addFolder(t, ctx, b)
 	lockstep(t, ctx, b, 0, "wait", folderName, "--copies", "2")
 	oldest := versions(t, ctx, b, "x")[2].Revision
-	checkFails(t, ctx, b, 1, []string{"no member has the content"}, "rollback", folderName+":x", "--to", fmt.Sprint(oldest), "--yes")
+	checkFails(t, ctx, b, 1, []string{"no member has the content"}, "rollback", fmt.Sprintf("%s:x@%d", folderName, oldest))
 	lockstep(t, ctx, b, 0, "node", "rm", "a")
 	must(t, a.Kill())
 	checkVersions(t, ctx, b, "y", saved...)
