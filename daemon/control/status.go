@@ -191,8 +191,7 @@ type FolderStatus struct {
 	// until the resulting full scan completes.
 	EventsLost time.Time `json:"events_lost,omitzero"`
 	Rescanning bool      `json:"unseen,omitempty"`
-	// Storing counts files whose current versions must still be copied into this node's chunk
-	// store, because the node that stored them no longer does.
+	// Storing counts the versions that no keeper holds, while this node fails to store them.
 	Storing int `json:"storing,omitempty"`
 	// UnprotectedBytes is the size of committed content that exists only in this node's working
 	// files.

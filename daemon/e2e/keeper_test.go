@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,7 +74,7 @@ func TestKeepersSurviveLossOfAnyNode(t *testing.T) {
 			c := startCluster(t, ctx, 3)
 			saved := map[string][]string{}
 			for _, n := range c.Nodes {
-				lockstep(t, ctx, n, 0, "config", "set", "cache_size", "0")
+				must(t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte("cache_size = 0\n"), 0o600))
 			}
 			restartAll(t, ctx, c)
 			for i, n := range c.Nodes { // Another node misses each node's old versions.
@@ -158,6 +159,7 @@ func TestKeepersSkipVersionsThatNobodyHas(t *testing.T) {
 	must(t, err)
 	addFolder(t, ctx, b)
 	lockstep(t, ctx, b, 0, "wait", folderName, "--copies", "2")
+	waitReplication(t, ctx, b, func(r control.Replication) bool { return strings.Contains(r.Summary, "could not obtain") })
 	oldest := versions(t, ctx, b, "x")[2].Revision
 	checkFails(t, ctx, b, 1, []string{"no member has the content"}, "rollback", fmt.Sprintf("%s:x@%d", folderName, oldest))
 	lockstep(t, ctx, b, 0, "node", "rm", "a")

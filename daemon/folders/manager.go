@@ -381,7 +381,7 @@ func (m *Manager) dropRemoved(ctx context.Context) error {
 			continue
 		}
 		m.opts.Log.Info("folder was removed from the cluster; leaving its files in place", "folder", rec.Name, "root", e.Root())
-		if _, err := m.remove(ctx, f, true); err != nil && ctx.Err() == nil {
+		if _, err := m.remove(ctx, f, true, false); err != nil && ctx.Err() == nil {
 			m.opts.Log.Error("cannot stop removed folder", "folder", rec.Name, "error", err)
 		}
 	}
@@ -459,8 +459,9 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 //
 // File contents that history needs are packed first, and lost counts the files that could not be
 // read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
-func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (lost int, err error) {
-	rescue := !everywhere || m.needsRescue(f)
+// durable means that enough keepers hold the head, so that only newer changes need packing.
+func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (lost int, err error) {
+	rescue := !everywhere && !durable || m.needsRescue(f)
 	if e := m.Engine(f); e != nil && rescue { // slow, so do most of it without the lock
 		if _, err := e.Content().Rescue(ctx); err != nil && (!everywhere || ctx.Err() != nil) {
 			return 0, err
@@ -473,6 +474,10 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (los
 		return 0, nil
 	}
 	m.close(f)
+	if !rescue && durable {
+		info, err := e.Info()
+		rescue = err != nil || info.Phase != folder.StateRunning || info.LocalChanges > 0 || m.needsRescue(f)
+	}
 	if rescue {
 		if lost, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass
 			err = e.Content().RescueDisplaced(ctx)

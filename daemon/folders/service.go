@@ -30,7 +30,7 @@ type ServiceOptions struct {
 	Quorum   *cluster.Quorum
 	Raft     *raftnode.Node
 	// Detach waits briefly for the folder's keepers, and reports whether enough of them hold all of it.
-	Detach func(context.Context, id.Folder) (bool, error)
+	Detach func(context.Context, id.Folder) bool
 	// WaitError converts an error from waiting for an engine to an API error.
 	WaitError func(id.Folder, *folder.Engine, error) error
 }
@@ -153,7 +153,8 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 		}
 	}
 	if e != nil {
-		if res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere); err != nil {
+		durable := !r.Everywhere && s.opts.Detach(ctx, rec.ID)
+		if res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable); err != nil {
 			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err)
 		}
 	}

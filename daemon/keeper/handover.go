@@ -179,17 +179,17 @@ const detachTimeout = 10 * time.Second
 
 // Detach lets the keepers catch up before this node stops syncing f, and reports whether enough of
 // them hold all of its history. If this node is one of them, it stays one until it can resign.
-func (s *Service) Detach(ctx context.Context, f id.Folder) (durable bool, err error) {
+func (s *Service) Detach(ctx context.Context, f id.Folder) (durable bool) {
 	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	results := s.Flush(ctx, f)
 	for left := cap(results); ; left-- {
-		err = s.eachFolder(f, func(_ meta.Folder, r meta.Replication) error {
+		err := s.eachFolder(f, func(_ meta.Folder, r meta.Replication) error {
 			durable = r.Durable(r.Copies) == r.Head
 			return nil
 		})
 		if err != nil || durable || left == 0 || s.opts.Raft.Leader().IsZero() {
-			return durable, err
+			return durable
 		}
 		if <-results == nil {
 			_ = s.opts.Quorum.Barrier(ctx) // Without it, a new watermark may not be visible yet.

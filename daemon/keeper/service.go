@@ -160,6 +160,19 @@ func (s *Service) Err(keeper id.Node, f id.Folder) (err error) {
 	return err
 }
 
+// Unstored returns the number of versions of f that no keeper holds, if this node fails to store them.
+func (s *Service) Unstored(v *meta.View, f id.Folder, r meta.Replication) (n int, err error) {
+	if s.Err(s.self, f) != nil {
+		err = v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+			if !r.Covered(c.Position, 1) {
+				n++
+			}
+			return nil
+		})
+	}
+	return n, err
+}
+
 // eachFolder calls fn for one folder, or for all if only is zero. No view is open during the call.
 func (s *Service) eachFolder(only id.Folder, fn func(meta.Folder, meta.Replication) error) error {
 	v := s.opts.Machine.View()

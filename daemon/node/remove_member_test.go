@@ -19,8 +19,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// Commits made during the drain are drained too. A node that keeps committing is not removed.
-func TestRemoveMemberCommittingDuringDrain(t *testing.T) {
+// Commits made during a removal are handed over too. A node that keeps committing is not removed.
+func TestRemoveMemberCommittingDuringHandover(t *testing.T) {
 	ctx := testContext(t)
 	a, b, root := sharedByTwo(t, ctx)
 	var files atomic.Int64
@@ -30,22 +30,19 @@ func TestRemoveMemberCommittingDuringDrain(t *testing.T) {
 		_, werr := a.waiter.Wait(ctx, control.WaitRequest{All: true})
 		return errors.Join(err, werr)
 	}
-	if err := write(); err != nil {
-		t.Fatal(err)
-	}
-	defer failpoint.Set("keeper/store", nil)
-	failpoint.Set("keeper/store", write)
+	defer failpoint.Set("node/handover", nil)
+	failpoint.Set("node/handover", write)
 	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that keeps committing: %v", err)
 	}
-	failpoint.Set("keeper/store", nil)
+	failpoint.Set("node/handover", nil)
 	defer failpoint.Set("node/removing", nil)
 	failpoint.Set("node/removing", write)
 	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that commits at the last moment: %v", err)
 	}
 	failpoint.Set("node/removing", nil)
-	failpoint.Set("keeper/store", sync.OnceValue(write))
+	failpoint.Set("node/handover", sync.OnceValue(write))
 	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
 		t.Fatal(err)
 	}
@@ -87,11 +84,11 @@ func TestRemoveMemberPreservesOldVersions(t *testing.T) {
 		for i := 2; i <= 4; i++ {
 			write(i)
 		}
-		pause(false)
-		_, err := b.waiter.Wait(ctx, control.WaitRequest{})
 		if b.chunks.Has([]id.Digest{chunks.Sum(chunks.Chunk, []byte("2"))})[0] {
 			t.Error("invalid test setup: the intermediate version was already pulled")
 		}
+		pause(false)
+		_, err := b.waiter.Wait(ctx, control.WaitRequest{})
 		return err
 	})
 	defer failpoint.Set("node/remove", nil)

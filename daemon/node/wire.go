@@ -264,7 +264,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
 	}
 	reporter := &status.Reporter{
-		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
+		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored,
 		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 	}
 	n.reporter = reporter

@@ -25,7 +25,7 @@ type flushFunc = func(context.Context, id.Folder) <-chan error
 // describeReplication explains how far r is from having r.Copies copies of revision r.Head.
 func describeReplication(folder string, r meta.Replication, name func(id.Node) string, online func(id.Node) bool) control.Replication {
 	out := control.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []control.Keeper{}}
-	var complete []string
+	var complete, lacking []string
 	behind := make(map[reason.Code][]string)
 	candidates := 0
 	for _, k := range r.Keepers {
@@ -41,6 +41,9 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 		switch {
 		case k.Active && k.Complete() >= r.Head:
 			complete = append(complete, k.Name)
+			if len(k.Missing) > 0 && k.Missing[0].Lost {
+				lacking = append(lacking, k.Name)
+			}
 		case k.NoRoom:
 			behind[reason.KeepersFull] = append(behind[reason.KeepersFull], k.Name)
 		case !k.Active:
@@ -57,6 +60,9 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 	if !out.UnderReplicated {
 		slices.Sort(complete)
 		out.Reasons = []*reason.Reason{{Code: reason.Replicated, Nodes: complete}}
+		if slices.Sort(lacking); len(lacking) > 0 {
+			out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.KeepersIncomplete, Folder: folder, Nodes: lacking})
+		}
 		return out
 	}
 	out.Reasons = []*reason.Reason{{Code: reason.UnderReplicated, Revision: out.DurableRevision + 1, Count: len(complete), Total: r.Copies}}

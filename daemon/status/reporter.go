@@ -62,6 +62,8 @@ type Reporter struct {
 	Remotes func() ([]control.Remote, error)
 	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
 	LacksRecords func(meta.Keeper) bool
+	// Unstored is keeper.Service.Unstored.
+	Unstored func(*meta.View, id.Folder, meta.Replication) (int, error)
 	// Notices describes recent storage incidents. See Notices.Storage.
 	Notices func() []*reason.Reason
 
@@ -102,6 +104,9 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 		}
 		copies, err := v.Replication(f)
 		if err != nil {
+			return st, err
+		}
+		if fst.Storing, err = r.Unstored(v, f, copies); err != nil {
 			return st, err
 		}
 		fst.Replication = new(r.Cluster.replication(fst.Name, copies))

@@ -6,9 +6,9 @@
 //
 //  1. Check that a remaining member has its latest files. Only members that answer
 //     a fresh poll count.
-//  2. Set vote=never, and wait until it is a learner.
-//  3. Wait until the watermarks of the remaining keepers cover all that it may have.
-//  4. Repeat steps 1 and 3 if it has kept committing.
+//  2. Wait until the watermarks of the remaining keepers cover all that it may have.
+//  3. Set vote=never, and wait until it is a learner.
+//  4. Repeat steps 1 and 2, since it may have kept committing.
 //  5. Commit the removal with the number of its proposals that are covered.
 //     The state machine rejects the removal if there are more by then.
 //

@@ -65,15 +65,8 @@ func (s *Service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (
 	return res, err
 }
 
-// remove demotes a member, hands over its history and removes it.
+// remove hands over a member's history, demotes it and removes it.
 func (s *Service) remove(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord, res *control.NodeRemoveResult) error {
-	// Demote even a learner, so that it is not promoted.
-	if err := s.demote(ctx, action, rec); err != nil {
-		return err
-	}
-	if err := failpoint.Hit("node/remove"); err != nil {
-		return err
-	}
 	setLeaving := func(leaving bool) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cluster.CommitTimeout)
 		defer cancel()
@@ -83,6 +76,18 @@ func (s *Service) remove(ctx context.Context, action string, r control.NodeRemov
 	defer func() { _ = setLeaving(false) }()
 	if err := setLeaving(true); err != nil {
 		return s.opts.Quorum.CommitError(action, err, "")
+	}
+	if !r.Force { // A refusal should not cost the member its vote.
+		if _, err := s.checkHistory(ctx, action, r, rec); err != nil {
+			return err
+		}
+	}
+	// Demote even a learner, so that it is not promoted.
+	if err := s.demote(ctx, action, rec); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("node/remove"); err != nil {
+		return err
 	}
 	limit, err := s.handOver(ctx, action, r, rec, res)
 	if err == nil {
@@ -99,7 +104,7 @@ func (s *Service) remove(ctx context.Context, action string, r control.NodeRemov
 func (s *Service) handOver(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord, res *control.NodeRemoveResult) (id.Sequence, error) {
 	for range maxRounds {
 		before, err := s.proposals(ctx, rec.ID)
-		if err == nil {
+		if err = cmp.Or(err, failpoint.Hit("node/handover")); err == nil {
 			res.Only, err = s.checkFiles(ctx, action, r, rec)
 		}
 		if err == nil {
