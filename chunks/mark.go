@@ -24,7 +24,7 @@ type Marker struct {
 
 	filter      *bloomFilter
 	marked      visitedSet // nodes whose subtrees are fully marked
-	offered     visitedSet // nodes whose chunks have been offered for eviction
+	listed      visitedSet // nodes that are marked without their chunks
 	buf         []byte
 	unknownLoss bool // see keyUnknownLoss
 	missing     bool // some manifest node could not be read
@@ -65,35 +65,13 @@ func (m *Marker) chunk(d id.Digest) error {
 	return nil
 }
 
-// OfferEviction marks the manifest nodes of f and calls offer for each of its chunks that is
-// packed and not yet marked. Such a chunk may be freed unless the caller passes it to Keep.
-// Errors come from offer or are as for File.
-func (m *Marker) OfferEviction(ctx context.Context, f File, offer func(id.Digest) error) error {
-	one := func(d id.Digest) error {
-		k := key{Chunk, d}
-		if m.filter.has(k) {
-			return nil
-		}
-		if _, packed, err := m.index.find(k); err != nil || !packed {
-			return err
-		}
-		return offer(d)
-	}
-	switch {
-	case f.Size == 0:
+// Manifest is like File, but does not mark the chunks.
+func (m *Marker) Manifest(ctx context.Context, f File) error {
+	if f.Manifest.IsZero() {
 		return nil
-	case f.Manifest.IsZero():
-		return one(f.Content)
 	}
-	return m.node(ctx, f.Manifest, &m.offered, one)
+	return m.node(ctx, f.Manifest, &m.listed, func(id.Digest) error { return nil })
 }
-
-// ResetOffers makes OfferEviction revisit manifests that it has already seen. Call it between
-// folders, since each folder decides separately what to keep.
-func (m *Marker) ResetOffers() { m.offered = visitedSet{} }
-
-// Keep marks a chunk that was offered for eviction.
-func (m *Marker) Keep(d id.Digest) { m.filter.add(key{Chunk, d}) }
 
 // node marks node d and its descendants and calls chunk for each chunk below it.
 func (m *Marker) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk func(id.Digest) error) error {

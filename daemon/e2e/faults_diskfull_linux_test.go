@@ -51,6 +51,9 @@ func setupDiskFull(ctx context.Context, f *faultRunner, what string, p fullTarge
 	f.startCluster(ctx, 2, func(n *harness.Node) {
 		if n.Name == "a" {
 			d = f.newDisk(n, "disk", "ext4", "300M", 6000, p.dir(n))
+			if p.name == "chunks" { // Otherwise new packs would go to the folder's disk, and no write would fail.
+				must(f.t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte("free_space_reserve = 0"), 0o600))
+			}
 		} else if p.wantStatus == noSnapshot {
 			must(f.t, createFirstSnapshot(ctx, f.c.Nodes[0]))
 		}

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -43,6 +42,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	if got := liveBytes(a); got < count*size {
 		t.Fatalf("a initially stores %d bytes, want at least %d", got, count*size)
 	}
+	lockstep(t, ctx, a, 0, "folder", "set", folderName, "copies=1")
 	for _, n := range []*harness.Node{a, b} {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 		must(t, harness.Until(ctx, "old versions to be evicted", func() error { // The peers must pack them first.
@@ -88,7 +88,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	checkHistory(b, "after removing the full node")
 }
 
-// Without reflinks, a thin node evicts current versions from its packs once a peer stores them,
+// Without reflinks, a thin node evicts current versions from its packs once the keepers store them,
 // and reads overwritten versions from that peer. Setting history=full packs the current
 // versions again.
 func TestThinEvictsCurrentVersions(t *testing.T) {
@@ -118,7 +118,7 @@ func TestThinEvictsCurrentVersions(t *testing.T) {
 	waitPacked(t, ctx, a, size)
 }
 
-// Without reflinks, small files are also evicted once a peer stores them.
+// Without reflinks, small files are also evicted once the keepers store them.
 func TestThinEvictsSmallFiles(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -126,7 +126,7 @@ func TestThinEvictsSmallFiles(t *testing.T) {
 	testThinSmallFiles(t, ctx, startCluster(t, ctx, 3).Nodes[0], 5000)
 }
 
-// smallFiles exceeds the batch sizes for cloning and for querying peers.
+// smallFiles exceeds the batch size for cloning.
 const smallFiles = 300
 
 // testThinSmallFiles writes two versions of many files on a thin node and checks that the
@@ -155,161 +155,9 @@ func testThinSmallFiles(t *testing.T, ctx context.Context, n *harness.Node, size
 	checkRestore(t, ctx, n, "first", first)
 }
 
-// A node that promises to store chunks of a version it never pulled must also fetch that
-// version's manifest. Otherwise its own gc would free the chunks along with the other version
-// that shares them.
-func TestThinPeerFetchesManifest(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 5*time.Minute)
-	c := startCluster(t, ctx, 3)
-	a, b := c.Nodes[0], c.Nodes[1]
-	const size = 1_000_000
-	first := randomBytes(1, size)
-	second := append(bytes.Clone(first[:size/2]), randomBytes(2, size/2)...)
-	must(t, b.Stop(ctx))
-	writeFile(t, a, "file", first)
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	lockstep(t, ctx, a, 0, "tag", "first", folderName)
-	writeFile(t, a, "file", second)
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	must(t, b.Start(ctx))
-	waitSynced(t, ctx, c, a)
-	for _, n := range []*harness.Node{a, c.Nodes[2]} { // Only b keeps full history.
-		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
-		must(t, harness.Until(ctx, "the chunks that b stores to be evicted", func() error {
-			if got := runGC(t, ctx, n).Needed; got > size*6/10 {
-				return fmt.Errorf("%s needs %d bytes", n.Name, got)
-			}
-			return nil
-		}))
-	}
-	must(t, a.Stop(ctx))
-	must(t, c.Nodes[2].Stop(ctx))
-	if r := lockstep(t, ctx, b, 1, "cat", folderName+":file@first"); !strings.Contains(r.Stderr, "chunk ") || strings.Contains(r.Stderr, "manifest") {
-		t.Errorf("want an error about a missing chunk, not a missing manifest: %s", r.Stderr)
-	}
-}
-
 // TestRetainedVersionsThin runs TestRetainedVersions with two thin nodes and no reflinks.
 func TestRetainedVersionsThin(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	testRetainedVersions(t, 2)
-}
-
-// With --accept-loss, a single node without reflinks stores files only once and loses the
-// versions that are overwritten.
-func TestThinAcceptLoss(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 5*time.Minute)
-	c := startCluster(t, ctx, 1)
-	a := c.Nodes[0]
-	const size = 2_000_000
-	first, second := randomBytes(1, size), randomBytes(2, size)
-	writeFile(t, a, "file", first)
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	refused, err := a.Run(ctx, "folder", "set", folderName, "history=thin")
-	must(t, err)
-	if refused.Code == 0 {
-		t.Skip("needs a filesystem without reflinks")
-	}
-	if refused.Code != 1 || !strings.Contains(refused.Stderr, "cannot share blocks") || !strings.Contains(refused.Stderr, "--accept-loss") {
-		t.Errorf("exit %d: %s", refused.Code, refused.Stderr)
-	}
-	if out := lockstep(t, ctx, a, 0, "folder", "set", folderName).Stdout; strings.Contains(out, "thin --accept-loss") {
-		t.Errorf("the rejected setting was applied:\n%s", out)
-	}
-	lockstep(t, ctx, a, 2, "folder", "set", folderName, "history=full", "--accept-loss")
-	r := lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin", "--accept-loss")
-	if !strings.Contains(r.Stdout, "thin --accept-loss") {
-		t.Errorf("the new setting is not shown:\n%s", r.Stdout)
-	}
-	if got := runGC(t, ctx, a).Needed; got > size/10 {
-		t.Errorf("packs still hold %d live bytes", got)
-	}
-	at := func(r any) string { return fmt.Sprintf("%s:file@%v", folderName, r) }
-	made := versions(t, ctx, a, "file")[0].Revision
-	if got := lockstep(t, ctx, a, 0, "cat", at(made)).Stdout; got != string(first) {
-		t.Error("the current version has wrong content")
-	}
-	writeFile(t, a, "file", second)
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	lockstep(t, ctx, a, 1, "cat", at(made))
-	// A rollback to a lost version is refused, since no node could install it.
-	for _, args := range [][]string{{at(made)}, {fmt.Sprintf("%s@%d", folderName, made)}, {"--dry-run", at(made)}} {
-		if stderr := lockstep(t, ctx, a, 1, append([]string{"rollback"}, args...)...).Stderr; !strings.Contains(stderr, "no member has") {
-			t.Errorf("rollback %v: %s", args, stderr)
-		}
-	}
-	if n := len(versions(t, ctx, a, "file")); n != 2 {
-		t.Fatalf("%d versions after rollbacks that were refused", n)
-	}
-
-	runGC(t, ctx, a)
-	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=full")
-	waitPacked(t, ctx, a, size)
-	made = versions(t, ctx, a, "file")[0].Revision
-	writeFile(t, a, "file", first)
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	if got := lockstep(t, ctx, a, 0, "cat", at(made)).Stdout; got != string(second) {
-		t.Error("the version overwritten under history=full has wrong content")
-	}
-	lockstep(t, ctx, a, 0, "rollback", at(made))
-	lockstep(t, ctx, a, 0, "wait", folderName)
-}
-
-// A rollback to a version that its author lost is refused, even on a node that never saw the
-// version's manifest.
-func TestRollbackToVersionLostByPeer(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 3*time.Minute)
-	c := startCluster(t, ctx, 2)
-	a, b := c.Nodes[0], c.Nodes[1]
-	must(t, b.Stop(ctx))
-	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin", "--accept-loss")
-	writeFile(t, a, "file", randomBytes(1, 2_000_000))
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	if runGC(t, ctx, a).Needed > 200_000 {
-		t.Skip("needs a filesystem without reflinks")
-	}
-	first := fmt.Sprintf("%s:file@%d", folderName, versions(t, ctx, a, "file")[0].Revision)
-	writeFile(t, a, "file", randomBytes(2, 2_000_000))
-	lockstep(t, ctx, a, 0, "wait", folderName)
-	must(t, b.Start(ctx))
-	lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--linearizable")
-	if stderr := lockstep(t, ctx, b, 1, "rollback", first).Stderr; !strings.Contains(stderr, "no member has") {
-		t.Error(stderr)
-	}
-}
-
-// When `folder set history=full` returns, overwriting files no longer loses versions. The
-// verify and cat commands attribute earlier losses to --accept-loss.
-func TestOverwriteAfterEnablingFullHistory(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 3*time.Minute)
-	n := startCluster(t, ctx, 1).Nodes[0]
-	must(t, n.Stop(ctx))
-	must(t, n.Start(ctx, slowReplication))
-	if r, err := n.Run(ctx, "folder", "set", folderName, "history=thin"); err == nil && r.Code == 0 {
-		t.Skip("needs a filesystem without reflinks")
-	}
-	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin", "--accept-loss")
-	writeFile(t, n, "f0", []byte("given up"))
-	lockstep(t, ctx, n, 0, "wait", folderName)
-	runGC(t, ctx, n)
-	tagged := writeTagged(t, ctx, n)
-	runGC(t, ctx, n)
-
-	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=full")
-	checkSurvivesOverwrite(t, ctx, n, tagged)
-	if v := decode[control.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Abandoned != 1 || v.Problems != 0 {
-		t.Errorf("verify: %+v", v)
-	}
-	if r := lockstep(t, ctx, n, 1, "cat", folderName+":f0@1"); !strings.Contains(r.Stderr, "--accept-loss") {
-		t.Errorf("cat: %s", r.Stderr)
-	}
 }

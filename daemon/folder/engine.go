@@ -84,10 +84,12 @@ type Options struct {
 	Upload func() content.Upload
 	// Moved is called when the applied revision changes.
 	Moved func()
-	// Room and Reserve are described at workspace.Workspace.
-	Room    func() error
-	Reserve vfs.Reserve
-	Log     *slog.Logger
+	// Room, Reserve, CacheRoom and Online are described at workspace.Workspace.
+	Room      func() error
+	Reserve   vfs.Reserve
+	CacheRoom func() int64
+	Online    func(id.Node) bool
+	Log       *slog.Logger
 
 	Mode Mode
 	// Only selects the paths that this node syncs.
@@ -114,7 +116,7 @@ func (o Options) workspace() *workspace.Workspace {
 	ws := &workspace.Workspace{
 		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks.For(o.ID),
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
-		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve,
+		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
 	}
 	if o.FS == nil {

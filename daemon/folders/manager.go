@@ -45,7 +45,9 @@ type Options struct {
 	ScanInterval time.Duration
 	// Reserve is the free space that incoming files leave on each disk.
 	Reserve vfs.Reserve
-	// Changed is called when an engine is added, replaced or removed. It must not block.
+	// CacheRoom returns how many more bytes fit in the node's cache. It is not called before Run.
+	CacheRoom func() int64
+	// Changed is called when an engine is added, halted, replaced or removed. It must not block.
 	Changed func()
 }
 
@@ -164,6 +166,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			m.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
 		}
 		_ = e.Run(ctx) // the engine logs the error and reports it in the status
+		m.opts.Changed()
 		if time.Since(started) > maxRetry {
 			backoff = minRetry // reset the backoff after a healthy run
 		}
@@ -233,6 +236,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Room: m.opts.Home.CheckSpace, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
+		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online,
 		Upload: func() content.Upload {
 			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
@@ -516,14 +520,4 @@ func (m *Manager) saveMappings() {
 	if err := m.opts.Home.SaveMappings(m.opts.Local); err != nil {
 		m.opts.Log.Warn("cannot update folders.json", "error", err)
 	}
-}
-
-// AnyThin reports whether any folder on this node uses thin history.
-func (m *Manager) AnyThin() bool {
-	for _, e := range m.Engines() {
-		if e.Thin() {
-			return true
-		}
-	}
-	return false
 }

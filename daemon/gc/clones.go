@@ -18,7 +18,7 @@ const thinnedKey = "thinned"
 // thin history.
 func (c *Collector) collectionDue() (bool, error) {
 	note, err := c.local.Note(thinnedKey)
-	return err == nil && (len(note) > 0 || c.folders.AnyThin()), err
+	return err == nil && len(note) > 0, err
 }
 
 // collected records that a garbage collection has completed.
@@ -37,7 +37,7 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	var errs []error
 	for _, e := range thin {
 		vfs.WithLowIOPriority(func() {
-			got, err := e.Content().MakeThin(ctx)
+			got, err := e.Content().Clone(ctx)
 			bytes, errs = bytes+got, append(errs, err)
 		})
 	}

@@ -48,6 +48,10 @@ type Options struct {
 	Repairer Repairer
 	Connect  func(context.Context) // establishes which peers are online
 	Log      *slog.Logger
+	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
+	CacheSize int64
+	// Evicted is called after each eviction.
+	Evicted func()
 }
 
 // Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
@@ -66,6 +70,7 @@ type Collector struct {
 	repairer Repairer
 	connect  func(context.Context)
 	log      *slog.Logger
+	cache    cache
 }
 
 // New returns a Collector.
@@ -84,12 +89,15 @@ func New(o Options) *Collector {
 		repairer: o.Repairer,
 		connect:  o.Connect,
 		log:      o.Log,
+		cache:    cache{size: o.CacheSize, evicted: o.Evicted},
 	}
 }
 
 // GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
 // is lost, unless r.AcceptLoss is set and no member has a copy.
 func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GCResult, err error) {
+	c.cache.evicting.RLock()
+	defer c.cache.evicting.RUnlock()
 	res.DryRun = r.DryRun
 	if !r.DryRun {
 		if err := c.pruner.catchUp(ctx); err != nil {
@@ -109,7 +117,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 	}
 	first := r
 	first.AcceptLoss = false
-	stats, lost, err := c.collect(ctx, first)
+	stats, lost, err := c.evict(ctx, first)
 	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
 		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
 	}
@@ -138,8 +146,8 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 }
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
-// collection or, with r.AcceptLoss, were abandoned.
-func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chunks.CollectStats, lost []id.Digest, err error) {
+// collection or, with r.AcceptLoss, were abandoned. Only Collector.evict passes folders to evict.
+func (c *Collector) collect(ctx context.Context, r control.GCRequest, evict ...id.Folder) (stats chunks.CollectStats, lost []id.Digest, err error) {
 	if err := c.marker.CheckReady(ctx); err != nil {
 		return stats, nil, err
 	}
@@ -151,6 +159,9 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 			resumeRepair = c.repairer.Pause()
 		}
 		exempt := liveset.Exemptions{}
+		for _, f := range evict {
+			exempt[f] = liveset.Exemption{EvictFrom: c.self}
+		}
 		if r.Ended {
 			if err := c.exemptRemoved(exempt); err != nil {
 				return err
@@ -203,9 +214,7 @@ func (c *Collector) exemptPrunable(ctx context.Context, exempt liveset.Exemption
 		if err != nil || r.folder.Removed || len(r.plan.Drop) == 0 {
 			continue // applyPolicies reports policy errors
 		}
-		exemption, isThin := exempt[f]
-		exemption.FullHistory, exemption.Drop = !isThin, r.plan.Drop
-		exempt[f] = exemption
+		exempt[f] = liveset.Exemption{EvictFrom: exempt[f].EvictFrom, Drop: r.plan.Drop}
 	}
 	return nil
 }

@@ -8,12 +8,12 @@
 // Collection is local to each node. The [Collector] proceeds in this order:
 //
 //  1. The [Marker] checks that the node knows its complete history.
-//  2. Package thin decides which folders may evict old versions.
+//  2. For an eviction, it indexes the current files and catches up with the leader.
 //  3. The Marker marks all referenced chunks (see package liveset).
 //  4. Online peers confirm that they are not reading pruned history.
 //  5. The chunk store frees the unmarked chunks.
 //
 // An error before the last step frees nothing. A lost manifest is such an error,
 // because the chunks that it references are unknown. Without a retention policy
-// or a thin folder, garbage is collected only on request.
+// or a full cache, garbage is collected only on request.
 package gc

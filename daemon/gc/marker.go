@@ -116,5 +116,5 @@ func (mk *Marker) markBranch(ctx context.Context, live *chunks.Marker, dir strin
 	if err != nil {
 		return err
 	}
-	return liveset.MarkHistory(ctx, live, nil, archived, nil)
+	return liveset.MarkHistory(ctx, live, archived, nil)
 }

@@ -37,12 +37,13 @@ const (
 	thinGrowth   = 256 << 20
 )
 
-// Run applies retention policies and compacts thin folders in the background until
+// Run applies retention policies, evicts and compacts thin folders in the background until
 // ctx is canceled. Failures are logged and retried on the next pass.
 func (c *Collector) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.pruneLoop(ctx) })
 	g.Go(func() error { return c.thinLoop(ctx) })
+	g.Go(func() error { return c.evictLoop(ctx) })
 	return g.Wait()
 }
 
@@ -144,7 +145,7 @@ func (c *Collector) thinLoop(ctx context.Context) error {
 	}
 }
 
-// compactThin updates clones and then frees pack data that clones or keepers also store.
+// compactThin updates clones and then frees pack data that they also store.
 func (c *Collector) compactThin(ctx context.Context) error {
 	_, terr := c.updateClones(ctx)
 	due, err := c.collectionDue()

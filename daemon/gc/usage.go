@@ -30,6 +30,13 @@ func NewUsage(m *meta.Machine, c *chunks.Store, f *folders.Manager) *Usage {
 	return &Usage{machine: m, chunks: c, folders: f}
 }
 
+// Reset discards the cached totals.
+func (u *Usage) Reset() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.cache = nil
+}
+
 // cachedTally is a folder's usage up to a commit.
 type cachedTally struct {
 	tally      *chunks.Tally

@@ -101,6 +101,7 @@ type job struct {
 	commitAt, retryAt time.Time
 	backoff           time.Duration
 	proposing         atomic.Bool
+	voiding           bool
 }
 
 // step does a bounded amount of work, and returns the delay until there is more.
@@ -138,6 +139,9 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 		j.retryMissing()
 	}
 
+	if record.Active && j.w == j.w.s.node && !j.checkPacks(ctx, record, proposing) {
+		return never, nil // The proposal wakes the loop.
+	}
 	delay, keeping := never, record.Active && j.want.Offer != meta.OfferNone
 	if !keeping {
 		j.w.failures.Delete(j.folder)
@@ -152,6 +156,22 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 		j.request, delay = nil, 0
 	}
 	return min(delay, until(j.retryAt)), nil
+}
+
+// checkPacks voids the watermark if packs on the folder's disk are gone, and keeps it from advancing
+// while the disk is absent. It returns false until the record shows that.
+func (j *job) checkPacks(ctx context.Context, record meta.Keeper, proposing bool) bool {
+	err := j.w.s.opts.Chunks.Verifier().CheckFolder(j.folder)
+	if err != nil {
+		j.w.failures.Store(j.folder, err)
+		j.want.Watermark, j.want.Missing = 0, nil
+		j.progress, j.err, j.commitAt, j.voiding = resume(j.want), err, time.Time{}, true
+		j.retryAt = time.Now().Add(minRetry)
+	}
+	if j.voiding = j.voiding && (proposing || record.Watermark > 0); j.voiding && !proposing {
+		j.propose(ctx, meta.KeeperVoid, meta.Keeper{ID: j.w.ID})
+	}
+	return !j.voiding
 }
 
 // served reports whether someone is waiting, and all that they asked for has been tried.

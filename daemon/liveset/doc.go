@@ -6,9 +6,9 @@
 // is protected by the chunk store's leases and pins. This package cannot tell
 // whether the local history is complete; package gc checks that first.
 //
-// # Thin folders
+// # Eviction
 //
-// [Mark] skips the old versions of thin folders. [MarkUnreplicated] then marks
-// their manifests, asks peers about each chunk that is still unmarked, and marks
-// the chunks that no peer promises to store.
+// A node that is not a keeper may mark only the manifest of a version that enough
+// keepers hold. It may become a keeper right afterwards. That is safe because a
+// new keeper looks up every chunk, which either pins it or finds it missing.
 package liveset

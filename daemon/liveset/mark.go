@@ -1,21 +1,42 @@
 package liveset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
+// Exemptions lists the folders whose history need not be stored in full.
+type Exemptions map[id.Folder]Exemption
+
+// Exemption describes which of a folder's content may be collected.
+type Exemption struct {
+	// EvictFrom, if set, is this node. Unless it is a keeper, chunks that enough keepers hold are exempt.
+	EvictFrom id.Node
+	// Drop lists revisions to treat as already pruned, for a dry run.
+	Drop []meta.RevisionRange
+	// Removed exempts the folder's entire history.
+	Removed bool
+}
+
+func (e Exemptions) coverage(v *meta.View, f id.Folder) workspace.Coverage {
+	if e[f].EvictFrom.IsZero() {
+		return workspace.Coverage{}
+	}
+	return workspace.CoverageOf(v, f, e[f].EvictFrom)
+}
+
 // Mark marks the content referenced by the proposal queue, the local file records and the
-// history, except as listed in exempt. If exempt is not empty, the caller must call
-// MarkUnreplicated afterwards.
+// history, except as listed in exempt.
 //
 // The queue is read first, so a proposal that commits during the scan is found in the history.
 // The caller must ensure that the history is complete.
@@ -23,32 +44,35 @@ func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine
 	if err := markQueue(ctx, live, l); err != nil {
 		return fmt.Errorf("scan proposal queue: %w", err)
 	}
-	if err := markRecords(ctx, live, l, exempt); err != nil {
+	if err := markRecords(ctx, live, l, m, exempt); err != nil {
 		return fmt.Errorf("scan local file records: %w", err)
 	}
-	return MarkHistory(ctx, live, l, m, exempt)
+	return MarkHistory(ctx, live, m, exempt)
 }
 
 // MarkHistory marks the content of every version of every folder, including removed folders,
-// except as listed in exempt. l may be nil if exempt is empty.
-func MarkHistory(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) (err error) {
+// except as listed in exempt.
+func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exempt Exemptions) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	c, err := newClassifier(v, l, exempt)
-	if err != nil {
-		return err
+	drop, coverage := map[id.Folder][]meta.RevisionRange{}, map[id.Folder]workspace.Coverage{}
+	for f, e := range exempt {
+		if coverage[f] = exempt.coverage(v, f); len(e.Drop) > 0 {
+			drop[f] = e.Drop
+		}
 	}
-	err = c.contents(func(f id.Folder, x meta.Version) error {
+	err = v.ContentsAfterPrune(drop, func(f id.Folder, x meta.Version) error {
 		if exempt[f].Removed {
 			return nil
 		}
-		if err := markEntry(ctx, live, x.Lost); err != nil {
-			return err
+		e := x.Entry
+		if x.Lost.Kind == meta.File {
+			e = x.Lost
 		}
-		if cls, err := c.classify(f, x); cls != required || err != nil {
-			return err
+		if e.Kind == meta.File && coverage[f].Covers(meta.Position{Revision: x.Revision, ID: x.ID}) {
+			return cmp.Or(ctx.Err(), ignoreMissing(live.Manifest(ctx, fileOf(e))))
 		}
-		return markEntry(ctx, live, x.Entry)
+		return markEntry(ctx, live, e)
 	})
 	if err != nil {
 		return fmt.Errorf("scan history: %w", err)
@@ -149,17 +173,20 @@ func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
 }
 
 // markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
-// may still have a version that was pruned from history. Records covered by Exemption.Newest
-// are left to MarkUnreplicated.
-func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, exempt Exemptions) error {
+// may still have a version that was pruned from history. A current version is evicted only if the
+// chunk index can find it in its file.
+func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
+	v := m.View()
+	defer v.Close()
 	folders, err := l.Folders()
 	if err != nil {
 		return err
 	}
 	for _, f := range folders {
+		coverage := exempt.coverage(v, f.ID)
 		err := l.Below(f.ID, "", func(_ id.Path, r local.Row) error {
-			if exempt[f.ID].Newest && inFile(r) {
-				return nil
+			if r.File != 0 && !r.Unpacked && coverage.CoversContent(r.ID, r.Hash) {
+				return ignoreMissing(live.Manifest(ctx, workspace.FileOf(r.Content)))
 			}
 			return markEntry(ctx, live, meta.Flatten(r.Entry))
 		})

@@ -169,7 +169,7 @@ func (n *node) wireFolders() error {
 	n.folders = folders.NewManager(folders.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
-		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve,
+		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		Changed: func() { n.changes.Notify(); n.keepers.Wake() },
 	})
 	n.keepers = keeper.New(keeper.Options{
@@ -211,6 +211,7 @@ func (n *node) wireStorage() (err error) {
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
 		Peers: n.peers, Folders: n.folders, Marker: marker, Pruner: n.pruner,
 		Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
+		CacheSize: n.settings.CacheSize, Evicted: n.usage.Reset,
 	})
 	n.purger = purge.New(purge.Options{
 		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,

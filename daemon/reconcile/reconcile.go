@@ -45,7 +45,7 @@ type Record struct {
 type Storage struct {
 	// File is the number by which the chunk index refers to this file, or 0 if it does not.
 	File uint64
-	// Unpacked is true until the content of a large local file has been copied into history.
+	// Unpacked is true until the content of a local file has been packed, here or by the keepers.
 	Unpacked bool
 	// Fsynced is true if the file is known to be durable. Otherwise Epoch says when it was recorded.
 	Fsynced bool

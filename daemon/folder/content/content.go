@@ -1,9 +1,9 @@
 // Package content copies committed content from a folder's files into the chunk store.
 //
-// A large local file is committed before it is packed, and a pulled file is not packed at all. The
-// chunk index refers to such a file by number (see reconcile.Storage), but the user may overwrite it
-// at any time. [Packer] therefore stores large local files soon after their commit, and [Files]
-// stores pulled files on demand.
+// A local file that is large or does not fit is committed before it is packed, and a pulled file is
+// not packed at all. The chunk index refers to such a file by number (see reconcile.Storage), but the
+// user may overwrite it at any time. [Packer] therefore stores local files soon after their commit,
+// and [Files] does the same on demand.
 package content
 
 import (
@@ -29,7 +29,7 @@ type Files struct {
 	do workspace.Do
 }
 
-// NewFiles returns the files of a workspace. Only MakeThin calls do.
+// NewFiles returns the files of a workspace. Only Index calls do.
 func NewFiles(ws *workspace.Workspace, do workspace.Do) Files { return Files{ws, do} }
 
 // eachFile calls fn for the row of each regular file, until it fails or ctx is done.
@@ -67,7 +67,7 @@ func (c Files) Rescue(ctx context.Context) (lost int, err error) {
 	}
 	var first error
 	err = eachFile(ctx, c.ws, func(p id.Path, r local.Row) error {
-		if r.File == 0 {
+		if r.File == 0 || c.ws.Covered(r.ID, r.Hash) {
 			return nil
 		}
 		file, err := workspace.FileOf(r.Content), rootErr

@@ -22,7 +22,11 @@ import (
 const (
 	// maxOpenFiles limits the files that are held open while they wait.
 	maxOpenFiles = 16
-	packRetry    = 10 * time.Second
+	packRetry    = 5 * time.Second
+	// maxBypass is how long files wait for keepers that make no progress, before they exceed the cache size.
+	maxBypass = 10 * time.Minute
+	// Stored files are synced and recorded in batches of at most batchFiles, or about chunks.LocateBytes.
+	batchFiles = 256
 	// Packing waits for at most maxYield, and only while peers pull yieldBytes per yieldWindow.
 	// It does not compete with a slower transfer.
 	maxYield    = time.Minute
@@ -40,7 +44,8 @@ type Upload struct {
 	Behind bool
 }
 
-// Packer stores large local files after their commit, and serves them until then. It follows files
+// Packer stores the local files that were committed without being packed, because they are large or
+// there was no room, and serves them until then. It follows files
 // by number, which survives moves and redirects. It is safe for concurrent use.
 type Packer struct {
 	ws     *workspace.Workspace
@@ -50,10 +55,19 @@ type Packer struct {
 	wake   chan struct{}
 	// open keeps waiting files readable if the user removes or replaces them. It belongs to Run.
 	open map[uint64]vfs.Handle
+	// keepers was last seen to change at the time progress. Both belong to Run.
+	keepers  keeperProgress
+	progress time.Time
 
 	mu      sync.Mutex
 	pending map[uint64]local.Row  // by file number
+	bytes   int64                 // total size of pending
 	hashed  map[uint64]hashedFile // by inode
+}
+
+type keeperProgress struct {
+	watermark id.Revision
+	sent      uint64
 }
 
 // NewPacker returns a Packer. If thin is true, it makes clones instead of copies where it can.
@@ -72,9 +86,10 @@ func (p *Packer) Add(updates ...reconcile.Update) {
 		if !u.New.Unpacked {
 			continue
 		}
+		p.bytes += u.New.Size - p.pending[u.New.File].Size
 		p.pending[u.New.File] = u.New
 		signal(p.wake)
-		if now := time.Now(); u.New.File != u.Old.File {
+		if now := time.Now(); u.New.File != u.Old.File && len(p.pending) <= batchFiles {
 			maps.DeleteFunc(p.hashed, func(_ uint64, h hashedFile) bool { return now.After(h.expires) })
 			p.hashed[u.New.Stat.Ino] = hashedFile{u.New.Stat, now.Add(trustPeriod)}
 		}
@@ -82,18 +97,36 @@ func (p *Packer) Add(updates ...reconcile.Update) {
 }
 
 // PendingBytes returns the size of the files that are not stored yet.
-func (p *Packer) PendingBytes() (n int64) {
-	for _, r := range p.queue() {
-		n += r.Size
-	}
-	return n
-}
-
-// queue returns the pending files, oldest first.
-func (p *Packer) queue() []local.Row {
+func (p *Packer) PendingBytes() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.SortedFunc(maps.Values(p.pending), func(a, b local.Row) int { return cmp.Compare(a.File, b.File) })
+	return p.bytes
+}
+
+// queue yields the pending files, oldest first.
+func (p *Packer) queue(yield func(local.Row) bool) {
+	p.mu.Lock()
+	numbers := slices.Collect(maps.Keys(p.pending))
+	p.mu.Unlock()
+	slices.Sort(numbers)
+	for _, n := range numbers {
+		p.mu.Lock()
+		r := p.pending[n]
+		p.mu.Unlock()
+		if !yield(r) {
+			return
+		}
+	}
+}
+
+// remove takes a file off the queue. Unless it is stored, it stays if its row has changed.
+func (p *Packer) remove(r local.Row, stored bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if stored || p.pending[r.File] == r {
+		p.bytes -= p.pending[r.File].Size
+		delete(p.pending, r.File)
+	}
 }
 
 // Run packs files, including those left by an earlier run, until ctx is done or a store fails.
@@ -106,6 +139,8 @@ func (p *Packer) Run(ctx context.Context) error {
 		var retry <-chan time.Time
 		if p.PendingBytes() > 0 {
 			retry = time.After(packRetry)
+		} else {
+			p.keepers, p.progress = keeperProgress{}, time.Time{}
 		}
 		select {
 		case <-ctx.Done():
@@ -113,7 +148,9 @@ func (p *Packer) Run(ctx context.Context) error {
 		case <-p.wake:
 		case <-retry:
 		}
-		err = p.packAll(ctx)
+		if err = p.packAll(ctx); ctx.Err() != nil {
+			return nil
+		}
 	}
 	return err
 }
@@ -124,24 +161,63 @@ func (p *Packer) packAll(ctx context.Context) error {
 			p.release(n)
 		}
 	}()
+	if wait, err := p.leaveToKeepers(ctx); wait || err != nil || p.ws.Chunks.Space().Full {
+		return err
+	}
 	p.yield(ctx)
-	for _, r := range p.queue() {
+	if wait, err := p.leaveToKeepers(ctx); wait || err != nil { // More files may have arrived.
+		return err
+	}
+	var stored []local.Row
+	var size int64
+	for r := range p.queue {
 		switch err := p.pack(ctx, r); {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, chunks.ErrBroken):
+		case ctx.Err() != nil, errors.Is(err, chunks.ErrBroken):
 			return err
-		case err == nil, errors.Is(err, chunks.ErrChanged): // A changed file is ingested again.
-			p.mu.Lock()
-			if err == nil || p.pending[r.File] == r {
-				delete(p.pending, r.File)
-			}
-			p.mu.Unlock()
+		case err == nil:
+			stored, size = append(stored, r), size+r.Size
+		case errors.Is(err, chunks.ErrNoSpace):
+			return p.finish(ctx, stored)
+		case errors.Is(err, chunks.ErrChanged): // A changed file is ingested again.
+			p.remove(r, false)
 		case !workspace.IsGone(err): // A missing file may only have moved.
-			p.ws.Log.Warn("failed to store a large file", "name", r.Name, "error", err)
+			p.ws.Log.Warn("failed to copy a file into history", "name", r.Name, "error", err)
+		}
+		if len(stored) == batchFiles || size >= chunks.LocateBytes {
+			if err := p.finish(ctx, stored); err != nil {
+				return err
+			}
+			stored, size = nil, 0
 		}
 	}
-	return nil
+	return p.finish(ctx, stored)
+}
+
+// leaveToKeepers finishes the files that enough keepers have stored. It reports whether the others
+// should wait for the keepers too, because they do not fit in the cache.
+func (p *Packer) leaveToKeepers(ctx context.Context) (wait bool, err error) {
+	var covered []local.Row
+	var now keeperProgress
+	p.ws.WithCoverage(func(c workspace.Coverage) {
+		var atHead bool
+		if now.watermark, atHead = c.Watermark(); !c.IsCache() || now.watermark == p.keepers.watermark && !atHead {
+			return
+		}
+		for r := range p.queue {
+			// A file without a path is gone, so nothing remains to be done for it either.
+			if _, _, ok, err := p.ws.Local.FilePath(r.File); !ok && err == nil && p.open[r.File] == nil || c.CoversContent(r.ID, r.Hash) {
+				covered = append(covered, r)
+			}
+		}
+	})
+	err = p.finish(ctx, covered)
+	if wait = p.PendingBytes() > p.ws.PackBudget(); wait {
+		now.sent = p.upload().Sent
+	}
+	if now != p.keepers || p.progress.IsZero() {
+		p.keepers, p.progress = now, time.Now()
+	}
+	return wait && time.Since(p.progress) < maxBypass, err
 }
 
 // yield waits while peers pull quickly, because that makes a second copy sooner than packing with
@@ -168,8 +244,11 @@ func (p *Packer) yield(ctx context.Context) {
 
 // holdOpen opens the first pending files, and reports whether they are all unchanged.
 func (p *Packer) holdOpen() bool {
-	queue, unchanged := p.queue(), true
-	for _, r := range queue[:min(len(queue), maxOpenFiles)] {
+	n, unchanged := 0, true
+	for r := range p.queue {
+		if n++; n > maxOpenFiles {
+			break
+		}
 		if h, err := p.handle(r.File); err != nil || !workspace.HasStat(h, r.Stat) {
 			unchanged = false
 		}
@@ -204,25 +283,43 @@ func (p *Packer) pack(ctx context.Context, r local.Row) error {
 		return err
 	}
 	defer p.release(r.File)
-	if err := p.store(ctx, workspace.FileOf(r.Content), h); err != nil {
-		return err
-	}
-	if err := p.ws.Chunks.Sync(ctx); err != nil {
-		return err
-	}
-	return p.do(ctx, func() error {
-		_, path, ok, err := p.ws.Local.FilePath(r.File)
-		if !ok {
+	return p.store(ctx, workspace.FileOf(r.Content), h)
+}
+
+// finish records that files are stored.
+func (p *Packer) finish(ctx context.Context, stored []local.Row) error {
+	for batch := range slices.Chunk(stored, batchFiles) {
+		if err := p.ws.Chunks.Sync(ctx); err != nil {
 			return err
 		}
-		old, _, err := p.ws.Local.Get(p.ws.ID, path)
-		if err != nil || old.File != r.File {
+		err := p.do(ctx, func() error {
+			for _, r := range batch {
+				if err := p.markPacked(r.File); err != nil {
+					return err
+				}
+				p.remove(r, true)
+			}
+			return nil
+		})
+		if err != nil {
 			return err
 		}
-		packed := old
-		packed.Unpacked = false
-		return update(p.ws, path, old, packed)
-	})
+	}
+	return nil
+}
+
+func (p *Packer) markPacked(file uint64) error {
+	_, path, ok, err := p.ws.Local.FilePath(file)
+	if !ok {
+		return err
+	}
+	old, _, err := p.ws.Local.Get(p.ws.ID, path)
+	if err != nil || old.File != file {
+		return err
+	}
+	packed := old
+	packed.Unpacked = false
+	return update(p.ws, path, old, packed)
 }
 
 func (p *Packer) store(ctx context.Context, file chunks.File, h vfs.Handle) error {
@@ -234,7 +331,7 @@ func (p *Packer) store(ctx context.Context, file chunks.File, h vfs.Handle) erro
 		p.ws.Log.Debug("cannot clone a large file; copying it instead", "error", err)
 	}
 	var r io.ReaderAt = h
-	if p.upload().Behind {
+	if file.Size >= chunks.LocateBytes && p.upload().Behind {
 		// Every commit syncs the store, and would otherwise wait for all that has been packed so far.
 		r = workspace.Every(h, func() error { return p.ws.Chunks.Sync(ctx) })
 	}

@@ -37,36 +37,24 @@ func (c Files) Cloneable(ctx context.Context, fn func(chunks.File) error) error 
 	})
 }
 
-// Matches reports whether the file at p has the bytes of a row, judging by its stat.
-func (c Files) Matches(p id.Path, r local.Row) bool {
-	f, err := c.ws.Open()
-	if err != nil {
-		return false
+// Clone replaces packed copies of the folder's files with clones, and returns their size in bytes. It
+// skips files that have changed or are unreadable, and does nothing if clones are not supported.
+func (c Files) Clone(ctx context.Context) (cloned int64, err error) {
+	if errors.Is(c.CanClone(), vfs.ErrNotSupported) {
+		return 0, nil
 	}
-	defer f.Close()
-	st, err := f.Lstat(p)
-	return err == nil && st.Same(r.Stat) && !r.HasOverlay()
-}
-
-// MakeThin lets the garbage collector drop packed copies of the folder's files. It clones the files
-// and returns their size in bytes. If clones are not supported, it adds the files themselves to the
-// chunk index. Files that have changed or are unreadable are skipped.
-func (c Files) MakeThin(ctx context.Context) (cloned int64, err error) {
 	f, err := c.ws.Open()
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	canClone, clones := !errors.Is(c.CanClone(), vfs.ErrNotSupported), c.ws.Chunks.Clones().NewBatch()
+	clones := c.ws.Chunks.Clones().NewBatch()
 	flush := func() error {
 		n, err := clones.Flush(ctx)
 		cloned += n
 		return err
 	}
 	err = eachFile(ctx, c.ws, func(p id.Path, r local.Row) error {
-		if !canClone {
-			return c.index(ctx, f, p, r)
-		}
 		switch err := c.clone(ctx, clones, f, p, r); {
 		case err == nil, errors.Is(err, chunks.ErrChanged), errors.Is(err, chunks.ErrMissing), workspace.IsGone(err):
 		case ctx.Err() != nil, isStoreError(err), errors.Is(err, vfs.ErrNotSupported):
@@ -102,9 +90,24 @@ func (c Files) clone(ctx context.Context, clones *chunks.CloneBatch, f vfs.FS, p
 	})
 }
 
-// index makes a packed file a durable location of its chunks.
+// Index makes packed files durable locations of their chunks, so that they can still be served and
+// used for delta transfers after an eviction. It skips those that keepers lack.
+func (c Files) Index(ctx context.Context) error {
+	f, err := c.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return eachFile(ctx, c.ws, func(p id.Path, r local.Row) error {
+		if r.Size == 0 || r.File != 0 || r.HasOverlay() || !c.ws.Covered(r.ID, r.Hash) {
+			return nil
+		}
+		return c.index(ctx, f, p, r)
+	})
+}
+
 func (c Files) index(ctx context.Context, f vfs.FS, p id.Path, r local.Row) error {
-	if usable := r.Size > 0 && r.File == 0 && withFile(f, p, vfs.Handle.Sync) == nil && c.Matches(p, r); !usable {
+	if st, err := f.Lstat(p); err != nil || !st.Same(r.Stat) || !r.Fsynced && withFile(f, p, vfs.Handle.Sync) != nil {
 		return nil
 	}
 	// The number is stored before the index uses it, so that it is not reused after a crash.

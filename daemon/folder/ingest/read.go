@@ -39,6 +39,8 @@ type Round struct {
 	err   error
 	// packAll stores even large files before their commit.
 	packAll bool
+	// budget is what remains of workspace.PackBudget.
+	budget atomic.Int64
 	// release ends the lease that protects the chunks from garbage collection. users counts the
 	// readings that still need it.
 	release func()
@@ -79,6 +81,7 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 		return err
 	}
 	defer f.Close()
+	round.budget.Store(r.ws.PackBudget())
 	deadline := time.Now().Add(roundTime)
 	var next atomic.Int64
 	var g errgroup.Group
@@ -166,6 +169,16 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	return err
 }
 
+// bypassesCache reports whether a file is left for the keepers to fetch. An edit is packed even if
+// the cache is full, because it is likely to be overwritten by another one.
+func (r *reader) bypassesCache(file *reading) bool {
+	if size := file.stat.Size; size == 0 || file.round.budget.Add(-size) >= 0 || file.Open {
+		return false
+	}
+	_, known, err := r.ws.Local.Get(r.ws.ID, file.Path)
+	return err == nil && !known
+}
+
 // store packs a small file. A large one, or one for which there is no room, is only indexed and is
 // packed after its commit, unless it changes so often that the version would be gone by then.
 func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
@@ -174,7 +187,7 @@ func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, fi
 	if small {
 		source = sniffer{source}
 	}
-	if small || mustPack {
+	if mustPack || small && !r.bypassesCache(file) {
 		stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Pack)
 		if file.content = workspace.ContentOf(stored); mustPack || !errors.Is(err, chunks.ErrNoSpace) {
 			return err

@@ -23,9 +23,13 @@ type sweeper struct {
 	ws   *workspace.Workspace
 }
 
-// Rescue packs the chunks that only the file holds.
+// Rescue packs the chunks that only the file holds, unless they do not fit in the cache and the
+// keepers have them.
 func (s sweeper) Rescue(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
 	return s.retire(d, func(file uint64) error {
+		if s.ws.Covered(d.WasVersion.ID, d.Was.Content) && (d.Was.Size > s.ws.CacheRoom() || s.ws.Chunks.Space().Low) {
+			return s.ws.Chunks.Files().Drop(file)
+		}
 		err := s.ws.Chunks.Files().Retire(ctx, file, h)
 		if errors.Is(err, chunks.ErrChanged) {
 			return fmt.Errorf("%w: %w", materialize.ErrChanged, err)

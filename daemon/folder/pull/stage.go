@@ -164,7 +164,7 @@ func (j *Job) prepare(ctx context.Context) error {
 	j.prepareDatabases(ctx, f)
 	j.checkDisk(f)
 	j.flushOld(f)
-	if err := j.packOld(ctx, f, func(t *task) bool { return t.Kind == reconcile.Untrack }); err != nil {
+	if err := j.packOld(ctx, f, func(t *task) bool { return t.Kind == reconcile.Untrack && !j.p.ws.Covered(t.Old.ID, t.Old.Hash) }); err != nil {
 		return err
 	}
 	for {

@@ -43,6 +43,10 @@ type Workspace struct {
 	Room func() error
 	// Reserve is the free space that incoming files leave on the folder's disk.
 	Reserve vfs.Reserve
+	// CacheRoom returns how many more bytes fit in the node's cache, and Online reports whether a peer
+	// is connected. If CacheRoom is nil, everything is packed as on a keeper.
+	CacheRoom func() int64
+	Online    func(id.Node) bool
 	// SharedAttrs has the optional attributes that the folder syncs. Privileged is true if this node
 	// applies those that need root.
 	SharedAttrs attrs.Scope

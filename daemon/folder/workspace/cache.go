@@ -1,0 +1,94 @@
+package workspace
+
+import (
+	"math"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// Coverage says which of a folder's versions a node may leave to other keepers. It is valid while
+// its view is open, and is not safe for concurrent use.
+// The zero value, which is that of an active keeper, covers nothing.
+type Coverage struct {
+	tree        *history.Tree
+	replication meta.Replication
+}
+
+// CoverageOf returns the coverage of folder f for node self. If the view cannot be read, nothing is covered.
+func CoverageOf(v *meta.View, f id.Folder, self id.Node) Coverage {
+	r, err := v.Replication(f)
+	if err != nil || r.Keeper(self).Active {
+		return Coverage{}
+	}
+	return Coverage{v.Entries(f), r}
+}
+
+// IsCache reports whether the node is not a keeper.
+func (c Coverage) IsCache() bool { return c.tree != nil }
+
+// Watermark returns the highest revision that enough keepers have reached, and whether that is the
+// head. Single versions below it may be missing.
+func (c Coverage) Watermark() (reached id.Revision, atHead bool) {
+	r := meta.Replication{Head: c.replication.Head}
+	for _, k := range c.replication.Keepers {
+		r.Keepers = append(r.Keepers, meta.Keeper{Watermark: k.Watermark})
+	}
+	reached = r.Durable(c.replication.Copies)
+	return reached, reached == r.Head
+}
+
+// Covers reports whether enough keepers hold the version at p.
+func (c Coverage) Covers(p meta.Position) bool {
+	return c.IsCache() && c.replication.Covered(p, c.replication.Copies)
+}
+
+// CoversContent is like Covers for the newest version of entry e that has the given hash.
+func (c Coverage) CoversContent(e entry.ID, hash id.Digest) bool {
+	if !c.IsCache() {
+		return false
+	}
+	for x := range c.tree.Records(e, c.replication.Head) {
+		if x.IsLive() && x.Hash == hash {
+			return !x.Purged && c.Covers(meta.Position{Revision: x.Revision, ID: e})
+		}
+	}
+	return false
+}
+
+// WithCoverage calls fn with the folder's current coverage.
+func (w *Workspace) WithCoverage(fn func(Coverage)) {
+	if w.CacheRoom == nil {
+		fn(Coverage{})
+		return
+	}
+	v := w.Machine.View()
+	defer v.Close()
+	fn(CoverageOf(v, w.ID, w.Self))
+}
+
+// Covered is Coverage.CoversContent for the current coverage.
+func (w *Workspace) Covered(e entry.ID, hash id.Digest) (covered bool) {
+	w.WithCoverage(func(c Coverage) { covered = c.CoversContent(e, hash) })
+	return covered
+}
+
+// PackBudget returns how many bytes of new files to pack. It is limited only if this node is not a
+// keeper and enough keepers are online to fetch the rest from the files themselves.
+func (w *Workspace) PackBudget() int64 {
+	budget := int64(math.MaxInt64)
+	w.WithCoverage(func(c Coverage) {
+		ready := 0
+		for _, k := range c.replication.Keepers {
+			if k.Active && k.Willing() && !k.NoRoom && (k.Writer == w.Self || w.Online(k.Writer)) {
+				ready++
+			}
+		}
+		if c.IsCache() && ready >= c.replication.Copies {
+			budget = w.CacheRoom()
+		}
+	})
+	return budget
+}
