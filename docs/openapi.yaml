@@ -359,10 +359,15 @@ components:
           type: integer
         node:
           type: string
+        queued:
+          type: string
         revision:
           format: int64
           minimum: 0
           type: integer
+        saved:
+          format: date-time
+          type: string
         time:
           format: date-time
           type: string
@@ -898,6 +903,9 @@ components:
         pending_files:
           format: int64
           type: integer
+        queued_saves:
+          format: int64
+          type: integer
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
@@ -907,6 +915,8 @@ components:
         receive_rate:
           format: int64
           type: integer
+        replication:
+          $ref: "#/components/schemas/Replication"
         sources:
           items:
             type: string
@@ -1007,6 +1017,18 @@ components:
           format: int64
           type: integer
       type: object
+    Keeper:
+      additionalProperties: false
+      properties:
+        bucket:
+          type: boolean
+        name:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
     LinkResponse:
       additionalProperties: false
       properties:
@@ -1050,10 +1072,15 @@ components:
           type: string
         purged:
           type: boolean
+        queued:
+          type: string
         revision:
           format: int64
           minimum: 0
           type: integer
+        saved:
+          format: date-time
+          type: string
         size:
           format: int64
           type: integer
@@ -1193,6 +1220,12 @@ components:
           type: string
         origin:
           type: string
+        previous:
+          format: int64
+          minimum: 0
+          type: integer
+        queued:
+          type: string
         revision:
           format: int64
           minimum: 0
@@ -1203,6 +1236,9 @@ components:
           type:
             - array
             - "null"
+        saved:
+          format: date-time
+          type: string
         target:
           format: int64
           minimum: 0
@@ -1254,6 +1290,10 @@ components:
           type: string
         target:
           $ref: "#/components/schemas/Target"
+        through:
+          format: int64
+          minimum: 0
+          type: integer
         until:
           format: date-time
           type: string
@@ -1286,10 +1326,15 @@ components:
           type: string
         purged:
           type: boolean
+        queued:
+          type: string
         revision:
           format: int64
           minimum: 0
           type: integer
+        saved:
+          format: date-time
+          type: string
         size:
           format: int64
           type: integer
@@ -1646,6 +1691,30 @@ components:
           format: int64
           type: integer
       type: object
+    Remote:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        name:
+          type: string
+        revisions_behind:
+          format: int64
+          minimum: 0
+          type: integer
+        saved:
+          format: date-time
+          type: string
+        state:
+          type: string
+        stored_bytes:
+          format: int64
+          type: integer
+        url:
+          type: string
+        writer:
+          type: string
+      type: object
     RemovedFolder:
       additionalProperties: false
       properties:
@@ -1679,6 +1748,36 @@ components:
           type: boolean
         name:
           type: string
+      type: object
+    Replication:
+      additionalProperties: false
+      properties:
+        complete_copies:
+          format: int64
+          type: integer
+        copies:
+          format: int64
+          type: integer
+        durable_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        keepers:
+          items:
+            $ref: "#/components/schemas/Keeper"
+          type:
+            - array
+            - "null"
+        reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        summary:
+          type: string
+        under_replicated:
+          type: boolean
       type: object
     ResolveRequest:
       additionalProperties: false
@@ -1816,6 +1915,8 @@ components:
           type: boolean
         folder:
           type: string
+        local:
+          type: boolean
         notice:
           type: string
         on_disk:
@@ -1910,6 +2011,12 @@ components:
           type: string
         origin:
           type: string
+        previous:
+          format: int64
+          minimum: 0
+          type: integer
+        queued:
+          type: string
         revision:
           format: int64
           minimum: 0
@@ -1920,6 +2027,9 @@ components:
           type:
             - array
             - "null"
+        saved:
+          format: date-time
+          type: string
         tags:
           items:
             type: string
@@ -2042,6 +2152,12 @@ components:
           type:
             - array
             - "null"
+        remotes:
+          items:
+            $ref: "#/components/schemas/Remote"
+          type:
+            - array
+            - "null"
         scrub:
           $ref: "#/components/schemas/ScrubStatus"
       type: object
@@ -2137,6 +2253,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        local:
+          type: boolean
         occupied:
           format: int64
           minimum: 0
