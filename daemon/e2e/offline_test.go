@@ -193,3 +193,19 @@ func TestOfflineRollbackChangesNothingIfItCannotFinish(t *testing.T) {
 	writeFile(t, laptop, "d/b", []byte("private"))
 	refused("d", `"d/b"`)
 }
+
+// The laptop loses the quorum just after it gets the folder, usually before it is made a keeper.
+func TestOfflineBeforeBecomingKeeper(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	desktop, laptop := c.Nodes[0], c.Nodes[1]
+	received := randomBytes(1, 64<<10)
+	writeFile(t, desktop, "file", received)
+	waitSynced(t, ctx, c, desktop)
+	must(t, desktop.Kill())
+	waitPacked(t, ctx, laptop, int64(len(received)))
+	must(t, os.WriteFile(treePath(laptop, "file"), []byte("oops"), 0o644))
+	lockstep(t, ctx, laptop, 0, "rollback", folderName+":file@head~1")
+	waitContent(t, ctx, treePath(laptop, "file"), string(received))
+}

@@ -94,6 +94,9 @@ type job struct {
 	pacer pacer
 	// newest is the last revision that was considered for storing ahead of a backlog.
 	newest id.Revision
+	// anticipate stores the versions from early on, starting at earlyAt.
+	early   meta.Position
+	earlyAt time.Time
 	// request is being served, and err is the last failure.
 	request *request
 	err     error
@@ -146,6 +149,7 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 	if !keeping {
 		j.w.failures.Delete(j.folder)
 		j.want.NoRoom = j.want.NoRoom && j.w.s.opts.Chunks.For(j.folder).Space().Low
+		delay = j.anticipate(ctx, r)
 	} else if j.err == nil {
 		delay = j.advance(ctx, f.Name, r.Head)
 	}
@@ -172,6 +176,30 @@ func (j *job) checkPacks(ctx context.Context, record meta.Keeper, proposing bool
 		j.propose(ctx, meta.KeeperVoid, meta.Keeper{ID: j.w.ID})
 	}
 	return !j.voiding
+}
+
+// assignTime is how long it may take the leader to assign a keeper that the folder needs.
+const assignTime = 2 * time.Second
+
+// anticipate stores a batch of received versions on a node that should be a keeper, but was disconnected
+// before it could be assigned. They count as cache, so no watermark moves.
+func (j *job) anticipate(ctx context.Context, r meta.Replication) time.Duration {
+	active := slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool { return !k.Active })
+	needed := j.want.Offer == meta.OfferFull || j.want.Offer == meta.OfferAuto && len(active) < r.Copies
+	if !needed || j.w != j.w.s.node || j.want.NoRoom || j.early.Revision > r.Head {
+		j.earlyAt = time.Time{}
+		return never
+	}
+	if j.earlyAt = cmp.Or(j.earlyAt, time.Now().Add(assignTime)); until(j.earlyAt) > 0 {
+		return until(j.earlyAt)
+	}
+	rest, _, err := j.storeBatch(ctx, meta.Span{First: j.early, Last: meta.SpanOf(0, r.Head).Last})
+	if err != nil {
+		j.earlyAt = time.Now().Add(maxRetry) // If it persists, it is reported after the assignment.
+		return maxRetry
+	}
+	j.early = cmp.Or(rest, meta.Position{Revision: r.Head + 1})
+	return 0
 }
 
 // served reports whether someone is waiting, and all that they asked for has been tried.
