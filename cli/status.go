@@ -259,9 +259,6 @@ func writeFolderDetails(w *strings.Builder, f control.FolderStatus) {
 	if f.Skipped > 0 {
 		fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n", f.Name, plural(uint64(f.Skipped), "path", "paths"))
 	}
-	if f.Storing > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s must still be copied into history; overwriting a file before then may lose its current version from history", f.Name, plural(uint64(f.Storing), "file", "files")))
-	}
 	if f.UnprotectedBytes > 0 {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this node's files and has not been copied into history or to another node yet", f.Name, size(f.UnprotectedBytes)))
 	}
