@@ -181,7 +181,7 @@ func (r *runner) fail(sc scenario, err error) {
 			continue
 		}
 		unit := "s"
-		if sc.standalone != nil {
+		if sc.failureMetric == "changes" {
 			unit = "1/s"
 		}
 		r.addFailure(w, sc.metric(), unit, err)

@@ -25,6 +25,8 @@
 //	W12b the same through a relay
 //	W13  traffic between two idle nodes
 //	W13b traffic between twelve idle nodes
+//	W14  upload of the W1 data to SeaweedFS, and its restore from there alone
+//	W15  the same for the W2 data
 //
 // # Method
 //
@@ -45,6 +47,9 @@
 //     under 2% of a core per node for a second.
 //   - Peak RSS of the largest process.
 //   - Bytes on the loopback device in both directions, including headers.
+//
+// W14 and W15 time the commands instead, and then compare the restored tree. They
+// need weed on PATH, and do not count the CPU time or memory of that server.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
 // ext4 image below -dir. Otherwise it works directly in -dir and omits XFS, W13,

@@ -67,6 +67,8 @@ func scenarios() []scenario {
 		wanScenario("W12b", control.RouteRelayed),
 		idleTrafficScenario("W13", 2),
 		idleTrafficScenario("W13b", 12),
+		bucketScenario("W14", "src", (*bench).source),
+		bucketScenario("W15", "big", (*bench).file1GiB),
 	}
 }
 
