@@ -22,7 +22,7 @@ func newRemoteCommand(a *app) *cobra.Command {
 and counts as one of its copies. One node, the writer, has the credentials and
 encrypts everything before uploading it. Other nodes read through that node.`,
 	}
-	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), &cobra.Command{
+	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), newRemoteRecoverCommand(a), &cobra.Command{
 		Use:   "ls",
 		Short: "List the cluster's remotes and their state",
 		Args:  cobra.NoArgs,

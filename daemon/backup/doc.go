@@ -13,4 +13,6 @@
 // [Restore] builds the stores in a subdirectory of the home directory, verifies
 // every object, and then moves them into place. It writes node.json last, so an
 // interrupted restore leaves no node behind and can be run again.
+//
+// [Recover] fills the same stores from a bucket instead of a file.
 package backup

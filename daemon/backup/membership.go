@@ -149,7 +149,7 @@ const probeInterval = time.Second
 // running, it retries for up to offlineDelay.
 func (r *restoreJob) probe(ctx context.Context, old *transport.Identity) probeResult {
 	for start := time.Now(); ; {
-		a, itself := r.probeOnce(ctx, old)
+		a, itself := r.probeOnce(ctx, old, append([]archive.Member{r.info.Node}, r.info.Members...))
 		if !a.running || itself || time.Since(start) > offlineDelay {
 			return a
 		}
@@ -161,12 +161,12 @@ func (r *restoreJob) probe(ctx context.Context, old *transport.Identity) probeRe
 	}
 }
 
-func (r *restoreJob) probeOnce(ctx context.Context, old *transport.Identity) (a probeResult, itself bool) {
+func (r *restoreJob) probeOnce(ctx context.Context, old *transport.Identity, members []archive.Member) (a probeResult, itself bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	var mu sync.Mutex // guards a and itself
 	var wg sync.WaitGroup
-	for _, m := range append([]archive.Member{r.info.Node}, r.info.Members...) {
+	for _, m := range members {
 		wg.Go(func() {
 			st, err := join.QueryStatus(ctx, old, r.info.Cluster, join.Member{ID: m.ID, Addresses: m.AllAddresses()})
 			if err != nil {

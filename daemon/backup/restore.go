@@ -73,8 +73,15 @@ type restoreJob struct {
 	info       archive.Info
 	trailer    archive.Trailer
 	result     RestoreResult
+	maxNamed   int // limits result.Names
 	sink       sink
 	membership *membership // nil until the node's key has been read
+}
+
+func newRestoreJob(o RestoreOptions) *restoreJob {
+	return &restoreJob{opts: o, home: home.Dir(o.Home), maxNamed: maxNamed, result: RestoreResult{
+		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Corruption: []string{}, Members: []string{},
+	}}
 }
 
 // sink receives the contents of an archive.
@@ -87,14 +94,13 @@ type sink interface {
 // refuses if the original node is still running. An interrupted restore starts over on the next
 // call. The result is partly filled in even on error.
 func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
-	r := &restoreJob{opts: o, home: home.Dir(o.Home), result: RestoreResult{
-		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Corruption: []string{}, Members: []string{},
-	}}
-	do := r.build
+	r := newRestoreJob(o)
+	var err error
 	if o.DryRun {
-		do = r.check
+		err = r.check(ctx)
+	} else {
+		err = r.build(ctx, r.stageArchive)
 	}
-	err := do(ctx)
 	if _, ok := errors.AsType[*control.Error](err); err != nil && !ok {
 		err = fmt.Errorf("restore backup: %w", err)
 	}
@@ -200,8 +206,20 @@ func (r *restoreJob) noteCorruption(err error) {
 	}
 }
 
-// build restores the archive into the home directory.
-func (r *restoreJob) build(ctx context.Context) (err error) {
+// stageArchive fills the stores from the archive.
+func (r *restoreJob) stageArchive(ctx context.Context, s *staging) error {
+	r.sink = s
+	if err := r.readArchive(ctx); err != nil {
+		return err
+	}
+	if err := s.finish(ctx); err != nil {
+		return err
+	}
+	return r.validate()
+}
+
+// build creates the node. stage fills its stores, and sets r.info and r.membership.
+func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *staging) error) (err error) {
 	if _, err := r.home.NewConfig(r.opts.Name, r.opts.Listen, r.opts.Advertise); err != nil {
 		return err
 	}
@@ -221,15 +239,8 @@ func (r *restoreJob) build(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		r.sink = b
-		if err = r.readArchive(ctx); err == nil {
-			err = b.finish(ctx)
-		}
-		return errors.Join(err, b.close())
+		return cmp.Or(stage(ctx, b), b.close())
 	})
-	if err == nil {
-		err = r.validate()
-	}
 	if err == nil {
 		err = r.install()
 	}

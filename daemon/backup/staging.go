@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/backup/archive"
+	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -40,11 +41,14 @@ func (r *restoreJob) newStaging(fatal func(error)) (*staging, error) {
 			return nil, err
 		}
 	}
-	var err error
+	settings, err := conf.Load(string(r.home))
+	if err != nil {
+		return nil, err
+	}
 	if s.local, err = local.Open(s.path("local"), local.Options{Fatal: fatal}); err != nil {
 		return nil, err
 	}
-	s.chunks, err = chunks.Open(chunks.Options{Dir: s.path("packs"), KV: s.local.KV()})
+	s.chunks, err = chunks.Open(chunks.Options{Dir: s.path("packs"), KV: s.local.KV(), Reserve: settings.Reserve})
 	if err != nil {
 		return nil, errors.Join(err, s.local.Close())
 	}
@@ -130,7 +134,14 @@ func (s *staging) finish(ctx context.Context) (err error) {
 		}
 	}
 	if s.complete() {
-		err = s.checkVersions(ctx)
+		err = s.withMetadata(func(st *store.Store) error { return st.Restore(s.path("state")) }, func(v *meta.View) error {
+			if s.job.membership != nil {
+				if err := s.job.membership.loadMembers(v); err != nil {
+					return err
+				}
+			}
+			return s.checkVersions(ctx, v)
+		})
 	}
 	if !s.complete() || errors.Is(err, kv.ErrCorrupt) { // an entire file may be missing
 		s.job.noteCorruption(errors.New("the metadata is incomplete"))
@@ -140,14 +151,14 @@ func (s *staging) finish(ctx context.Context) (err error) {
 	return err
 }
 
-// checkVersions opens the restored metadata and checks the content of every version.
-func (s *staging) checkVersions(ctx context.Context) (err error) {
+// withMetadata creates the metadata store, fills it with load and passes a view of it to fn.
+func (s *staging) withMetadata(load func(*store.Store) error, fn func(*meta.View) error) (err error) {
 	st, err := store.Open(s.path("meta"), store.Options{Fatal: s.fatal})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	if err := st.Restore(s.path("state")); err != nil {
+	if err := load(st); err != nil {
 		return err
 	}
 	m, err := meta.NewMachine(st, nil)
@@ -156,11 +167,11 @@ func (s *staging) checkVersions(ctx context.Context) (err error) {
 	}
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	if s.job.membership != nil {
-		if err := s.job.membership.loadMembers(v); err != nil {
-			return err
-		}
-	}
+	return fn(v)
+}
+
+// checkVersions checks the content of every version.
+func (s *staging) checkVersions(ctx context.Context, v *meta.View) error {
 	return eachFolder(v, func(f meta.Folder, head meta.Commit) error {
 		return v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error { return s.checkVersion(ctx, f, x) })
 	})
@@ -184,7 +195,7 @@ func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Versio
 		s.job.result.Versions++
 	}
 	if !complete {
-		if s.job.result.Incomplete++; len(s.job.result.Names) < maxNamed {
+		if s.job.result.Incomplete++; len(s.job.result.Names) < s.job.maxNamed {
 			s.job.result.Names = append(s.job.result.Names, versionName(f, x))
 		}
 	}

@@ -277,6 +277,9 @@ type WaitRequest struct {
 	Linearizable bool          `json:"linearizable,omitempty"`
 	// Copies, if positive, also waits until that many keepers hold all history up to the revision.
 	Copies int `json:"copies,omitempty"`
+	// Attempted only waits until this node has written the files whose content is available. The
+	// result then lists no folders.
+	Attempted bool `json:"attempted,omitempty"`
 }
 
 // WaitResult describes a successful wait.

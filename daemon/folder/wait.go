@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -230,6 +231,30 @@ func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
 			return slices.Contains([]reason.Code{reason.NeverSynced, reason.IgnoreFileUnavailable, reason.IgnoreUpdateUnavailable}, b.Reason.Code)
 		})
 		return s.pulls.Applied >= int64(revision), blockedError(append(blocked, sorted(s.local.LocalOnly)...))
+	})
+}
+
+// WaitAttempted waits until every entry of the head is on disk or has been tried. Unlike WaitFor, it
+// does not wait for content that is unavailable.
+func (e *Engine) WaitAttempted(ctx context.Context) error {
+	if err := e.running(ctx); err != nil {
+		return err
+	}
+	head, _, err := e.Progress()
+	if err != nil {
+		return err
+	}
+	return e.until(ctx, func(s snapshot) (bool, error) {
+		if s.pulls.Attempted < int64(head.Revision) {
+			return false, nil
+		}
+		var blocked []Blocked
+		for _, p := range s.pulls.Blocked {
+			if p.Class != schedule.Missing {
+				blocked = append(blocked, Blocked{Path: p.Path, Reason: p.Reason})
+			}
+		}
+		return true, blockedError(blocked)
 	})
 }
 

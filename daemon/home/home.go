@@ -124,7 +124,7 @@ func (h Dir) checkUnused() error {
 		switch h.Path(n.Name()) {
 		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.UITokenFile(), h.RemotesFile(), h.QuarantineDir(), h.SettingsFile(), h.LogDir(), h.Path("lost+found"):
 		case h.RestoreDir():
-			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` again, or remove the directory", h)
+			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` or `lockstep remote recover` again, or remove the directory", h)
 		default:
 			if atomicfile.IsTemp(n.Name()) {
 				continue // left by an interrupted attempt
@@ -205,7 +205,8 @@ func (h Dir) ClearRestore() error {
 	}
 	if _, err := os.Lstat(h.ConfigFile()); errors.Is(err, fs.ErrNotExist) {
 
-		for _, p := range append(h.Branches(), h.IdentityDir(), h.NextIdentityDir(), h.Path(recoveringName), h.MetaDir(), h.LocalDir(), h.PacksDir()) {
+		for _, p := range append(h.Branches(), h.IdentityDir(), h.NextIdentityDir(), h.Path(recoveringName), h.MetaDir(), h.LocalDir(), h.PacksDir(),
+			h.RemotesFile(), h.RemotesDir(), h.PendingFoldersFile(), h.BucketRecoveryFile()) {
 			if err := os.RemoveAll(p); err != nil {
 				return fmt.Errorf("clean up earlier restore: %w", err)
 			}

@@ -77,6 +77,9 @@ func (h Dir) BeginRecover(reason string) error {
 	return atomicfile.Write(h.Path(recoveringName), []byte(reason+"\n"), 0o600)
 }
 
+// BucketRecoveryFile exists until a node that was recovered from a bucket has written its files.
+func (h Dir) BucketRecoveryFile() string { return h.Path("bucket-recovery.json") }
+
 // EndRecover removes the record written by BeginRecover.
 func (h Dir) EndRecover() error { return atomicfile.Remove(h.Path(recoveringName)) }
 

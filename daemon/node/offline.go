@@ -16,6 +16,8 @@ type (
 	RestoreOptions = backup.RestoreOptions
 	// RestoreResult describes what Restore did.
 	RestoreResult = backup.RestoreResult
+	// RecoverOptions configures Recover.
+	RecoverOptions = backup.RecoverOptions
 	// MigrateOptions configures Migrate.
 	MigrateOptions = migrate.Options
 )
@@ -23,6 +25,11 @@ type (
 // Restore creates a node from a backup. See [backup.Restore].
 func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	return backup.Restore(ctx, o)
+}
+
+// Recover creates a node from a bucket. See [backup.Recover].
+func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
+	return backup.Recover(ctx, o)
 }
 
 // Migrate converts a home directory to the current format. See [migrate.Run].

@@ -85,7 +85,12 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 		})
 	}
 	for f, e := range engines {
-		if err := w.waitFolder(ctx, f, e, online, req.Copies, &res); err != nil {
+		if req.Attempted {
+			err = e.WaitAttempted(ctx)
+		} else {
+			err = w.waitFolder(ctx, f, e, online, req.Copies, &res)
+		}
+		if err != nil {
 			return res, w.WaitError(f, e, err)
 		}
 	}

@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+)
+
+func newRemoteRecoverCommand(a *app) *cobra.Command {
+	var o node.RecoverOptions
+	var n nodeOptions
+	var keyFile string
+	cmd := &cobra.Command{
+		Use:   "recover s3://BUCKET/PREFIX",
+		Short: "Get all folders and their history back from a bucket",
+		Long: `Create a node in an empty home directory from a bucket, after every machine has
+been lost. The command brings back all folders with their files, history and
+tags. The node becomes its cluster's only member and the bucket's writer. If the
+command is interrupted, run it again.
+
+The recovery key is read from --key-file, $LOCKSTEP_RECOVERY_KEY or the
+terminal. Credentials are found as for "lockstep remote add".
+
+If the bucket is damaged, everything else is recovered, the lost versions are
+listed and the exit code is 5.
+
+To test a recovery while the cluster still exists, use --read-only.`,
+		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Remote.URL, o.Name, o.Listen, o.Advertise = args[0], n.name, n.listen, n.advertise
+			return runRemoteRecover(cmd.Context(), a, o, keyFile)
+		},
+	}
+	n.flags(cmd, "name")
+	f := cmd.Flags()
+	f.Lookup("name").Usage = "`NAME` of this node (default: the former writer's)"
+	f.StringVar(&o.Remote.Endpoint, "endpoint", "", "`URL` of the S3 server\n(default: $AWS_ENDPOINT_URL or AWS)")
+	f.StringVar(&o.Remote.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
+	f.StringVar(&keyFile, "key-file", "", "read the recovery key from `FILE`")
+	f.StringVar(&o.To, "to", "", "put each folder in `DIR`/NAME (default: its former path)")
+	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the bucket or become its writer")
+	return cmd
+}
+
+func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFile string) (err error) {
+	if o.Home, err = a.home(); err != nil {
+		return err
+	}
+	if o.To != "" && !filepath.IsAbs(o.To) {
+		if o.To, err = a.absolute(o.To); err != nil {
+			return err
+		}
+	}
+	if o.To != "" && isBelow(o.To, o.Home) {
+		return badUsage("remote recover: --to must be outside the node's home directory %s", o.Home)
+	}
+	r := &o.Remote
+	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
+	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
+	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
+	if r.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
+		return err
+	}
+	bar := a.progress("downloading")
+	stop := sync.OnceFunc(bar.stop)
+	defer stop()
+	o.Progress = func(done, total int64) { bar.set(position{bytes: done, totalBytes: total}) }
+	o.WriteFiles = func(res node.RestoreResult) error {
+		stop()
+		return a.writeRecoveredFiles(ctx, res)
+	}
+	res, err := node.Recover(ctx, o)
+	if err != nil {
+		return err
+	}
+	if err := a.printRecovered(res); err != nil {
+		return err
+	}
+	switch {
+	case res.Incomplete > 0:
+		return control.Errorf(control.CodeProblems, "remote recover: the bucket is missing %s", plural(res.Incomplete, "version", "versions")).
+			WithHint("everything else was recovered; if a file's newest version is lost, go back to an older one with `lockstep rollback`")
+	case len(res.Corruption) > 0:
+		return control.Errorf(control.CodeProblems, "remote recover: the bucket has corrupt objects").
+			WithHint("everything up to %s was recovered", formatTime(res.Created))
+	}
+	return nil
+}
+
+// writeRecoveredFiles waits until the folders are on disk, and runs the node for that long if necessary.
+func (a *app) writeRecoveredFiles(ctx context.Context, res node.RestoreResult) error {
+	const noTimeout = 365 * 24 * time.Hour
+	wait := func(ctx context.Context) (first error) {
+		svc := a.Service(res.Home)
+		defer a.syncProgress(ctx, svc, "writing files", "")()
+		for _, f := range res.Folders { // a blocked folder must not cut the others short
+			_, err := svc.Wait(ctx, control.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
+			first = cmp.Or(first, err)
+		}
+		return first
+	}
+	if a.daemonResponds(ctx, res.Home) {
+		return wait(ctx)
+	}
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	result := errors.New("remote recover: stopped before all files were written; run the command again")
+	err := runDaemon(running, a, logOptions{toFile: true}, func(ctx context.Context) error {
+		result = wait(ctx)
+		stop()
+		return nil
+	})
+	return cmp.Or(err, result)
+}
+
+func (a *app) printRecovered(res node.RestoreResult) error {
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "recovered the state that %s saved at %s\n", res.Node, formatTime(res.Created))
+	for _, f := range res.Folders {
+		fmt.Fprintf(&b, "  %s: revision %d in %s (%s, %s)\n", f.Name, f.Revision, printable(f.Path), plural(uint64(f.Files), "file", "files"), size(f.Size))
+	}
+	for _, name := range res.Corruption {
+		fmt.Fprintf(&b, "corrupt object: %s\n", name)
+	}
+	for _, name := range res.Names {
+		fmt.Fprintf(&b, "lost: %s\n", printable(name))
+	}
+	if more := res.Incomplete - uint64(len(res.Names)); more > 0 {
+		fmt.Fprintf(&b, "lost: %d more\n", more)
+	}
+	_, err := fmt.Fprintln(a.Out, b.String()+"next: run `lockstep up` to start syncing and to add other machines")
+	return err
+}
