@@ -48,13 +48,12 @@ func sizesOf(trees ...harness.Tree) sizes {
 
 // gcModel predicts what each node's packs contain and how much garbage collection should free.
 // It uses only the observed trees, the author of each change, the pack sizes and these rules:
-//   - The author of a version packs it. Other nodes pack it some time after a pull displaces
-//     it, even if they had packed and freed it before.
+//   - Keepers and the author of a version pack it. Other nodes pack it some time after a pull
+//     displaces it, even if they had packed and freed it before.
 //   - Collection keeps the contents of the last five revisions and of tagged revisions. It
 //     frees everything else, except small amounts in large packs.
-//   - A thin node keeps only those contents that the last node, which has full history, does
-//     not have. With reflinks, current files move from packs to clones, and move back once they
-//     leave the tree.
+//   - A thin node evicts everything, because the other nodes are keepers and have caught up. With
+//     reflinks, current files move from packs to clones, and move back once they leave the tree.
 type gcModel struct {
 	nodes  []*harness.Node
 	byNode map[*harness.Node]*nodeModel
@@ -87,7 +86,7 @@ func (g *gcModel) recordEdit(by *harness.Node, head uint64, now harness.Tree) {
 	previous := g.trees[g.head]
 	present := sizesOf(now)
 	for n, a := range g.byNode {
-		if n == by {
+		if n == by || !a.thin {
 			for p, e := range now {
 				if _, cloned := a.cloned[e.Sum]; e.Kind == "file" && previous[p].Sum != e.Sum && !cloned {
 					a.packed[e.Sum] = e.Size
@@ -156,8 +155,9 @@ func displacedSizes(t *testing.T, n *harness.Node) sizes {
 func (g *gcModel) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	a := g.byNode[n]
-	if a.thin { // A thin node keeps chunks if it cannot ask its peers about them.
+	if a.thin { // A thin node keeps chunks if it cannot reach the leader.
 		must(t, harness.Until(ctx, n.Name+" to see all members online", func() error { return checkOnline(ctx, n, len(g.nodes)) }))
+		lockstep(t, ctx, n, 0, "wait", folderName, "--linearizable")
 	}
 	g.updateDisplaced(t)
 	unpacked := unpackedFiles(t, n) // List these first, so that a file packed between the two reads is counted in one of them.
@@ -238,7 +238,7 @@ func abs(x int64) int64 { return max(x, -x) }
 // packs: displaced files that still exist can already be packed if the node was killed before
 // removing them, or failed to remove them.
 func (g *gcModel) free(n *harness.Node) (pending sizes) {
-	a, keeper := g.byNode[n], g.byNode[g.nodes[len(g.nodes)-1]]
+	a := g.byNode[n]
 	needed, disk := g.needed(), sizesOf(g.trees[g.head])
 	if clones, err := filepath.Glob(filepath.Join(n.Home, "clones", "*")); a.thin && err == nil && len(clones)+len(a.cloned) > 0 {
 		for s, size := range a.cloned {
@@ -256,29 +256,15 @@ func (g *gcModel) free(n *harness.Node) (pending sizes) {
 	needs := func(s [32]byte) bool {
 		_, ok := needed[s]
 		_, cloned := a.cloned[s]
-		return ok && !cloned
-	}
-	for s, size := range a.packed {
-		if a.thin && needs(s) && keeper.has(s, disk) {
-			keeper.packed[s] = size // A node packs content before it promises to keep it.
-			delete(a.packed, s)
-		}
+		return ok && !cloned && !a.thin
 	}
 	maps.DeleteFunc(a.packed, func(s [32]byte, _ int64) bool { return !needs(s) })
 	pending = maps.Clone(a.displaced)
 	maps.DeleteFunc(pending, func(s [32]byte, _ int64) bool {
 		_, packed := a.packed[s]
-		return packed || !needs(s) || a.thin && keeper.has(s, disk)
+		return packed || !needs(s)
 	})
 	return pending
-}
-
-// has reports whether the node has the content with hash s.
-func (a *nodeModel) has(s [32]byte, disk sizes) bool {
-	_, packed := a.packed[s]
-	_, late := a.displaced[s]
-	_, present := disk[s]
-	return packed || late || present
 }
 
 // checkTotals logs the totals of all collections on n and compares them with the model.

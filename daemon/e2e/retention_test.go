@@ -155,11 +155,18 @@ func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Option
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	}
 	lockstep(t, ctx, c.Nodes[0], 0, "folder", "set", folderName, "retention=last=5")
+	var keepers []string
+	for _, n := range c.Nodes[thin:] {
+		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=full", "copies=1")
+		keepers = append(keepers, n.Name)
+	}
 	model := newGCModel(c.Nodes, thin)
 	for i := range edits {
 		n := c.Nodes[rnd.IntN(3)]
 		randomEdit(t, rnd, n, i)
 		waitSynced(t, ctx, c, n)
+		lockstep(t, ctx, n, 0, "wait", folderName, "--copies", fmt.Sprint(len(keepers)))
+		waitKeepers(t, ctx, n, keepers...)
 		model.recordEdit(n, waitIdle(t, ctx, c).HeadRevision, snapshot(t, n))
 		switch rnd.IntN(8) {
 		case 0:

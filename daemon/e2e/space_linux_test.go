@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
@@ -33,6 +34,17 @@ func startOnSmallDisk(t *testing.T, dir func(*harness.Node) string) (context.Con
 	_, err = c.Add(ctx, "b")
 	must(t, err)
 	return ctx, c
+}
+
+func waitStorageNotice(t *testing.T, ctx context.Context, n *harness.Node, text string) {
+	t.Helper()
+	must(t, harness.Until(ctx, "the notice "+text, func() error {
+		st, err := n.Client().Status(ctx, control.StatusRequest{})
+		if err == nil && !strings.Contains(strings.Join(st.Notices, "\n"), text) {
+			err = fmt.Errorf("the notices are %q", st.Notices)
+		}
+		return err
+	}))
 }
 
 func freeBytes(t *testing.T, dir string) int64 {
@@ -59,14 +71,8 @@ func TestSmallSystemDisk(t *testing.T) {
 	first := snapshot(t, a)
 
 	must(t, harness.Until(ctx, "the disk to be idle", func() error { return syscall.Unmount(a.Tree, 0) }))
-	waitNotice(t, ctx, a, "is not available")
-	must(t, harness.Until(ctx, "the watermark to be void", func() error {
-		r, err := b.Run(ctx, "wait", folderName, "--copies", "2", "--timeout", "1s")
-		if err == nil && r.Code == 0 {
-			err = errors.New("there are still two copies")
-		}
-		return err
-	}))
+	waitStorageNotice(t, ctx, a, "is not available")
+	waitReplication(t, ctx, b, func(r control.Replication) bool { return r.CompleteCopies == 1 })
 	must(t, errors.Join(a.Kill(), a.Start(ctx)))
 	data.mount(a.Tree)
 	twoCopies()
@@ -91,7 +97,7 @@ func TestSyncAtTheReserve(t *testing.T) {
 	must(t, c.Share(ctx, folderName))
 	fill := filepath.Join(filepath.Dir(a.Home), "fill")
 	must(t, writeRandom(fill, zeros{}, freeBytes(t, a.Home)-smallDisk/5-4<<20))
-	waitNotice(t, ctx, a, "no room for the history")
+	waitStorageNotice(t, ctx, a, "no room for the history")
 	first := randomBytes(1, 1<<20)
 	writeFile(t, a, "replaced", first)
 	writeFile(t, a, "kept", randomBytes(2, 1<<20))

@@ -94,13 +94,14 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 		start := time.Now()
 		s, err := c.measureCache()
 		due := len(s.evictable) > 0 && s.used >= minEviction && (s.low || s.used > c.cache.size/4*3) &&
-			(s.watermarks != last.watermarks || !s.behind) && !c.raft.Leader().IsZero()
+			(s.watermarks != last.watermarks || !s.behind && s.used >= last.used+minEviction) && !c.raft.Leader().IsZero()
 		if due && !c.cache.evicting.TryLock() {
 			continue
 		} else if due {
 			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, control.GCRequest{}) })
 			c.cache.evicting.Unlock()
-			last = s
+			last, _ = c.measureCache()
+			last.watermarks = s.watermarks
 		}
 		pause = time.Second + min(evictPause*time.Since(start), thinInterval)
 		if err != nil && ctx.Err() == nil {
