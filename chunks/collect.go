@@ -114,8 +114,11 @@ func (gc *collector) collect(ctx context.Context, o CollectOptions) (c CollectSt
 // checkRemoved returns an error if any of the packs still exists.
 func (gc *collector) checkRemoved(victims []*packUsage) error {
 	for _, u := range victims {
+		if gc.packs.fs.detached(u.n) {
+			return fmt.Errorf("rewrite pack %s: %w", packName(u.n), errDetached)
+		}
 		if f, err := gc.packs.openRead(u.n); err == nil {
-			return errors.Join(fmt.Errorf("pack %s is corrupt or cannot be removed", packName(u.n)), f.Close())
+			return errors.Join(fmt.Errorf("pack %s is corrupt, cannot be removed or has no room to be rewritten", packName(u.n)), f.Close())
 		}
 	}
 	return nil

@@ -129,6 +129,15 @@ func TestFolderDiskIsUnplugged(t *testing.T) {
 	}
 }
 
+func TestExhaustiveCollectionNeedsFolderDisk(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	d.unplugged.Store(true)
+	d.reopen()
+	_, err := d.Collect(t.Context(), CollectOptions{Exhaustive: true, Mark: func(context.Context, *Marker) error { return nil }})
+	d.expect(err, errDetached)
+}
+
 func TestFolderPacksAreDeleted(t *testing.T) {
 	t.Parallel()
 	d := newTwoDisks(t)

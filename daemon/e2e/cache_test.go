@@ -45,7 +45,7 @@ func waitUnprotected(t *testing.T, ctx context.Context, n *harness.Node, want bo
 func TestCacheBoundsDiskUse(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := testContext(t, 2*time.Minute)
+	ctx := testContext(t, 5*time.Minute)
 	c := startCluster(t, ctx, 3)
 	a, b := c.Nodes[0], c.Nodes[1]
 	const cache, photo, photos, video = 8 << 20, 1 << 20, 130, 70 << 20

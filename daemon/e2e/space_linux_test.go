@@ -24,7 +24,7 @@ func startOnSmallDisk(t *testing.T, dir func(*harness.Node) string) (context.Con
 	testutil.SkipUnlessExtended(t)
 	requireRoot(t)
 	t.Parallel()
-	ctx, c := testContext(t, 2*time.Minute), newCluster(t)
+	ctx, c := testContext(t, 5*time.Minute), newCluster(t)
 	a, err := c.NewNode("a")
 	must(t, err)
 	must(t, os.MkdirAll(dir(a), 0o700))

@@ -65,8 +65,8 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	must(t, k.Stop(ctx))
 	first := versions(t, ctx, a, "file")[count-1].Revision
 	r := lockstep(t, ctx, a, 1, "cat", fmt.Sprintf("%s:file@%d", folderName, first))
-	if !strings.Contains(r.Stderr, "start b or c") {
-		t.Errorf("cat does not name the offline peers: %s", r.Stderr)
+	if !strings.Contains(r.Stderr, "start c ") {
+		t.Errorf("cat does not name the offline keeper: %s", r.Stderr)
 	}
 	must(t, b.Start(ctx))
 	must(t, k.Start(ctx))
@@ -79,6 +79,8 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	if got := dryRunRemove(t, ctx, a, k.Name); len(got.History) != 1 {
 		t.Errorf("dry run for the full node = %+v, want old versions at risk", got)
 	}
+	lockstep(t, ctx, a, 1, "node", "rm", k.Name) // Thin nodes do not take over.
+	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=auto")
 	lockstep(t, ctx, a, 0, "node", "rm", k.Name)
 	must(t, k.Kill())
 	if got := liveBytes(a); got < (count-1)*size {
