@@ -42,6 +42,8 @@ func goldenCommands() []Command {
 			ID: nodeA, Writer: nodeB, Name: "s3", Offer: OfferFull, Partial: true, NoRoom: true, Leaving: true, Active: true,
 			Epoch: 3, Watermark: 9, Missing: []Span{SpanOf(1, 2), {Lost: true}},
 		}},
+		PurgeCmd{Folder: f, Path: "a/b", Versions: []Position{{Revision: 2, ID: entry.ID{1}}}},
+		FolderCmd{Op: FolderDestroy, ID: f, RemovedAt: time.Unix(9, 9).UTC()},
 	}
 }
 

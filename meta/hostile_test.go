@@ -95,6 +95,8 @@ func (h *hostile) command() Command {
 		return RollbackCmd{Folder: f, Target: b.Revision, TargetHash: b.Hash, Message: strings.Repeat("m", int(n)<<8)}
 	case 2, 3:
 		return ResolveCmd{Folder: f, Conflict: uint64(h.byte() % 8), Keep: Keep(h.byte() % 7), Seen: h.base(), Entry: h.entry()}
+	case 8:
+		return PurgeCmd{Folder: f, Path: h.path(), Versions: []Position{{Revision: h.base().Revision, ID: entry.ID{h.byte() % 4}}}}
 	case 4:
 		return TagCmd{Folder: f, Name: pick(h, []string{"t", "", "../t"}), Revision: h.base().Revision, Remove: n&64 != 0}
 	}

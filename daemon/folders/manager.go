@@ -498,7 +498,7 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		return 0, errors.Join(err, m.open(f, e.Root()))
 	}
 	if err := m.opts.Chunks.Vacate(ctx, f); err != nil {
-		m.opts.Log.Warn("history remains in the folder's .lockstep directory until the folder is added again", "root", e.Root(), "error", err)
+		m.opts.Log.Warn("history remains in the folder's .lockstep directory until the folder is added again or destroyed", "root", e.Root(), "error", err)
 	}
 	m.opts.Proposer.Release(f) // queued proposals are still sent
 	if err := content.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {

@@ -69,13 +69,11 @@ type RemovedFolder struct {
 	Settings local.Settings `json:"settings"`
 }
 
-const removedNote = "removed" // key of the result of Removed in the local store
-
 // Removed returns the folders that stopped syncing here because they were removed from the cluster,
 // unless they or their roots have been added again.
 func (m *Manager) Removed() map[id.Folder]RemovedFolder {
 	all := map[id.Folder]RemovedFolder{}
-	_, _ = home.ReadNote(m.opts.Local, removedNote, &all) // Without it, only hints are missing.
+	_, _ = home.ReadNote(m.opts.Local, home.RemovedNote, &all) // The user can still add the folders again.
 	return all
 }
 
@@ -85,7 +83,7 @@ func (m *Manager) saveRemoved(all map[id.Folder]RemovedFolder) error {
 	if err != nil {
 		return err
 	}
-	return m.opts.Local.SetNote(removedNote, data, true)
+	return m.opts.Local.SetNote(home.RemovedNote, data, true)
 }
 
 func (m *Manager) recordRemoved(f id.Folder, root string, set local.Settings) error {

@@ -54,9 +54,6 @@ func (c *Collector) updateClones(ctx context.Context) (bytes int64, err error) {
 	}}
 	dropped := 0
 	vfs.WithLowIOPriority(func() { dropped, err = c.chunks.Clones().Drop(ctx, now.has, nil) })
-	if errors.Is(err, chunks.ErrCollecting) {
-		err = nil // retry on the next pass
-	}
 	if bytes > 0 || dropped > 0 {
 		c.log.Info("updated clones of thin folders", "cloned", bytes, "dropped", dropped)
 	}

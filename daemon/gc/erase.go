@@ -1,6 +1,7 @@
 package gc
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -8,9 +9,7 @@ import (
 
 // Erase removes all unreferenced content from the clones and packs, however little space that frees.
 func (c *Collector) Erase(ctx context.Context) error {
-	if _, err := c.updateClones(ctx); err != nil {
-		return err
-	}
+	_, cloneErr := c.updateClones(ctx)
 	_, _, err := c.collect(ctx, control.GCRequest{Exhaustive: true})
-	return err
+	return cmp.Or(err, cloneErr)
 }

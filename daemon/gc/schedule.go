@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 )
@@ -148,6 +149,9 @@ func (c *Collector) thinLoop(ctx context.Context) error {
 // compactThin updates clones and then frees pack data that they also store.
 func (c *Collector) compactThin(ctx context.Context) error {
 	_, terr := c.updateClones(ctx)
+	if errors.Is(terr, chunks.ErrCollecting) {
+		return nil // retry on the next pass
+	}
 	due, err := c.collectionDue()
 	if due {
 		if _, _, err = c.collect(ctx, control.GCRequest{}); err != nil {

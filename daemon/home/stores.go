@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -94,11 +95,31 @@ func (h Dir) OpenStores(o StoreOptions) (_ *Stores, err error) {
 // openFolder opens the root of a folder that this node syncs, and checks its marker.
 func (s *Stores) openFolder(f id.Folder) (vfs.FS, error) {
 	mapping, ok, err := s.Local.Folder(f)
+	if err != nil {
+		return nil, err
+	}
 	if !ok {
-		return nil, cmp.Or(err, errors.New("it is not synced on this node"))
+		return s.openRemoved(f)
 	}
 	ws := workspace.Workspace{ID: f, Root: mapping.Root, OpenRoot: vfs.OpenReal}
 	return ws.Open()
+}
+
+// RemovedNote is the local note that holds the result of folders.Manager.Removed.
+const RemovedNote = "removed"
+
+// openRemoved opens the former root of a folder that was removed from the cluster. Packs that did not
+// fit in the home stay there until the folder is destroyed.
+func (s *Stores) openRemoved(f id.Folder) (vfs.FS, error) {
+	var removed map[id.Folder]struct{ Root string }
+	if _, err := ReadNote(s.Local, RemovedNote, &removed); removed[f].Root == "" {
+		return nil, cmp.Or(err, errors.New("it is not synced on this node"))
+	}
+	// The marker is gone. Without packs, the disk is either not mounted or no longer needed.
+	if packs, err := os.ReadDir(filepath.Join(removed[f].Root, string(chunks.FolderPacks))); len(packs) == 0 {
+		return nil, cmp.Or(err, errors.New("it was removed"))
+	}
+	return vfs.OpenReal(removed[f].Root)
 }
 
 // Close closes the stores in reverse dependency order.

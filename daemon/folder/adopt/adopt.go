@@ -272,7 +272,9 @@ func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
 		return versions, nil
 	}
 	err = a.view.History(a.ws.ID, it.path, func(v meta.Version) error {
-		add(entry.Version{ID: v.ID, Version: v.VersionID, Entry: v.Entry.At(it.row.Location)})
+		if !v.Purged { // Otherwise the only copy would be replaced as an old version.
+			add(entry.Version{ID: v.ID, Version: v.VersionID, Entry: v.Entry.At(it.row.Location)})
+		}
 		return nil
 	})
 	return versions, err
