@@ -132,6 +132,8 @@ func (r *remoteTest) checkAbsent(where string, data []byte, secrets ...string) {
 func TestRemoteSecretsAndTakeover(t *testing.T) {
 	r := newRemoteTest(t, 2)
 	a, b := r.Nodes[0], r.Nodes[1]
+	metrics := enableMonitoring(t, b, "true") + "/metrics"
+	restartAll(t, r.ctx, r.Cluster)
 	r.run(a, "folder", "rm", folderName) // The writer need not sync the folder.
 	content := r.commit(b, "confidential-name", 1, 3<<20)
 	checkFails(t, r.ctx, a, 2, []string{"s3://BUCKET/PREFIX"}, "remote", "add", "offsite", "bucket")
@@ -142,6 +144,7 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 		t.Error("the key was shown twice")
 	}
 	r.await(b, "")
+	waitScrape(t, r.ctx, metrics, 200, `lockstep_remote_up{remote="offsite",writer="a"} 1`)
 	before, _ := r.objects()
 	r.run(b, "tag", "confidential-tag", folderName)
 	r.run(b, "wait", folderName, "--copies", "2")
@@ -241,6 +244,7 @@ func TestRemoteInterruptedUpload(t *testing.T) {
 	}
 	first := interrupt("kill", 1)
 	must(t, waitExit(r.ctx, a))
+	must(t, a.Kill()) // This only collects the process.
 	must(t, a.Start(r.ctx))
 	r.run(a, "wait", folderName, "--copies", "2")
 

@@ -32,7 +32,7 @@ type health struct {
 // choose returns the keepers to assign, and those that can resign now. Uptime and short outages
 // never displace an active keeper, so the choice is stable.
 func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.Node) {
-	usable := func(k meta.Keeper) bool { return !k.NoRoom && !of(k.Writer).gone }
+	usable := func(k meta.Keeper) bool { return !k.NoRoom && !of(k.Writer).gone && !of(k.ID).gone }
 	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool {
 		return !k.Willing() || !k.Active && (k.NoRoom || !of(k.Writer).online)
 	})
@@ -79,7 +79,7 @@ func (s *Service) lead(ctx context.Context) error {
 	connected := time.Now().Add(connectTime)
 	return s.loop(ctx, nil, func() (time.Duration, error) {
 		delay, since, gone := never, map[id.Node]time.Time{}, map[id.Node]bool{}
-		for _, m := range slices.DeleteFunc(s.opts.Members.Nodes(), s.opts.Peers.Online) {
+		for _, m := range append(slices.DeleteFunc(s.opts.Members.Nodes(), s.opts.Peers.Online), s.opts.BucketsDown()...) {
 			since[m] = cmp.Or(offline[m], time.Now())
 			left := max(maxOffline-time.Since(since[m]), time.Until(connected))
 			if gone[m] = left <= 0; !gone[m] {

@@ -45,7 +45,9 @@ type Options struct {
 	Folders  *folders.Manager
 	// Uptime returns the percentage of time for which a member is online.
 	Uptime func(id.Node) int
-	Log    *slog.Logger
+	// BucketsDown returns the buckets that are not known to work. They count as offline.
+	BucketsDown func() []id.Node
+	Log         *slog.Logger
 }
 
 // Service runs the keepers that this node writes, and chooses keepers while the node is the leader.

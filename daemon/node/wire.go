@@ -175,6 +175,7 @@ func (n *node) wireFolders() error {
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Uptime: n.memberUptime, Log: n.log,
+		BucketsDown: func() []id.Node { return n.remotes.Down() },
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()

@@ -207,7 +207,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequ
 func (r *remote) handOver(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
 			defer cancel()
 			_ = r.s.change(ctx, meta.KeeperLeave, meta.Keeper{}, r.owns) // A restart also does this.
 		}

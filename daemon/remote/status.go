@@ -70,6 +70,21 @@ func (s *Service) LacksRecords(k meta.Keeper) bool {
 	return false
 }
 
+// Down returns the IDs of the cluster's buckets that have failed, are not open or have no online writer.
+// It may repeat them.
+func (s *Service) Down() (out []id.Node) {
+	all, _ := view(s, foldersOf) // The keepers report unreadable metadata.
+	for _, f := range all {
+		for _, k := range f.Keepers {
+			works := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == "" && st.Bytes > 0 }
+			if k.IsBucket() && !slices.ContainsFunc(s.statesOf(k.Writer), works) {
+				out = append(out, k.ID)
+			}
+		}
+	}
+	return out
+}
+
 // List describes the remotes of all members, sorted by name. It sends no request.
 func (s *Service) List() (out []control.Remote, err error) {
 	all, err := view(s, foldersOf)
