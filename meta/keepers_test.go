@@ -67,6 +67,18 @@ func TestInvalidWatermarks(t *testing.T) {
 	w.equal("durable revision", w.replication().Durable(1), id.Revision(0))
 }
 
+func TestClaimBucket(t *testing.T) {
+	t.Parallel()
+	w, bucket := keptWorld(t), id.Node{0xb0}
+	w.must(w.keeper(nodeA, KeeperOffer, Keeper{ID: bucket, Name: "s3", Offer: OfferFull}))
+	w.must(w.keeper(nodeA, KeeperAdvance, Keeper{ID: bucket, Epoch: w.replication().Keeper(bucket).Epoch, Watermark: 3}))
+	w.must(w.keeper(nodeB, KeeperClaim, Keeper{ID: bucket}))
+	k := w.replication().Keeper(bucket)
+	w.equal("writer and watermark", []any{k.Writer, k.Watermark}, []any{nodeB, id.Revision(0)})
+	w.equal("the former writer", w.keeper(nodeA, KeeperAdvance, k).Kind, Refused)
+	w.equal("claiming a member", w.keeper(nodeB, KeeperClaim, Keeper{ID: nodeA}).Kind, Refused)
+}
+
 func TestMembershipChangesDropKeepers(t *testing.T) {
 	t.Parallel()
 	w := keptWorld(t)

@@ -173,6 +173,12 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 			return nil
 		}))
 	}
+	t.Run("browser", func(t *testing.T) {
+		page := newBrowser(t, r.ctx)
+		page.signIn(a)
+		page.click("Machines")
+		page.see("Written by a · s3://lockstep/p")
+	})
 
 	wrong, err := bucket.NewKey()
 	must(t, err)

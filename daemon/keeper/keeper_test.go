@@ -15,19 +15,21 @@ import (
 func TestChoose(t *testing.T) {
 	// Each case describes the members a, b and c. "+a" assigns a, and "-a" makes it resign.
 	for members, want := range map[string]string{
-		"new, new, reliable":                  "+a+c",
-		"partial reliable, new, new":          "+b+c",
-		"thin, offline, new":                  "+c",
-		"active, active offline, reliable":    "",
-		"active, active offline gone, new":    "+c",
-		"active, active offline gone, active": "-b",
-		"active, active noroom, new":          "+c",
-		"active, active noroom, noroom":       "",
-		"active, active, active full":         "-b",
-		"active, active, active full behind":  "",
-		"active full,active full,active full": "",
-		"active thin, thin, thin":             "",
-		"active thin, active, thin":           "-a",
+		"new, new, reliable":                   "+a+c",
+		"partial reliable, new, new":           "+b+c",
+		"thin, offline, new":                   "+c",
+		"active, active offline, reliable":     "",
+		"active, active offline gone, new":     "+c",
+		"active, active offline gone, active":  "-b",
+		"active, active noroom, new":           "+c",
+		"active, active noroom, noroom":        "",
+		"active, active, active full":          "-b",
+		"active, active, active full behind":   "",
+		"active full,active full,active full":  "",
+		"active, active full bucket, new":      "",
+		"active, active full bucket gone, new": "+c",
+		"active thin, thin, thin":              "",
+		"active thin, active, thin":            "-a",
 	} {
 		r, states := meta.Replication{Copies: 2, Head: 2}, map[id.Node]health{}
 		for i, words := range strings.Split(members, ",") {
@@ -39,6 +41,9 @@ func TestChoose(t *testing.T) {
 				ID: n, Writer: n, Offer: meta.Offer(1 + count("full") - count("thin")), Partial: is("partial"), NoRoom: is("noroom"),
 				Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
 			})
+			if is("bucket") {
+				r.Keepers[i].Writer = id.Node{'a'}
+			}
 		}
 		assign, resign := choose(r, func(n id.Node) health { return states[n] })
 		var got []byte

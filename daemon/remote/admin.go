@@ -159,7 +159,7 @@ func connectError(c home.Remote, err error) error {
 	case errors.Is(err, bucket.ErrExists):
 		return control.NewError(control.CodeFailed, reason.New(reason.RemoteInUse))
 	case errors.Is(err, bucket.ErrOtherCluster):
-		return e.WithHint("choose another prefix, or recover that cluster with `lockstep restore-backup`")
+		return e.WithHint("choose another prefix, or recover that cluster with `lockstep remote recover`")
 	case code == reason.RemoteGone:
 		return e.WithHint("check the URL, and give a recovery key only for a prefix that is already in use")
 	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:

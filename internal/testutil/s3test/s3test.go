@@ -57,7 +57,8 @@ func New(t testing.TB) *Server {
 }
 
 // Start starts a server that stores its data in dir, and waits until it accepts uploads, which
-// takes about three seconds. The caller must call Kill.
+// takes about three seconds. SeaweedFS then delays further uploads until it has run for 15 seconds,
+// so a benchmark must upload something first. The caller must call Kill.
 func Start(dir string) (*Server, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
