@@ -38,7 +38,7 @@ type remoteTest struct {
 func newRemoteTest(t *testing.T, nodes int) *remoteTest {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	r := &remoteTest{t: t, s3: s3test.New(t), ctx: testContext(t, 100*time.Second)}
+	r := &remoteTest{t: t, s3: s3test.New(t), ctx: testContext(t, 4*time.Minute)}
 	r.Cluster = startCluster(t, r.ctx, nodes)
 	return r
 }

@@ -3,6 +3,8 @@ package peers
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -132,7 +134,7 @@ func (a *objectResponse) sendRemote(want []Want) error {
 		if err := a.write(f, o.data); err != nil {
 			return err
 		}
-		if err := a.out.Flush(); err != nil {
+		if err := errors.Join(a.out.Flush(), http.NewResponseController(a.body.w).Flush()); err != nil {
 			return err
 		}
 	}
