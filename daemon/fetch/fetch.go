@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -34,6 +35,8 @@ const (
 	// maxWindows is the number of concurrent pulls per Fill. It lets planning, transfer and
 	// writing overlap.
 	maxWindows = 3
+	// readAhead is about the number of bytes that a Reader pulls at once and holds in memory.
+	readAhead = 3 << 20
 )
 
 // Want is one object to pull.
@@ -291,7 +294,7 @@ func PullNodes(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 	return err
 }
 
-// Reader streams the content of a file, pulling missing chunks one at a time. Close cancels any
+// Reader streams the content of a file, pulling missing chunks a little ahead. Close cancels any
 // running pull and waits for it.
 func Reader(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File) io.ReadCloser {
 	ctx, cancel := context.WithCancel(ctx)
@@ -341,24 +344,63 @@ func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 		return nil
 	}
 	var buf []byte
+	var ahead []chunks.Piece
+	flush := func() error {
+		pulled, err := pullPieces(ctx, p, folder, prefer, ahead)
+		if err != nil {
+			return err
+		}
+		for _, piece := range ahead {
+			data := pulled[piece.ID]
+			if data == nil {
+				data, err = s.Get(ctx, piece.ID, chunks.Chunk, buf)
+				if errors.Is(err, chunks.ErrMissing) && piece.Local { // The local copy is corrupt or has changed.
+					data, err = pullOne(ctx, p, folder, prefer, piece)
+				}
+				buf = data[:0]
+			}
+			if err == nil {
+				err = do(piece, data)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		ahead = ahead[:0]
+		return nil
+	}
 	nodes := func(ctx context.Context, ids []id.Digest) error { return PullNodes(ctx, s, p, folder, prefer, ids) }
 	for piece, err := range s.Assemble(ctx, file, nodes) {
-		if err != nil {
-			return err
-		}
-		data, err := s.Get(ctx, piece.ID, chunks.Chunk, buf)
-		if errors.Is(err, chunks.ErrMissing) {
-			data, err = pullOne(ctx, p, folder, prefer, piece)
+		if ahead = append(ahead, piece); err == nil && (ahead[0].Local || piece.Offset-ahead[0].Offset >= readAhead) {
+			err = flush()
 		}
 		if err != nil {
 			return err
 		}
-		if err := do(piece, data); err != nil {
-			return err
-		}
-		buf = data[:0]
 	}
-	return nil
+	return flush()
+}
+
+// pullPieces returns the content of the pieces that are not local, as far as it is available.
+func pullPieces(ctx context.Context, p Puller, folder id.Folder, prefer []id.Node, pieces []chunks.Piece) (map[id.Digest][]byte, error) {
+	var w window
+	for _, piece := range pieces {
+		if !piece.Local {
+			w.add(0, piece)
+		}
+	}
+	if len(w.want) == 0 {
+		return nil, nil
+	}
+	var mu sync.Mutex
+	pulled := make(map[id.Digest][]byte)
+	_, err := p.Pull(ctx, folder, prefer, w.want, func(i int, data []byte) error {
+		mu.Lock()
+		defer mu.Unlock()
+		pulled[w.want[i].ID] = slices.Clone(data)
+		return nil
+	})
+	return pulled, err
 }
 
 func pullOne(ctx context.Context, p Puller, folder id.Folder, prefer []id.Node, piece chunks.Piece) (data []byte, err error) {
