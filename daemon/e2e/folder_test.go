@@ -131,6 +131,7 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	ctx := testContext(t, 90*time.Second)
 	c := startCluster(t, ctx, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "history=thin") // A keeper would have stored them already.
 	content := bytes.Repeat([]byte("many chunks, "), 200_000)
 	writeFile(t, a, "f", content)
 	writeFile(t, a, "sub/g", []byte("small"))
