@@ -272,7 +272,7 @@ func killRestore(t *testing.T, ctx context.Context, n *harness.Node, point strin
 	}
 }
 
-// A node that joined late has no old versions. Its backup fetches them from peers and lists
+// A node that joined late may lack old versions. Its backup fetches them from peers and lists
 // those that no online peer has. With a token, the backup can be restored while the original
 // node is still running.
 func TestBackupOfLateJoiner(t *testing.T) {
@@ -285,6 +285,8 @@ func TestBackupOfLateJoiner(t *testing.T) {
 	saved.fill(t, ctx, a)
 	b, err := c.Add(ctx, "b")
 	must(t, err)
+	must(t, b.Stop(ctx))
+	must(t, b.Start(ctx, failingKeeper))
 	addFolder(t, ctx, b)
 	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
 	lockstep(t, ctx, b, 0, "backup", file)

@@ -20,6 +20,6 @@ func FuzzRemovedNote(f *testing.F) {
 		if err := db.SetNote(removedNote, data, false); err != nil {
 			t.Fatal(err)
 		}
-		m.RecentlyRemoved()
+		m.Removed()
 	})
 }

@@ -35,6 +35,9 @@ func TestSplitSettings(t *testing.T) {
 		{"retention", "all", control.ScopeCluster},
 		{"retention", "all=30d,monthly=all,last=9", control.ScopeCluster},
 		{"retention", "daily=30", ""},
+		{"copies", "3", control.ScopeCluster},
+		{"copies", "0", ""},
+		{"history", "auto", control.ScopeNode},
 		{"", "x", ""},
 	} {
 		cluster, own, err := splitSettings(map[string]string{c.key: c.value})
@@ -69,7 +72,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	if got := show(nil, &st); got["mode"] != "both" || got["conflicts"] != "copy" {
 		t.Errorf("the defaults are %v", got)
 	}
-	if got := show(map[string]string{"conflicts": "history"}, nil); got["conflicts"] != "history" || got["merge"] != "none" || got["retention"] != "all" || len(got) != 5 {
+	if got := show(map[string]string{"conflicts": "history"}, nil); got["conflicts"] != "history" || got["merge"] != "none" || got["retention"] != "all" || len(got) != 6 {
 		t.Errorf("settings of a remote folder: %v", got)
 	}
 	applySettings(&st, map[string]string{"mode": "receive", "conflicts": "history"})

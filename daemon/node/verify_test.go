@@ -166,6 +166,7 @@ func TestRepairMultipleChunks(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			must(b.api().FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"history": "thin"}}))
 			old := make([]byte, 2<<20)
 			rand.Read(old)
 			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
