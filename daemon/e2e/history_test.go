@@ -111,7 +111,9 @@ func TestReadFromPeerBeforeFirstHeartbeat(t *testing.T) {
 	}
 	b, err := c.Add(ctx, "b")
 	must(t, err)
+	must(t, errors.Join(b.Stop(ctx), b.Start(ctx, failingKeeper)))
 	addFolder(t, ctx, b)
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "history=thin")
 	waitSynced(t, ctx, c, a)
 	must(t, errors.Join(b.Stop(ctx), a.Stop(ctx)))
 	for _, n := range c.Nodes {
