@@ -82,6 +82,12 @@ func TestSmallSystemDisk(t *testing.T) {
 		writeFile(t, a, fmt.Sprint("photos/", i), []byte("overwritten"))
 	}
 	twoCopies()
+
+	// The packs do not fit in the home directory, so they wait for the folder to be added again.
+	lockstep(t, ctx, a, 0, "folder", "rm", folderName)
+	waitStorageNotice(t, ctx, a, "is not available")
+	addFolder(t, ctx, a)
+	twoCopies()
 	must(t, b.Stop(ctx))
 	checkRestore(t, ctx, a, "first", first)
 	if free := freeBytes(t, a.Home); free < smallDisk/5 {

@@ -180,7 +180,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 				return fx.Folders.WaitReady(ctx)
 			}
 			collector := New(Options{
-				Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Log: discard,
+				Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Log: discard,
 			})
 			_, _, err := collector.collect(t.Context(), control.GCRequest{})
 			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
