@@ -49,6 +49,9 @@ func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, e
 		return timeRange{nanos(c.Time), nanos(c.Time), nanos(c.SavedAt())}, err
 	}
 	b, ok, err := d.r.Get(timeKey(f, level, r))
+	if len(b) == 16 { // Older rows have no save time.
+		b = append(b, b[:8]...)
+	}
 	if err == nil && (!ok || len(b) != 24) {
 		err = fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrCorrupt, r)
 	}

@@ -130,6 +130,7 @@ func TestReadDuringRename(t *testing.T) {
 	ctx := testContext(t, 2*time.Minute)
 	c := startCluster(t, ctx, 2, withoutProxies)
 	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, errors.Join(a.Stop(ctx), a.Start(ctx, failingKeeper)))
 	writeFile(t, b, "file", []byte("content"))
 	waitSynced(t, ctx, c, b)
 	must(t, b.Kill())

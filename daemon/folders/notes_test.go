@@ -3,6 +3,7 @@ package folders
 import (
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 )
 
@@ -17,7 +18,7 @@ func FuzzRemovedNote(f *testing.F) {
 	f.Cleanup(func() { _ = db.Close() })
 	m := NewManager(Options{Local: db})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := db.SetNote(removedNote, data, false); err != nil {
+		if err := db.SetNote(home.RemovedNote, data, false); err != nil {
 			t.Fatal(err)
 		}
 		m.Removed()

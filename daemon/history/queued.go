@@ -17,6 +17,9 @@ import (
 const (
 	// commitGrace is how long a save is left out of history while there is a leader to commit it.
 	commitGrace = 3 * time.Second
+	// importChanges is the size of a commit that suggests a bulk change. While a leader is working
+	// through one, every request would have to replay the rest of it.
+	importChanges = 500
 	// viewLifetime is how long an unused view of the queue is cached.
 	viewLifetime = 5 * time.Second
 )
@@ -36,7 +39,7 @@ func (s *Service) view(r control.Rev, folders ...id.Folder) (*meta.View, error) 
 				if !ok {
 					return nil
 				}
-				waiting = time.Since(commit.Saved()) > commitGrace
+				waiting = time.Since(commit.Saved()) > commitGrace && len(commit.Changes) < importChanges
 			}
 			return errStop
 		})
