@@ -114,6 +114,9 @@ func TestFolderDiskIsUnplugged(t *testing.T) {
 		d.expect(err, nil)
 		_, err = d.Get(t.Context(), r.ID, Chunk, nil)
 		d.expect(err, ErrMissing)
+		if !d.Detached(Chunk, r.ID) {
+			t.Error("a chunk on the unplugged disk is not reported as detached")
+		}
 	}
 	d.retain(d.files[15:]...)
 	if n := d.countLost(); n != 0 {

@@ -315,6 +315,12 @@ func (s *Store) HasKind(k Kind, ids []id.Digest) []bool {
 	return out
 }
 
+// Detached reports whether an object is in a pack whose disk is absent, so that it may come back.
+func (s *Store) Detached(k Kind, d id.Digest) bool {
+	p, ok, err := s.objects.pins.lookup(key{k, d})
+	return err == nil && ok && s.objects.packs.fs.detached(p.pack)
+}
+
 // Reader returns a new Reader, which the caller must close.
 func (s *Store) Reader() *Reader {
 	return &Reader{objects: s.objects, fileReader: s.fileReader, files: make(map[uint64]LocationFile)}

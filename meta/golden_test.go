@@ -39,7 +39,7 @@ func goldenCommands() []Command {
 		RecoverCmd{Recoveries: 2},
 		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}}, Policy: "last=3", DeferSweep: true, SweepUntil: Position{Revision: 2, ID: entry.ID{1}}},
 		KeeperCmd{Op: KeeperAdvance, Folder: f, Keeper: Keeper{
-			ID: nodeA, Writer: nodeB, Name: "s3", Offer: OfferFull, Partial: true, NoRoom: true, Leaving: true, Active: true,
+			ID: nodeA, Writer: nodeB, Name: "s3", Offer: OfferFull, Gone: true, NoRoom: true, Leaving: true, Active: true,
 			Epoch: 3, Watermark: 9, Missing: []Span{SpanOf(1, 2), {Lost: true}},
 		}},
 		PurgeCmd{Folder: f, Path: "a/b", Versions: []Position{{Revision: 2, ID: entry.ID{1}}}},

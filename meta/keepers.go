@@ -31,9 +31,10 @@ type Keeper struct {
 	// Name is set only for a bucket.
 	Name  string `codec:"n,omitempty"`
 	Offer Offer  `codec:"o,omitempty"`
-	// Partial is true if the member syncs only part of the folder, and NoRoom if its disk is full.
-	Partial bool `codec:"p,omitempty"`
-	NoRoom  bool `codec:"f,omitempty"`
+	// NoRoom is true if its disk is full.
+	NoRoom bool `codec:"f,omitempty"`
+	// Gone is true if it has been unavailable for so long that its copies do not count.
+	Gone bool `codec:"g,omitempty"`
 	// Leaving is true while the member is being removed or is detaching the folder.
 	Leaving bool `codec:"l,omitempty"`
 	// Active is true from assignment to resignation. An active keeper evicts nothing, whatever its offer.
@@ -85,9 +86,9 @@ func (k *Keeper) void(now int64) { k.Watermark, k.Missing, k.Epoch = 0, nil, max
 // KeeperOp is the operation of a KeeperCmd. The values are part of the stored format.
 type KeeperOp uint8
 
-// Keeper operations. Only a record's writer may propose the first four.
+// Keeper operations. Only a record's writer may offer, advance, void or drop it.
 const (
-	// KeeperOffer creates the record if necessary, sets Name, Offer, Partial and NoRoom, and clears Leaving.
+	// KeeperOffer creates the record if necessary, sets Name, Offer and NoRoom, and clears Leaving.
 	KeeperOffer KeeperOp = 1
 	// KeeperAdvance sets Watermark and Missing. It is refused unless Epoch is the record's.
 	KeeperAdvance KeeperOp = 2
@@ -103,7 +104,13 @@ const (
 	KeeperLeave KeeperOp = 7
 	// KeeperClaim makes the proposer the writer of a bucket, and resets the watermark.
 	KeeperClaim KeeperOp = 8
+	// KeeperGone sets or clears Gone.
+	KeeperGone KeeperOp = 9
 )
+
+func (op KeeperOp) writerOnly() bool {
+	return op == KeeperOffer || op == KeeperAdvance || op == KeeperVoid || op == KeeperDrop
+}
 
 // KeeperCmd changes a keeper record. It is proposed in the cluster lane, so that it never queues
 // ahead of a folder's commits.
@@ -144,7 +151,7 @@ func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
 	switch {
 	case k.ID.IsZero():
 		return refused("no such keeper"), nil
-	case c.Op <= KeeperDrop && (k.Writer != e.env.Node || member && k.IsBucket()):
+	case c.Op.writerOnly() && (k.Writer != e.env.Node || member && k.IsBucket()):
 		return refused("the keeper belongs to another node"), nil
 	case c.Op == KeeperClaim && k.IsBucket() && !member:
 		k.Writer, c.Op = e.env.Node, KeeperVoid
@@ -166,7 +173,7 @@ func (k *Keeper) apply(op KeeperOp, arg Keeper, r Replication, now int64) string
 		if arg.Offer > OfferFull || (k.IsBucket() || arg.Name != "") && id.CheckName(arg.Name) != nil {
 			return "invalid offer or bucket name"
 		}
-		k.Name, k.Offer, k.Partial, k.NoRoom, k.Leaving = arg.Name, arg.Offer, arg.Partial, arg.NoRoom, false
+		k.Name, k.Offer, k.NoRoom, k.Leaving = arg.Name, arg.Offer, arg.NoRoom, false
 		k.Active = k.Active || k.Offer == OfferFull
 	case KeeperAdvance:
 		if !k.Active || arg.Epoch != k.Epoch || arg.Watermark > r.Head || !arg.validMissing() {
@@ -188,6 +195,8 @@ func (k *Keeper) apply(op KeeperOp, arg Keeper, r Replication, now int64) string
 		k.void(now)
 	case KeeperLeave:
 		k.Leaving = arg.Leaving
+	case KeeperGone:
+		k.Gone = arg.Gone
 	default:
 		return fmt.Sprintf("unknown keeper operation %d", op)
 	}

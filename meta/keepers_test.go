@@ -90,3 +90,16 @@ func TestMembershipChangesDropKeepers(t *testing.T) {
 	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, RecoverCmd{Recoveries: 1}))
 	w.equal("after a recovery", w.replication(), Replication{Copies: 1, Head: 3})
 }
+
+func TestGoneKeeperDoesNotCount(t *testing.T) {
+	t.Parallel()
+	w, p := keptWorld(t), Position{Revision: 3}
+	w.must(w.keeper(nodeC, KeeperDrop, Keeper{ID: nodeC}))
+	w.must(w.advance(nodeA, 3))
+	w.must(w.advance(nodeB, 3))
+	for _, gone := range []bool{true, false} {
+		w.must(w.keeper(nodeA, KeeperGone, Keeper{ID: nodeB, Gone: gone}))
+		r := w.replication()
+		w.equal("covered, durable, can resign", []bool{r.Covered(p, 2), r.Durable(2) == 3, r.CanResign(nodeA)}, []bool{!gone, !gone, !gone})
+	}
+}

@@ -34,7 +34,7 @@ func (d reader) replication(f id.Folder) (Replication, error) {
 	keepers, e3 := d.keepers(f)
 	members, e4 := d.nodes()
 	r := Replication{Copies: 2, Head: id.Revision(state.Revision), Keepers: keepers}
-	if n, ok := parseCopies(folder.Options[OptionCopies]); ok {
+	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
 		r.Copies = n
 	} else if len(members) == 1 && !slices.ContainsFunc(keepers, Keeper.IsBucket) {
 		r.Copies = 1
@@ -42,7 +42,8 @@ func (d reader) replication(f id.Folder) (Replication, error) {
 	return r, cmp.Or(e1, e2, e3, e4)
 }
 
-func parseCopies(s string) (n int, ok bool) {
+// ParseCopies parses a value of OptionCopies, and reports whether it is valid.
+func ParseCopies(s string) (n int, ok bool) {
 	n, err := strconv.Atoi(s)
 	return n, err == nil && n >= 1 && n <= MaxCopies
 }
@@ -56,11 +57,13 @@ func (r Replication) Keeper(n id.Node) Keeper {
 }
 
 // Durable returns the highest revision up to which n keepers each hold every retained version that
-// is not lost. To decide what can be evicted, use Covered.
+// is not lost. Keepers that are gone do not count. To decide what can be evicted, use Covered.
 func (r Replication) Durable(n int) id.Revision {
 	marks := []id.Revision{r.Head} // the result for n = 0
 	for _, k := range r.Keepers {
-		marks = append(marks, k.Complete())
+		if !k.Gone {
+			marks = append(marks, k.Complete())
+		}
 	}
 	if n >= len(marks) {
 		return 0
@@ -69,17 +72,22 @@ func (r Replication) Durable(n int) id.Revision {
 	return marks[len(marks)-1-max(n, 0)]
 }
 
-// Holders returns the number of keepers that hold the version at p.
+// Holders returns the number of keepers that hold the version at p and are not gone.
 func (r Replication) Holders(p Position) (n int) {
 	for _, k := range r.Keepers {
-		if k.Holds(p) {
+		if !k.Gone && k.Holds(p) {
 			n++
 		}
 	}
 	return n
 }
 
-// Covered reports whether at least n keepers hold the version at p.
+// Claimed reports whether any keeper holds the version at p, even one that is gone.
+func (r Replication) Claimed(p Position) bool {
+	return slices.ContainsFunc(r.Keepers, func(k Keeper) bool { return k.Holds(p) })
+}
+
+// Covered reports whether the version at p has at least n Holders.
 func (r Replication) Covered(p Position, n int) bool { return r.Holders(p) >= n }
 
 // CanResign reports whether enough other keepers hold all that keeper n holds. Enough means Copies,
@@ -87,7 +95,7 @@ func (r Replication) Covered(p Position, n int) bool { return r.Holders(p) >= n 
 func (r Replication) CanResign(n id.Node) bool {
 	k, willing, ready := r.Keeper(n), 0, 0
 	for _, other := range r.Keepers {
-		if other.ID != n && other.Willing() {
+		if other.ID != n && other.Willing() && !other.Gone {
 			if willing++; other.includes(k) {
 				ready++
 			}

@@ -273,7 +273,7 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
 	if f.Replication != nil {
 		for _, r := range f.Replication.Reasons {
-			if r.Is(reason.KeepersFull) {
+			if r.Is(reason.KeepersFull) || r.Is(reason.KeepersGone) || r.Is(reason.KeeperFailed) {
 				out = append(out, r)
 			}
 		}

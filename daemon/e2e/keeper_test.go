@@ -184,3 +184,23 @@ func TestKeeperDetachesFolder(t *testing.T) {
 	must(t, a.Kill())
 	checkVersions(t, ctx, b, "x", saved...)
 }
+
+func TestRemovalDoesNotTrustOfflineKeeper(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b, partial := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	lockstep(t, ctx, partial, 0, "folder", "set", folderName, "only=/other")
+	lockstep(t, ctx, a, 0, "folder", "set", folderName, "copies=3")
+	saveVersions(t, ctx, a, "x")
+	waitKeepers(t, ctx, partial, "a", "b")
+	lockstep(t, ctx, partial, 0, "folder", "set", folderName, "only=", "history=thin")
+	waitSynced(t, ctx, c, a)
+	must(t, b.Stop(ctx))
+	must(t, harness.Until(ctx, "the offline keeper to stop counting", func() error {
+		if len(dryRunRemove(t, ctx, partial, "a").History) == 0 {
+			return errors.New("no history is at risk")
+		}
+		return nil
+	}))
+}

@@ -75,20 +75,23 @@ var settings = []setting{
 
 // validCopies also accepts an empty value, which restores the default.
 func validCopies(v string) bool {
-	n, err := strconv.Atoi(v)
-	return v == "" || err == nil && n >= 1 && n <= meta.MaxCopies
+	_, ok := meta.ParseCopies(v)
+	return ok || v == ""
 }
 
-// Offer returns this node's offer to keep the history of f, and whether it syncs only part of f.
-func (m *Manager) Offer(f id.Folder) (offer meta.Offer, partial bool) {
+// Offer returns this node's offer to keep the history of f. A node that syncs only part of f does
+// so to save space, and makes no offer unless it has history=full.
+func (m *Manager) Offer(f id.Folder) meta.Offer {
 	set, err := m.opts.Local.Settings(f)
 	switch {
 	case err != nil || m.Engine(f) == nil || set.History == HistoryThin:
-		return meta.OfferNone, false
-	case set.History == "":
-		return meta.OfferAuto, set.Only != ""
+		return meta.OfferNone
+	case set.History != "":
+		return meta.OfferFull
+	case set.Only != "":
+		return meta.OfferNone
 	}
-	return meta.OfferFull, set.Only != ""
+	return meta.OfferAuto
 }
 
 // keyOnly is the setting that selects the paths a node syncs.

@@ -80,23 +80,27 @@ func (s *Service) SetLeaving(ctx context.Context, member id.Node, leaving bool) 
 
 // Risk describes the history that could be lost with a member.
 type Risk struct {
-	// Folders has the sorted names of the folders with versions that no other keeper holds.
+	// Folders has the sorted names of the folders with versions that no other reachable keeper holds.
 	Folders []string
 	// Cause is why a keeper could not store them, if that is known.
 	Cause error
 }
 
-// HandOver waits until other keepers hold all versions that a member may have. It returns what is left
-// when they have all tried, or when ctx is done.
+// HandOver waits until reachable keepers hold all versions that a member may have. If the member is
+// online and leaving, it also waits for its successors. It returns what is left when they have all
+// tried, or when ctx is done.
 func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	heads := map[id.Folder]id.Revision{} // Later commits do not prolong the wait.
-	unsafe := func() bool {
+	pending := func() bool {
 		risk.Folders = nil
+		reachable, needed := s.reachable(), false
 		err = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 			heads[f.ID] = cmp.Or(heads[f.ID], r.Head)
 			r.Head = heads[f.ID]
+			r.Keepers = slices.DeleteFunc(r.Keepers, func(k meta.Keeper) bool { return k.Writer != member && (k.Leaving || !reachable(k)) })
+			needed = needed || slices.ContainsFunc(r.Keepers, func(k meta.Keeper) bool { return k.Leaving && reachable(k) && !r.CanResign(k.ID) })
 			sole, err := s.hasSoleCopy(ctx, member, f.ID, r)
 			if sole && !f.Removed {
 				risk.Folders = append(risk.Folders, f.Name)
@@ -104,17 +108,20 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 			return err
 		})
 		slices.Sort(risk.Folders)
-		return err == nil && len(risk.Folders) > 0
+		return err == nil && (needed || len(risk.Folders) > 0)
 	}
-	if !unsafe() || s.opts.Raft.Leader().IsZero() {
+	if !pending() || s.opts.Raft.Leader().IsZero() {
 		return risk, err
 	}
 	for range 2 { // The first round may bring new offers, or show that a keeper has no room.
-		risk.Cause = s.assign(ctx, nil)
+		risk.Cause = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
+			assign, _ := choose(r, s.health(f.ID))
+			return s.proposeEach(ctx, meta.KeeperAssign, f.ID, assign)
+		})
 		results := s.Flush(ctx, id.Folder{})
 		for range cap(results) {
 			risk.Cause = cmp.Or(risk.Cause, <-results)
-			if _, stale := s.opts.Quorum.Freshness(ctx, true); !unsafe() || stale != nil {
+			if _, stale := s.opts.Quorum.Freshness(ctx, true); !pending() || stale != nil {
 				return risk, err
 			}
 		}
@@ -132,12 +139,8 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 	if lane, err := v.Lane(member, f); err != nil || lane.Last == 0 && len(r.Keepers) == records {
 		return false, err // It has never synced the folder.
 	}
-	var after id.Revision
-	for _, k := range r.Keepers {
-		after = max(after, k.Complete())
-	}
-	err := v.Contents(f, after, r.Head, func(c meta.Content) error {
-		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c) {
+	err := v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c, false) {
 			return nil
 		}
 		return errStop
@@ -149,14 +152,15 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 }
 
 // isLost reports whether no keeper holds c, and every member confirms that it lacks the same part of it.
-func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content) bool {
+// If they have confirmed that before, those that do not answer now are skipped.
+func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool {
 	others := s.opts.Members.Nodes()
-	if slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.Online(m) }) {
+	if !confirmed && slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.Online(m) }) {
 		return false
 	}
 	v := s.opts.Machine.View()
 	r, err := v.Replication(f)
-	if errors.Join(err, v.Close()) != nil || r.Covered(c.Position, 1) {
+	if errors.Join(err, v.Close()) != nil || r.Claimed(c.Position) {
 		return false
 	}
 	for piece, err := range s.opts.Chunks.Assemble(ctx, workspace.FileOf(c.Content), nil) {
@@ -166,9 +170,15 @@ func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content) bool 
 		} else if err != nil || piece.Local {
 			continue
 		}
-		return !slices.ContainsFunc(others, func(m id.Node) bool {
+		return !s.opts.Chunks.Detached(want.Kind, want.ID) && !slices.ContainsFunc(others, func(m id.Node) bool {
+			if !s.opts.Peers.Online(m) {
+				return !confirmed
+			}
 			has, err := s.opts.Peers.Has(ctx, m, []peers.Want{want})
-			return err != nil || has[0]
+			if err != nil {
+				return !confirmed
+			}
+			return has[0]
 		})
 	}
 	return false

@@ -16,7 +16,9 @@ func TestChoose(t *testing.T) {
 	// Each case describes the members a, b and c. "+a" assigns a, and "-a" makes it resign.
 	for members, want := range map[string]string{
 		"new, new, reliable":                   "+a+c",
-		"partial reliable, new, new":           "+b+c",
+		"paused reliable, new, new":            "+b+c",
+		"active, active paused, new":           "",
+		"active, active paused gone, new":      "+c",
 		"thin, offline, new":                   "+c",
 		"active, active offline, reliable":     "",
 		"active, active offline gone, new":     "+c",
@@ -36,9 +38,9 @@ func TestChoose(t *testing.T) {
 			is := func(word string) bool { return strings.Contains(words, word) }
 			count := func(word string) int { return strings.Count(words, word) }
 			n := id.Node{byte('a' + i)}
-			states[n] = health{online: !is("offline"), gone: is("gone"), uptime: 99 * count("reliable")}
+			states[n] = health{online: !is("offline"), suspended: is("paused"), uptime: 99 * count("reliable")}
 			r.Keepers = append(r.Keepers, meta.Keeper{
-				ID: n, Writer: n, Offer: meta.Offer(1 + count("full") - count("thin")), Partial: is("partial"), NoRoom: is("noroom"),
+				ID: n, Writer: n, Offer: meta.Offer(1 + count("full") - count("thin")), Gone: is("gone"), NoRoom: is("noroom"),
 				Active: is("active"), Watermark: id.Revision(2*count("active") - count("behind")),
 			})
 			if is("bucket") {

@@ -18,7 +18,7 @@ import (
 // nodeTarget is this node's chunk store.
 type nodeTarget struct{ Options }
 
-func (t nodeTarget) Offer(f id.Folder) (offer meta.Offer, partial bool) { return t.Folders.Offer(f) }
+func (t nodeTarget) Offer(f id.Folder) meta.Offer { return t.Folders.Offer(f) }
 
 func (t nodeTarget) Commit(ctx context.Context, _ id.Folder, _ id.Revision) error {
 	return t.Chunks.Sync(ctx)

@@ -52,7 +52,8 @@ func compact(a, b []meta.Span) []meta.Span {
 				out = append(out, s)
 				continue
 			}
-			if out[last].Lost = out[last].Lost && s.Lost; s.Last.Compare(out[last].Last) > 0 {
+			out[last].Lost = out[last].Lost && s.Lost
+			if s.Last.Compare(out[last].Last) > 0 {
 				out[last].Last = s.Last
 			}
 		}

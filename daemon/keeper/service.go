@@ -56,6 +56,8 @@ type Service struct {
 	opts Options
 	self id.Node
 	node *worker
+	// review wakes lead.
+	review chan struct{}
 	// proposing limits the keeper commands that can be queued ahead of a user's command.
 	proposing *semaphore.Weighted
 
@@ -65,7 +67,7 @@ type Service struct {
 
 // New returns a Service.
 func New(o Options) *Service {
-	s := &Service{opts: o, self: o.Members.Self(), proposing: semaphore.NewWeighted(1)}
+	s := &Service{opts: o, self: o.Members.Self(), review: make(chan struct{}, 1), proposing: semaphore.NewWeighted(1)}
 	s.node = newWorker(s, Config{ID: s.self, Target: nodeTarget{o}, Interval: nodeInterval})
 	s.workers = map[id.Node]*worker{s.self: s.node}
 	return s
@@ -92,7 +94,7 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 // Keep runs another keeper, for all folders that its target offers to keep, until ctx is done or the
-// metadata cannot be read. Failures of the target are retried, and reported by Err.
+// metadata cannot be read. Failures of the target are logged and retried.
 func (s *Service) Keep(ctx context.Context, c Config) error {
 	w := newWorker(s, c)
 	s.mu.Lock()
@@ -117,6 +119,7 @@ func (s *Service) running() map[id.Node]*worker {
 
 // Wake tells the keepers that a Target's offers may have changed. It does not block.
 func (s *Service) Wake() {
+	signal(s.review)
 	for _, w := range s.running() {
 		signal(w.wake)
 	}
@@ -137,6 +140,9 @@ func (s *Service) Void(keeper id.Node) {
 	}
 }
 
+// VoidNode is like Void for this node, but returns only when the reset would survive a restart.
+func (s *Service) VoidNode(ctx context.Context) error { return s.void(ctx, s.self) }
+
 // void queues the commands without waiting for a quorum, so that they survive a restart.
 func (s *Service) void(ctx context.Context, keeper id.Node) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -153,18 +159,16 @@ func (s *Service) void(ctx context.Context, keeper id.Node) error {
 	})
 }
 
-// Err returns the reason why one of this node's keepers cannot store f, or nil.
-func (s *Service) Err(keeper id.Node, f id.Folder) (err error) {
-	if w := s.running()[keeper]; w != nil {
-		failure, _ := w.failures.Load(f)
-		err, _ = failure.(error)
-	}
+// Err returns the reason why this node cannot store the history of f, or nil.
+func (s *Service) Err(f id.Folder) error {
+	failure, _ := s.node.failures.Load(f)
+	err, _ := failure.(error)
 	return err
 }
 
 // Unstored returns the number of versions of f that no keeper holds, if this node fails to store them.
 func (s *Service) Unstored(v *meta.View, f id.Folder, r meta.Replication) (n int, err error) {
-	if s.Err(s.self, f) != nil {
+	if s.Err(f) != nil {
 		err = v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
 			if !r.Covered(c.Position, 1) {
 				n++

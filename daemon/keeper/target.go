@@ -21,9 +21,8 @@ var ErrNoRoom = errors.New("no room for history")
 // Target never overlap. After an error, everything since the folder's last successful Commit is
 // stored again, with a growing delay.
 type Target interface {
-	// Offer says whether the target is willing to keep f, and whether it syncs only part of it.
-	// It must not block.
-	Offer(f id.Folder) (offer meta.Offer, partial bool)
+	// Offer says whether the target is willing to keep f. It must not block.
+	Offer(f id.Folder) meta.Offer
 	// Store copies the manifests and chunks of a batch of versions, skipping what it already has.
 	// It returns the ascending indexes of the versions that no source could supply. It may buffer.
 	Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error)

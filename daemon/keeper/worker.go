@@ -115,7 +115,7 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 		asked, _ = j.w.requests.LoadAndDelete(j.folder)
 	}
 	proposing := j.proposing.Load()
-	offer, partial := j.w.Target.Offer(j.folder)
+	offer := j.w.Target.Offer(j.folder)
 	v := j.w.s.opts.Machine.View()
 	f, _, folderErr := v.Folder(j.folder)
 	r, err := v.Replication(j.folder)
@@ -129,9 +129,9 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 	if j.want.ID.IsZero() || j.want.Epoch != record.Epoch {
 		j.want, j.progress, j.newest = record, resume(record), r.Head
 	}
-	j.want.ID, j.want.Name, j.want.Offer, j.want.Partial = j.w.ID, j.w.Name, offer, partial
+	j.want.ID, j.want.Name, j.want.Offer = j.w.ID, j.w.Name, offer
 	if f.Removed { // Its history is kept for as long as it can be restored.
-		j.want.Name, j.want.Offer, j.want.Partial = record.Name, record.Offer, record.Partial
+		j.want.Name, j.want.Offer = record.Name, record.Offer
 	}
 	if asked != nil {
 		j.request = asked.(*request)
@@ -172,7 +172,8 @@ func (j *job) checkPacks(ctx context.Context, record meta.Keeper, proposing bool
 		j.progress, j.err, j.commitAt, j.voiding = resume(j.want), err, time.Time{}, true
 		j.retryAt = time.Now().Add(minRetry)
 	}
-	if j.voiding = j.voiding && (proposing || record.Watermark > 0); j.voiding && !proposing {
+	j.voiding = j.voiding && (proposing || record.Watermark > 0)
+	if j.voiding && !proposing {
 		j.propose(ctx, meta.KeeperVoid, meta.Keeper{ID: j.w.ID})
 	}
 	return !j.voiding
@@ -190,7 +191,8 @@ func (j *job) anticipate(ctx context.Context, r meta.Replication) time.Duration 
 		j.earlyAt = time.Time{}
 		return never
 	}
-	if j.earlyAt = cmp.Or(j.earlyAt, time.Now().Add(assignTime)); until(j.earlyAt) > 0 {
+	j.earlyAt = cmp.Or(j.earlyAt, time.Now().Add(assignTime))
+	if until(j.earlyAt) > 0 {
 		return until(j.earlyAt)
 	}
 	rest, _, err := j.storeBatch(ctx, meta.Span{First: j.early, Last: meta.SpanOf(0, r.Head).Last})
@@ -280,7 +282,8 @@ func (j *job) storeNext(ctx context.Context, limit id.Revision) error {
 		return nil
 	}
 	rest, missing, err := j.storeBatch(ctx, j.retry[0])
-	if j.retry[0].First, j.missing = rest, compact(j.missing, missing); rest.Revision == 0 {
+	j.retry[0].First, j.missing = rest, compact(j.missing, missing)
+	if rest.Revision == 0 {
 		j.retry = j.retry[1:]
 	}
 	return err
@@ -309,7 +312,7 @@ func (j *job) storeBatch(ctx context.Context, s meta.Span) (rest meta.Position, 
 	}
 	failed, err := j.w.Target.Store(ctx, j.folder, batch)
 	for _, i := range failed {
-		lost := s.Lost || j.w.s.isLost(ctx, j.folder, batch[i])
+		lost := j.w.s.isLost(ctx, j.folder, batch[i], s.Lost)
 		missing = append(missing, meta.Span{First: batch[i].Position, Last: batch[i].Position, Lost: lost})
 	}
 	return rest, missing, err
@@ -319,14 +322,16 @@ func (j *job) storeBatch(ctx context.Context, s meta.Span) (rest meta.Position, 
 func (j *job) commit(ctx context.Context) error {
 	watermark, missing := j.watermark()
 	if watermark != j.want.Watermark || !slices.Equal(missing, j.want.Missing) {
-		if j.commitAt = cmp.Or(j.commitAt, time.Now().Add(j.w.Interval)); until(j.commitAt) > 0 && !j.served() {
+		j.commitAt = cmp.Or(j.commitAt, time.Now().Add(j.w.Interval))
+		if until(j.commitAt) > 0 && !j.served() {
 			return nil
 		}
 		if err := j.w.Target.Commit(ctx, j.folder, watermark); err != nil {
 			return err
 		}
 		j.w.failures.Delete(j.folder)
-		if j.want.Watermark, j.want.Missing = watermark, missing; len(missing) == 0 {
+		j.want.Watermark, j.want.Missing = watermark, missing
+		if len(missing) == 0 {
 			j.backoff = 0
 		}
 	}
@@ -337,7 +342,7 @@ func (j *job) commit(ctx context.Context) error {
 // publish reports whether the record is up to date. If not, it proposes a change.
 func (j *job) publish(ctx context.Context, record meta.Keeper) bool {
 	op, want := meta.KeeperAdvance, j.want
-	if record.Offer != want.Offer || want.Offer != meta.OfferNone && (record.Name != want.Name || record.Partial != want.Partial || record.NoRoom != want.NoRoom) {
+	if record.Offer != want.Offer || want.Offer != meta.OfferNone && (record.Name != want.Name || record.NoRoom != want.NoRoom) {
 		op = meta.KeeperOffer
 	} else if record.Watermark == want.Watermark && slices.Equal(record.Missing, want.Missing) {
 		return true

@@ -198,7 +198,7 @@ func (n *node) wireStorage() (err error) {
 	})
 	n.repairer = scrub.NewRepairer(scrub.RepairerOptions{
 		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
-		Marker: marker, Changed: n.changes.Notify, Lost: func() { n.keepers.Void(n.self) }, Log: n.log,
+		Marker: marker, Changed: n.changes.Notify, Local: n.local, Lost: n.keepers.VoidNode, Log: n.log,
 	})
 	if n.scrubber, err = scrub.New(n.scrubOptions()); err != nil {
 		return err
@@ -264,6 +264,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
+		Keepers: n.keepers,
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored,

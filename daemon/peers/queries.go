@@ -13,7 +13,7 @@ import (
 
 // Holder is an optional interface of a Backend that serves Peers.Has.
 type Holder interface {
-	// Holds reports for each object whether it is indexed, without reading it.
+	// Holds reports for each object whether it is indexed, without reading it. Its disk may be absent.
 	Holds(want []Want) []bool
 }
 

@@ -73,7 +73,7 @@ func (t *target) exclusive(ctx context.Context, fn func(*meta.View) error) error
 	return t.x.observe(ctx, fn(v))
 }
 
-func (t *target) Offer(id.Folder) (offer meta.Offer, partial bool) { return meta.OfferFull, false }
+func (t *target) Offer(id.Folder) meta.Offer { return meta.OfferFull }
 
 func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
 	err = t.exclusive(ctx, func(v *meta.View) error {

@@ -108,7 +108,7 @@ func (b *Backend) ReadRemotes(ctx context.Context, want []peers.Want, got func(i
 func (b *Backend) Holds(want []peers.Want) []bool {
 	out := make([]bool, len(want))
 	for i, w := range want {
-		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0] || b.Remotes.Holds(w)
+		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0] || b.Chunks.Detached(w.Kind, w.ID) || b.Remotes.Holds(w)
 	}
 	return out
 }

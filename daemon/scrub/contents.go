@@ -234,7 +234,7 @@ func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete,
 	own, err := c.view.SameNode(c.v.s.self, commit.Node)
 	// An author needs the content only until a keeper has it, and not for a rename or rollback.
 	at := meta.Position{Revision: x.Revision, ID: x.ID}
-	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Covered(at, 1) && !acceptedLoss(c.f)
+	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.f)
 	own = own || c.replication.Keeper(c.v.s.self).Holds(at)
 	for _, k := range c.replication.Keepers {
 		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.

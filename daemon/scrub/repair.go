@@ -1,7 +1,9 @@
 package scrub
 
 import (
+	"bytes"
 	"context"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/liveset"
+	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -32,6 +35,8 @@ const (
 	maxLost = 100_000
 	// maxNamed limits the versions named in a notice.
 	maxNamed = 5
+	// reportedNote is the local note that holds the XOR of the IDs in Repairer.reported.
+	reportedNote = "lost-reported"
 )
 
 // Marker finds the chunks that the node references. It is implemented by *gc.Marker.
@@ -46,14 +51,16 @@ const markTimeout = 10 * time.Second
 // RepairerOptions holds the dependencies of a Repairer.
 type RepairerOptions struct {
 	Machine *meta.Machine
+	Local   *local.DB
 	Chunks  *chunks.Store
 	Members *cluster.Members
 	Peers   *peers.Peers
 	Folders *folders.Manager
 	Marker  Marker
 	Changed func() // called when the status has changed
-	// Lost, if set, is called when a pass leaves objects missing that the previous one did not.
-	Lost func()
+	// Lost is called when a pass leaves objects missing that the previous one did not. After it
+	// succeeds, a restart does not repeat the call.
+	Lost func(context.Context) error
 	Log  *slog.Logger
 }
 
@@ -62,13 +69,14 @@ type RepairerOptions struct {
 type Repairer struct {
 	self    id.Node
 	machine *meta.Machine
+	local   *local.DB
 	chunks  *chunks.Store
 	members *cluster.Members
 	peers   *peers.Peers
 	folders *folders.Manager
 	marker  Marker
 	changed func()
-	lost    func()
+	lost    func(context.Context) error
 	log     *slog.Logger
 
 	passMu sync.Mutex // held during a repair pass; acquired before mu
@@ -89,6 +97,7 @@ func NewRepairer(o RepairerOptions) *Repairer {
 	return &Repairer{
 		self:    o.Members.Self(),
 		machine: o.Machine,
+		local:   o.Local,
 		chunks:  o.Chunks,
 		members: o.Members,
 		peers:   o.Peers,
@@ -127,7 +136,7 @@ func (r *Repairer) Run(ctx context.Context) error {
 func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 	r.passMu.Lock()
 	defer r.passMu.Unlock()
-	defer func() { err = errors.Join(err, r.reportLost()) }()
+	defer func() { err = errors.Join(err, r.reportLost(ctx)) }()
 	if err := r.chunks.Verifier().Check(ctx); err != nil {
 		return 0, err
 	}
@@ -175,17 +184,28 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 }
 
 // reportLost calls RepairerOptions.Lost if objects are newly lost, even if the pass has failed.
-func (r *Repairer) reportLost() error {
+func (r *Repairer) reportLost(ctx context.Context) error {
 	p := repairPass{r: r, lost: make(map[id.Digest]bool)}
-	err := p.reload()
+	saved, err := r.local.Note(reportedNote)
+	if err = errors.Join(err, p.reload()); err != nil {
+		return err
+	}
+	sum, grown := id.Digest{}, false
 	for d := range p.lost {
-		if !r.reported[d] && r.lost != nil {
-			r.lost()
-			break
+		subtle.XORBytes(sum[:], sum[:], d[:])
+		grown = grown || !r.reported[d]
+	}
+	unchanged := bytes.Equal(saved, sum[:]) || len(saved)+len(p.lost) == 0
+	if grown && !unchanged {
+		if err := r.lost(ctx); err != nil {
+			return err
 		}
 	}
 	r.reported = p.lost
-	return err
+	if unchanged {
+		return nil
+	}
+	return r.local.SetNote(reportedNote, sum[:], false)
 }
 
 // Pause waits for the current repair pass and blocks new ones until resume is called.

@@ -13,9 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -237,4 +239,19 @@ func FuzzState(f *testing.F) {
 		}
 		newTestScrubber(t, fx, nil, 0)
 	})
+}
+
+func TestLossIsReportedOnceAcrossRestarts(t *testing.T) {
+	t.Parallel()
+	fx, calls := historytest.New(t), 0
+	fx.OpenChunks()
+	for _, n := range []byte{1, 1, 2, 2} {
+		r := NewRepairer(RepairerOptions{
+			Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Lost: func(context.Context) error { calls++; return nil },
+		})
+		err := fx.Chunks.Verifier().MarkLost([]chunks.Lost{{Kind: chunks.Chunk, ID: id.Digest{n}, Len: 1}})
+		if err = errors.Join(err, r.reportLost(t.Context())); err != nil || calls != int(n) {
+			t.Fatalf("%d reports for %d losses: %v", calls, n, err)
+		}
+	}
 }

@@ -28,6 +28,7 @@ type ClusterReporter struct {
 	Quorum    *cluster.Quorum
 	Transport *transport.Transport
 	Addresses *addrbook.Book
+	Keepers   Keepers
 	// Interruptions is informed of each observed loss or return of the leader.
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.

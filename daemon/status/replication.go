@@ -22,8 +22,15 @@ const flushInterval = time.Second
 // flushFunc asks all keepers of a folder to catch up now. See keeper.Service.Flush.
 type flushFunc = func(context.Context, id.Folder) <-chan error
 
+// Keepers says why a folder's history is not being copied. It is implemented by *keeper.Service.
+type Keepers interface {
+	Suspended(member id.Node, f id.Folder) bool
+	Err(f id.Folder) error
+}
+
 // describeReplication explains how far r is from having r.Copies copies of revision r.Head.
-func describeReplication(folder string, r meta.Replication, name func(id.Node) string, online func(id.Node) bool) control.Replication {
+// obstacle returns the reason why a keeper's writer cannot copy, or "".
+func describeReplication(folder string, r meta.Replication, name func(id.Node) string, obstacle func(meta.Keeper) reason.Code) control.Replication {
 	out := control.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []control.Keeper{}}
 	var complete, lacking []string
 	behind := make(map[reason.Code][]string)
@@ -34,11 +41,13 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 		}
 		if k.Active {
 			out.Keepers = append(out.Keepers, control.Keeper{Name: k.Name, Bucket: k.IsBucket(), Revision: uint64(k.Complete())})
-		} else if !k.Willing() {
+		} else if !k.Willing() || k.Gone {
 			continue
 		}
 		candidates++
-		switch {
+		switch code := obstacle(k); {
+		case k.Gone:
+			behind[reason.KeepersGone] = append(behind[reason.KeepersGone], k.Name)
 		case k.Active && k.Complete() >= r.Head:
 			complete = append(complete, k.Name)
 			if len(k.Missing) > 0 && k.Missing[0].Lost {
@@ -47,8 +56,8 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 		case k.NoRoom:
 			behind[reason.KeepersFull] = append(behind[reason.KeepersFull], k.Name)
 		case !k.Active:
-		case !online(k.Writer):
-			behind[reason.KeepersOffline] = append(behind[reason.KeepersOffline], name(k.Writer))
+		case code != "":
+			behind[code] = append(behind[code], name(k.Writer))
 		case len(k.Missing) > 0:
 			behind[reason.KeepersIncomplete] = append(behind[reason.KeepersIncomplete], k.Name)
 		default:
@@ -76,8 +85,25 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 	return out
 }
 
-func (c *ClusterReporter) replication(folder string, r meta.Replication) control.Replication {
-	return describeReplication(folder, r, c.Members.Name, func(n id.Node) bool { return n == c.Members.Self() || c.connected(n) })
+func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replication) control.Replication {
+	self, failure := c.Members.Self(), c.Keepers.Err(f)
+	out := describeReplication(folder, r, c.Members.Name, func(k meta.Keeper) reason.Code {
+		switch {
+		case k.Writer != self && !c.connected(k.Writer):
+			return reason.KeepersOffline
+		case c.Keepers.Suspended(k.Writer, f):
+			return reason.KeepersSuspended
+		case k.ID == self && failure != nil:
+			return reason.KeeperFailed
+		}
+		return ""
+	})
+	for _, cause := range out.Reasons {
+		if cause.Is(reason.KeeperFailed) {
+			cause.Detail = failure.Error()
+		}
+	}
+	return out
 }
 
 // waitCopies waits until n keepers hold every retained version up to rev.
@@ -98,7 +124,7 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 				r.Keepers[i].Watermark = min(k.Watermark, rev-1)
 			}
 		}
-		state := w.cluster.replication(name, r)
+		state := w.cluster.replication(f, name, r)
 		if !state.UnderReplicated {
 			return &state, nil
 		}

@@ -3,6 +3,7 @@ package status
 import (
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -10,6 +11,8 @@ import (
 
 func TestDescribeReplication(t *testing.T) {
 	a, b, offline := id.Node{'a'}, id.Node{'b'}, id.Node{'x'}
+	paused := id.Node{'p'}
+	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline, paused: reason.KeepersSuspended}
 	const short = "history from revision 4 on has 1 of 2 confirmed copies; "
 	for _, c := range []struct {
 		name   string
@@ -25,10 +28,15 @@ func TestDescribeReplication(t *testing.T) {
 			"missing versions", meta.Keeper{ID: b, Writer: b, Active: true, Watermark: 5, Missing: []meta.Span{meta.SpanOf(3, 4)}},
 			short + `"b" could not obtain some versions`,
 		},
+		{"paused", meta.Keeper{ID: paused, Writer: paused, Active: true, Watermark: 3}, short + `history is not copied while the folder is paused or halted on "p"`},
+		{
+			"gone", meta.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5, Gone: true},
+			`history from revision 1 on has 1 of 2 confirmed copies; "x" has been unavailable for three days, so its copy of history does not count`,
+		},
 		{"thin", meta.Keeper{ID: b, Writer: b}, "history from revision 1 on has 1 of 2 confirmed copies; too few nodes can store it"},
 	} {
 		r := meta.Replication{Copies: 2, Head: 5, Keepers: []meta.Keeper{c.second, {ID: a, Writer: a, Active: true, Watermark: 5}}}
-		state := describeReplication("docs", r, func(n id.Node) string { return string(n[:1]) }, func(n id.Node) bool { return n != offline })
+		state := describeReplication("docs", r, func(n id.Node) string { return string(n[:1]) }, func(k meta.Keeper) reason.Code { return obstacles[k.Writer] })
 		got := render.Message(state.Reasons[0])
 		for _, cause := range state.Reasons[1:] {
 			got += "; " + render.Message(cause)

@@ -109,7 +109,7 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 		if fst.Storing, err = r.Unstored(v, f, copies); err != nil {
 			return st, err
 		}
-		fst.Replication = new(r.Cluster.replication(fst.Name, copies))
+		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
 		st.Folders = append(st.Folders, fst)
 	}
 	slices.SortFunc(st.Folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })

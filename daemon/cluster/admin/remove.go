@@ -143,9 +143,10 @@ func (s *Service) checkHistory(ctx context.Context, action string, r control.Nod
 	if err != nil || len(risk.Folders) == 0 {
 		return nil, err
 	}
-	cause := cmp.Or(risk.Cause, errors.New("no other keeper could copy them"))
+	cause := cmp.Or(risk.Cause, errors.New("no other online keeper could copy them"))
 	return nil, control.Errorf(control.CodeFailed, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
-		WithHint("try again while %s and a node with history=auto or history=full are online, or use --force to remove it anyway and lose those versions", rec.Name)
+		WithHint("try again while %s and the other keepers are online (a keeper needs history=full, or history=auto without only=), "+
+			"or use --force to remove it anyway and lose those versions", rec.Name)
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.

@@ -173,7 +173,8 @@ var messages = map[reason.Code]message{
 	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
 	reason.TooFewKeepers: {
 		text: "too few nodes can store it",
-		hint: "sync the folder on another node without history=thin, or add a bucket with `lockstep remote add`",
+		hint: "sync the whole folder on another node, set history=full on a node that has only= or history=thin, " +
+			"add a bucket with `lockstep remote add`, or lower copies=",
 	},
 	reason.CopiesTooLow: {
 		text: "the folder is set to copies={count}",
@@ -184,6 +185,13 @@ var messages = map[reason.Code]message{
 		text: "copying resumes when {nodes} are online",
 		one:  "copying resumes when {nodes} is online",
 	},
+	reason.KeepersSuspended: {text: "history is not copied while the folder is paused or halted on {nodes}"},
+	reason.KeepersGone: {
+		text: "{nodes} have been unavailable for three days, so their copies of history do not count",
+		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",
+		hint: "reconnect or resume what is unavailable, or add a node or a bucket",
+	},
+	reason.KeeperFailed: {text: "this node cannot store history: {detail}"},
 	reason.KeepersFull: {
 		text: "{nodes} have no room for history",
 		one:  "{nodes} has no room for history",

@@ -34,7 +34,7 @@ func (c Coverage) IsCache() bool { return c.tree != nil }
 func (c Coverage) Watermark() (reached id.Revision, atHead bool) {
 	r := meta.Replication{Head: c.replication.Head}
 	for _, k := range c.replication.Keepers {
-		r.Keepers = append(r.Keepers, meta.Keeper{Watermark: k.Watermark})
+		r.Keepers = append(r.Keepers, meta.Keeper{Watermark: k.Watermark, Gone: k.Gone})
 	}
 	reached = r.Durable(c.replication.Copies)
 	return reached, reached == r.Head
@@ -82,7 +82,7 @@ func (w *Workspace) PackBudget() int64 {
 	w.WithCoverage(func(c Coverage) {
 		ready := 0
 		for _, k := range c.replication.Keepers {
-			if k.Active && k.Willing() && !k.NoRoom && (k.Writer == w.Self || w.Online(k.Writer)) {
+			if k.Active && k.Willing() && !k.NoRoom && !k.Gone && (k.Writer == w.Self || w.Online(k.Writer)) {
 				ready++
 			}
 		}
