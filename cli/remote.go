@@ -61,15 +61,20 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 	return cmd
 }
 
+// readAWSEnvironment sets the credentials in r, and the settings that no flag has given.
+func (a *app) readAWSEnvironment(r *control.RemoteAddRequest) {
+	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
+	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
+	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
+}
+
 func runRemoteAdd(ctx context.Context, a *app, r control.RemoteAddRequest, keyFile string) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
 	// A daemon that runs as a service does not see the user's environment.
-	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
-	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
-	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
+	a.readAWSEnvironment(&r)
 	add := func(withKey bool) (res control.RemoteAddResult, err error) {
 		if withKey {
 			if r.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
@@ -86,6 +91,9 @@ func runRemoteAdd(ctx context.Context, a *app, r control.RemoteAddRequest, keyFi
 	}
 	if err != nil {
 		return err
+	}
+	if res.Versioned {
+		a.notice("this bucket keeps deleted objects, so retention and purge free nothing unless a lifecycle rule expires noncurrent versions")
 	}
 	if r.SessionToken != "" {
 		a.notice("these credentials are temporary; when they expire, run this command again with new ones")

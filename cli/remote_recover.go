@@ -31,8 +31,8 @@ command is interrupted, run it again.
 The recovery key is read from --key-file, $LOCKSTEP_RECOVERY_KEY or the
 terminal. Credentials are found as for "lockstep remote add".
 
-If the bucket is damaged, everything else is recovered, the lost versions are
-listed and the exit code is 5.
+If the bucket is damaged or an upload was unfinished, everything else is
+recovered, the lost versions are listed and the exit code is 5.
 
 To test a recovery while the cluster still exists, use --read-only.`,
 		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync`,
@@ -65,11 +65,8 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 	if o.To != "" && isBelow(o.To, o.Home) {
 		return badUsage("remote recover: --to must be outside the node's home directory %s", o.Home)
 	}
-	r := &o.Remote
-	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
-	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
-	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
-	if r.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
+	a.readAWSEnvironment(&o.Remote)
+	if o.Remote.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
 		return err
 	}
 	bar := a.progress("downloading")
@@ -84,7 +81,7 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 	if err != nil {
 		return err
 	}
-	if err := a.printRecovered(res); err != nil {
+	if err := a.printRecovered(res, o.ReadOnly); err != nil {
 		return err
 	}
 	switch {
@@ -124,7 +121,7 @@ func (a *app) writeRecoveredFiles(ctx context.Context, res node.RestoreResult) e
 	return cmp.Or(err, result)
 }
 
-func (a *app) printRecovered(res node.RestoreResult) error {
+func (a *app) printRecovered(res node.RestoreResult, readOnly bool) error {
 	if a.json {
 		return printJSON(a.Out, res)
 	}
@@ -142,6 +139,10 @@ func (a *app) printRecovered(res node.RestoreResult) error {
 	if more := res.Incomplete - uint64(len(res.Names)); more > 0 {
 		fmt.Fprintf(&b, "lost: %d more\n", more)
 	}
-	_, err := fmt.Fprintln(a.Out, b.String()+"next: run `lockstep up` to start syncing and to add other machines")
+	next := "next: run `lockstep up` to start syncing and to add other machines"
+	if readOnly {
+		next = "the bucket is unchanged; if this was a test, delete the folders and " + printable(res.Home)
+	}
+	_, err := fmt.Fprintln(a.Out, b.String()+next)
 	return err
 }

@@ -34,8 +34,8 @@ const maxLostNamed = 500
 // RecoverOptions configures Recover.
 type RecoverOptions struct {
 	Home string
-	// Remote has the bucket's location, credentials and recovery key. Its other fields are ignored.
-	Remote home.Remote
+	// Remote has the bucket's location, credentials and recovery key. Its name is ignored.
+	Remote control.RemoteAddRequest
 	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the bucket's writer.
 	Name, Listen, Advertise string
 	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
@@ -62,7 +62,7 @@ type recoveryNote struct {
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	h := home.Dir(o.Home)
 	var note recoveryNote
-	if _, err := os.Lstat(h.ConfigFile()); err != nil || home.ReadJSON(h.BucketRecoveryFile(), &note) != nil || note.URL != o.Remote.URL {
+	if _, err := os.Lstat(h.ConfigFile()); err != nil || home.ReadJSON(h.BucketRecoveryFile(), &note) != nil || note.URL != home.NewRemote(o.Remote).URL {
 		r := newRestoreJob(RestoreOptions{Home: o.Home, Name: o.Name, Listen: o.Listen, Advertise: o.Advertise})
 		r.maxNamed = maxLostNamed
 		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
@@ -87,6 +87,7 @@ func recoverError(url string, err error) error {
 		bucket.ErrUnreachable: "check --endpoint and the network, then run the command again",
 		bucket.ErrDenied:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only",
 		bucket.ErrNoBucket:    "check the URL and --endpoint",
+		bucket.ErrAhead:       "its cluster wrote it during the download; join that cluster, or add --read-only",
 		bucket.ErrNotFound:    "check the prefix",
 	} {
 		if errors.Is(err, cause) {
@@ -101,15 +102,13 @@ type bucketSource struct {
 	job     *restoreJob
 	opts    RecoverOptions
 	folders []home.PendingFolder
+	skipped []string // snapshot objects that could not be loaded
 }
 
 func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
-	r, remote := b.job, b.opts.Remote
-	access := bucket.Options{
-		Location:    bucket.Location{URL: remote.URL, Endpoint: remote.Endpoint, Region: remote.Region, Profile: remote.Profile},
-		Credentials: bucket.Credentials{AccessKey: remote.AccessKey, SecretKey: remote.SecretKey, SessionToken: remote.SessionToken},
-		Key:         remote.Key, Dir: s.path("index"), Fatal: s.fatal,
-	}
+	r, remote := b.job, home.NewRemote(b.opts.Remote)
+	access := remote.Access()
+	access.Dir, access.Fatal = s.path("index"), s.fatal
 	repo, err := bucket.Open(ctx, access)
 	if err != nil {
 		return err
@@ -138,14 +137,17 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 			return err
 		}
 		if !b.opts.ReadOnly { // before the download, which may take hours
-			if err := b.takeOver(ctx, v, access, repo.Owner(), ident); err != nil {
+			if err := b.checkTakeOver(ctx, v, access, repo.Owner(), ident); err != nil {
 				return err
 			}
 		}
 		if err := b.download(ctx, repo, s); err != nil {
 			return err
 		}
-		return s.checkVersions(ctx, v)
+		if err := s.checkVersions(ctx, v); err != nil || b.opts.ReadOnly {
+			return err
+		}
+		return b.takeOver(ctx, v, remote, repo.Owner())
 	})
 	if err != nil {
 		return err
@@ -173,7 +175,7 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	}
 	r.info = archive.Info{Created: snapshot.Created, Cluster: repo.Owner().Cluster, Node: archive.Member{Name: snapshot.Node}}
 	r.result.Created, r.result.Node, r.result.Alone = snapshot.Created, snapshot.Node, true
-	r.result.Corruption = append(r.result.Corruption, skipped...)
+	b.skipped, r.result.Corruption = skipped, append(r.result.Corruption, skipped...)
 	c, err := r.config()
 	if err != nil {
 		return nil, err
@@ -229,8 +231,8 @@ func (b *bucketSource) createRoot(name, former string) (string, error) {
 	return filepath.EvalSymlinks(root)
 }
 
-// takeOver makes the new node the bucket's writer, unless a member of the cluster answers.
-func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, access bucket.Options, owner bucket.Owner, ident *transport.Identity) error {
+// checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.
+func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access bucket.Options, owner bucket.Owner, ident *transport.Identity) error {
 	nodes, err := v.Nodes()
 	if err != nil {
 		return err
@@ -244,15 +246,18 @@ func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, access bucket
 	if a, _ := b.job.probeOnce(ctx, ident, members); len(a.answered) > 0 {
 		return fmt.Errorf("the cluster still exists (reachable: %s); join it with a token from `lockstep invite`, or add --read-only to test the recovery", strings.Join(a.answered, ", "))
 	}
-	c, err := v.Cluster()
-	if err != nil {
+	_, err = bucket.Claim(ctx, access, owner) // The owner stays the same.
+	return err
+}
+
+// takeOver makes the new node the bucket's writer, unless the bucket now has history that v lacks.
+func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.Remote, owner bucket.Owner) error {
+	access := remote.Access()
+	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
+	owner.Writer, owner.Skipped = rand.Text(), b.skipped
+	if _, err := bucket.Claim(ctx, access, owner); err != nil {
 		return err
 	}
-	owner.Writer, owner.Recoveries = rand.Text(), max(owner.Recoveries, c.Recoveries+1)
-	if owner, err = bucket.Claim(ctx, access, owner); err != nil {
-		return err
-	}
-	remote := b.opts.Remote
 	remote.ID, remote.Name, remote.Writer = owner.ID, owner.Name, owner.Writer
 	return b.job.home.SaveRemotes([]home.Remote{remote})
 }

@@ -181,7 +181,7 @@ func (s *staging) checkVersions(ctx context.Context, v *meta.View) error {
 func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Version) error {
 	files, complete := 0, true
 	for _, e := range []meta.Entry{x.Entry, x.Lost} {
-		if e.Kind != meta.File {
+		if e.Kind != meta.File || x.Purged {
 			continue
 		}
 		files++

@@ -40,6 +40,7 @@ func TestRepository(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"round trip": testRoundTrip, "access": testAccess, "takeover": testTakeover, "failed upload": testFailedUpload,
 		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect,
+		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &fixture{T: t, ctx: t.Context(), server: server}
@@ -205,7 +206,7 @@ func testRoundTrip(f *fixture) {
 	}
 	f.rebuild()
 	f.must(f.store(all...))
-	if report, err := f.r.Verify(f.ctx, true); err != nil || report.Packs != 2 || len(report.Corrupt) > 0 {
+	if report, err := f.r.Verify(f.ctx, true); err != nil || len(f.objects(packDir)) != 2 || len(report) > 0 {
 		f.Errorf("Verify = %+v, %v; want two intact packs", report, err)
 	}
 	f.read(all, 0, 0)
@@ -237,6 +238,7 @@ func testAccess(f *fixture) {
 		{ErrWrongKey, func(o *Options) { o.Key = f.newKey() }},
 		{ErrWrongKey, func(o *Options) { o.Key = o.Key[:70] }},
 		{ErrDenied, func(o *Options) { o.Credentials.SecretKey = "wrong" }},
+		{ErrProfile, func(o *Options) { o.Credentials, o.Location.Profile = Credentials{}, "mistyped" }},
 		{ErrNotFound, func(o *Options) { o.Location.URL += "-other" }},
 		{ErrNoBucket, func(o *Options) { o.Location.URL = "s3://absent" }},
 		{ErrUnreachable, func(o *Options) {
@@ -255,24 +257,63 @@ func testAccess(f *fixture) {
 	o := f.opts
 	o.Location.URL = "s3://created"
 	f.must(Create(f.ctx, o, Owner{}))
+	f.must(f.server.Client.EnableVersioning(f.ctx, "created"))
+	if !Versioned(f.ctx, o) || Versioned(f.ctx, f.opts) {
+		f.Error("versioning was not detected correctly")
+	}
 }
 
 func testTakeover(f *fixture) {
 	all := blobs(2)
 	f.must(f.store(all[0]))
-	if owner, err := Claim(f.ctx, f.opts, Owner{Writer: "second", Recoveries: 1}); err != nil || owner.ID != f.r.Owner().ID {
+	if owner, err := Claim(f.ctx, f.opts, Owner{Writer: "second"}); err != nil || owner.ID != f.r.Owner().ID {
 		f.Fatalf("Claim = %+v, %v", owner, err)
 	}
 	before := f.objects("")
-	for _, stranger := range []Owner{{Writer: "first"}, {Cluster: id.Cluster{1}, Recoveries: 1}} {
-		_, err := Claim(f.ctx, f.opts, stranger)
-		f.is(err, ErrOtherCluster)
-	}
+	_, err := Claim(f.ctx, f.opts, Owner{Cluster: id.Cluster{1}})
+	f.is(err, ErrOtherCluster)
 	f.is(f.collect(true), ErrNotOwner)
 	f.is(f.r.Snapshot(f.ctx, f.table(), Info{}), ErrNotOwner)
 	f.is(f.store(all[1]), ErrNotOwner)
 	if !maps.EqualFunc(before, f.objects(""), bytes.Equal) {
 		f.Error("the former writer changed the bucket")
+	}
+}
+
+func testOutdatedWriter(f *fixture) {
+	f.opts.CheckHeads = func(context.Context, Heads) error { return ErrAhead }
+	f.reopen()
+	f.must(f.r.Snapshot(f.ctx, f.table(), Info{})) // An empty bucket accepts any history.
+	f.is(f.r.Snapshot(f.ctx, f.table(), Info{}), ErrAhead)
+	f.is(f.collect(true), ErrAhead)
+	_, err := Claim(f.ctx, f.opts, Owner{})
+	f.is(err, ErrAhead)
+	names, err := f.r.client.snapshotNames(f.ctx)
+	f.must(err)
+	_, err = Claim(f.ctx, f.opts, Owner{Skipped: names})
+	f.must(err)
+	f.reopen()
+}
+
+func testFailedDeletion(f *fixture) {
+	f.must(failpoint.Arm("bucket/remove=error"))
+	for range 4 {
+		f.must(f.r.Snapshot(f.ctx, f.table(), Info{}))
+	}
+	f.is(f.collect(false), failpoint.ErrInjected)
+	failpoint.Reset()
+	f.must(f.collect(false))
+	if n := len(f.objects(snapshotDir)); n != 4 {
+		f.Errorf("got %d objects, want two copies of two snapshots", n)
+	}
+}
+
+func testChecksum(f *fixture) {
+	data := blobs(1)[0]
+	last := data[len(data)-1]
+	f.r.client.throttle = func(context.Context, int) error { data[len(data)-1] = ^last; return nil }
+	if f.r.client.put(f.ctx, "damaged", data) == nil {
+		f.Error("the server accepted data that changed during the upload")
 	}
 }
 
@@ -311,14 +352,14 @@ func testDamage(f *fixture) {
 			previous = b
 		}
 		generation := f.r.Generation()
-		if report, err := f.r.Verify(f.ctx, c.full); err != nil || len(report.Corrupt) != 1 || f.r.Generation() == generation {
+		if report, err := f.r.Verify(f.ctx, c.full); err != nil || len(report) != 1 || f.r.Generation() == generation {
 			f.Fatalf("Verify = %+v, %v; want one corrupt object and a new generation", report, err)
 		}
 		f.read(all, 1, c.most)
 		f.must(f.store(all...))
 		f.must(f.collect(false, all...))
 		f.rebuild()
-		if report, err := f.r.Verify(f.ctx, true); err != nil || len(report.Corrupt) > 0 {
+		if report, err := f.r.Verify(f.ctx, true); err != nil || len(report) > 0 {
 			f.Fatalf("Verify after the repair = %+v, %v", report, err)
 		}
 		f.read(all, 0, 0)

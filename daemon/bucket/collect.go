@@ -53,10 +53,14 @@ func obsolete(packs map[packID]*packUse, exhaustive bool) (chosen []packID) {
 //
 // mark must call keep for every file to retain, from one goroutine. That includes the files in the
 // newest snapshot, and those for which the caller relies on an earlier Has or Put. keep returns
-// chunks.ErrMissing for an unreadable manifest. If mark returns an error, nothing is deleted.
+// chunks.ErrMissing for an unreadable manifest. If mark returns an error, no pack is deleted.
 func (r *Repository) Collect(ctx context.Context, exhaustive bool, mark func(keep func(chunks.File) error) error) (freed int64, err error) {
 	err = r.write(ctx, func() error {
 		if err := r.client.checkOwner(ctx); err != nil {
+			return err
+		}
+		snapshots, err := r.client.checkHeads(ctx, r.owner)
+		if err != nil {
 			return err
 		}
 		if _, err := r.refresh(ctx); err != nil {
@@ -67,10 +71,10 @@ func (r *Repository) Collect(ctx context.Context, exhaustive bool, mark func(kee
 		for p, row := range r.index.list() {
 			c.packs[p] = &packUse{packRow: row, live: make([]bool, row.Records)}
 		}
-		if err := mark(func(f chunks.File) error { return r.Walk(ctx, f, c.mark) }); err != nil {
+		if err := c.markSnapshots(ctx, snapshots, exhaustive); err != nil {
 			return err
 		}
-		if err := c.markSnapshots(ctx, exhaustive); err != nil {
+		if err := mark(func(f chunks.File) error { return r.Walk(ctx, f, c.mark) }); err != nil {
 			return err
 		}
 		return c.replace(ctx, obsolete(c.packs, exhaustive))
@@ -95,11 +99,8 @@ func (c *collection) mark(o Object, _ int) error {
 	return err
 }
 
-func (c *collection) markSnapshots(ctx context.Context, onlyNewest bool) error {
-	names, err := c.r.client.snapshotNames(ctx)
-	if err != nil {
-		return err
-	}
+// markSnapshots keeps the newest two snapshots in names, or only one, and deletes the older ones.
+func (c *collection) markSnapshots(ctx context.Context, names []string, onlyNewest bool) error {
 	for i, name := range names {
 		d, err := c.r.client.readDocument(ctx, name)
 		if errors.Is(err, ErrCorrupt) {
@@ -113,7 +114,7 @@ func (c *collection) markSnapshots(ctx context.Context, onlyNewest bool) error {
 				return err
 			}
 		}
-		if onlyNewest {
+		if onlyNewest || i >= len(copySuffixes) {
 			return c.r.client.removeOlder(ctx, names[i:])
 		}
 	}

@@ -25,9 +25,8 @@ type Owner struct {
 	ID      id.Node    `json:"id"`   // the bucket's ID as a keeper
 	Name    string     `json:"name"` // the remote's name
 	Cluster id.Cluster `json:"cluster"`
-	// Recoveries is the cluster's number of recoveries. It tells a recovered cluster from the
-	// members that it has left behind.
-	Recoveries uint64 `json:"recoveries"`
+	// Skipped names the snapshot objects that the writer could not load when it was recovered.
+	Skipped []string `json:"skipped,omitempty"`
 	// Writer is a random token that the writing node stores.
 	Writer string `json:"writer"`
 }
@@ -151,8 +150,8 @@ func Create(ctx context.Context, o Options, owner Owner) error {
 }
 
 // Claim makes owner.Writer the writer of an existing repository and returns the new record, in which
-// the ID is unchanged. It returns ErrOtherCluster if the repository belongs to another cluster, or
-// to a later recovery of this one. It does not use o.Dir.
+// the ID is unchanged. It returns ErrOtherCluster if the repository belongs to another cluster.
+// It does not use o.Dir.
 func Claim(ctx context.Context, o Options, owner Owner) (Owner, error) {
 	c, err := newClient(o)
 	if err != nil {
@@ -163,8 +162,11 @@ func Claim(ctx context.Context, o Options, owner Owner) (Owner, error) {
 	if err != nil {
 		return Owner{}, err
 	}
-	if old.Cluster != owner.Cluster || old.Recoveries > owner.Recoveries {
+	if old.Cluster != owner.Cluster {
 		return Owner{}, ErrOtherCluster
+	}
+	if _, err := c.checkHeads(ctx, owner); err != nil {
+		return Owner{}, err
 	}
 	owner.ID = old.ID
 	return owner, c.writeDocument(ctx, document{Object: ownerName, Owner: owner})

@@ -230,17 +230,11 @@ func (r *Repository) Export(ctx context.Context, emit func(records []byte) error
 	return corrupt, err
 }
 
-// Report is the result of Verify.
-type Report struct {
-	Packs   int
-	Bytes   int64    // total size of the packs
-	Corrupt []string // sorted names of the missing and corrupt objects, relative to the prefix
-}
-
 // Verify checks that this node is the writer, that its last snapshot object is intact and that every
 // pack exists with the right size. If full is set, it also downloads and authenticates every pack.
-// Afterwards Has is false for whatever was lost; see Generation.
-func (r *Repository) Verify(ctx context.Context, full bool) (Report, error) {
+// Afterwards Has is false for whatever was lost; see Generation. It returns the sorted names of the
+// missing and corrupt objects, relative to the prefix.
+func (r *Repository) Verify(ctx context.Context, full bool) ([]string, error) {
 	var lost, corrupt []string
 	err := r.write(ctx, func() (err error) {
 		if err = r.client.checkOwner(ctx); err == nil {
@@ -253,5 +247,5 @@ func (r *Repository) Verify(ctx context.Context, full bool) (Report, error) {
 	}
 	lost = append(lost, corrupt...)
 	slices.Sort(lost)
-	return Report{Packs: len(r.index.list()), Bytes: r.Bytes(), Corrupt: slices.Compact(lost)}, err
+	return slices.Compact(lost), err
 }

@@ -27,6 +27,9 @@ type Options struct {
 	Key string
 	// Writer must equal Owner.Writer, or writes fail with ErrNotOwner. Reads do not need it.
 	Writer string
+	// CheckHeads, if set, receives the heads in the newest snapshot. Its error stops Open, Claim,
+	// Snapshot and Collect, so that an outdated writer cannot replace newer history.
+	CheckHeads func(context.Context, Heads) error
 	// Dir is reserved for the local index, which is rebuilt if it is absent or corrupt.
 	Dir string
 	// Local, if set, is where Walk and Collect look for manifest nodes first.
@@ -74,6 +77,9 @@ func open(ctx context.Context, o Options) (*Repository, error) {
 	}
 	r := &Repository{client: c, local: o.Local, writing: semaphore.NewWeighted(1)}
 	if r.owner, _, err = c.readOwner(ctx); err == nil {
+		_, err = c.checkHeads(ctx, r.owner)
+	}
+	if err == nil {
 		r.index, err = openIndex(o)
 	}
 	if err != nil {

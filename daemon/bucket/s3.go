@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +21,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
 // Errors that the functions of this package wrap.
@@ -26,12 +30,14 @@ var (
 	ErrWrongKey     = errors.New("wrong recovery key")
 	ErrUnreachable  = errors.New("the S3 server is unreachable")
 	ErrDenied       = errors.New("the S3 server denied access")
+	ErrProfile      = errors.New("cannot load the AWS profile")
 	ErrCorrupt      = errors.New("the object is missing or corrupt")
 	ErrNoBucket     = errors.New("the bucket does not exist")
 	ErrNotFound     = errors.New("there is no Lockstep data at this prefix")
 	ErrExists       = errors.New("the prefix is not empty")
 	ErrNotOwner     = errors.New("another node has taken over this bucket")
 	ErrOtherCluster = errors.New("the bucket belongs to another cluster")
+	ErrAhead        = errors.New("the bucket has history that this cluster lacks")
 
 	errAbsent = fmt.Errorf("%w: it does not exist", ErrCorrupt)
 )
@@ -86,16 +92,20 @@ type Credentials struct {
 	SessionToken string `json:"session_token,omitempty"`
 }
 
-func (c Credentials) source(profile string) *credentials.Credentials {
+func (c Credentials) source(profile string) (*credentials.Credentials, error) {
 	switch {
 	case c.AccessKey != "":
-		return credentials.NewStaticV4(c.AccessKey, c.SecretKey, c.SessionToken)
+		return credentials.NewStaticV4(c.AccessKey, c.SecretKey, c.SessionToken), nil
 	case profile != "":
-		return credentials.NewChainCredentials([]credentials.Provider{&credentials.FileAWSCredentials{Profile: profile}})
+		source := credentials.NewFileAWSCredentials("", profile)
+		if _, err := source.GetWithContext(nil); err != nil {
+			return nil, fmt.Errorf("%w %q: %w", ErrProfile, profile, err)
+		}
+		return source, nil
 	}
 	return credentials.NewChainCredentials([]credentials.Provider{
 		&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{Client: &http.Client{Timeout: 3 * time.Second}},
-	})
+	}), nil
 }
 
 // NewKey returns a new recovery key, which is an age identity.
@@ -114,6 +124,7 @@ type client struct {
 	bucket, prefix string
 	key            *age.X25519Identity
 	writer         string
+	accept         func(context.Context, Heads) error
 	throttle       func(context.Context, int) error
 }
 
@@ -122,7 +133,7 @@ func newClient(o Options) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{bucket: bucket, prefix: prefix, writer: o.Writer, throttle: o.Throttle}
+	c := &client{bucket: bucket, prefix: prefix, writer: o.Writer, accept: o.CheckHeads, throttle: o.Throttle}
 	if c.key, err = age.ParseX25519Identity(strings.ToUpper(strings.TrimSpace(o.Key))); err != nil {
 		return nil, fmt.Errorf("%w: it is mistyped or incomplete (a key has 74 characters and starts with AGE-SECRET-KEY-1)", ErrWrongKey)
 	}
@@ -137,13 +148,28 @@ func newClient(o Options) (*client, error) {
 		}
 		return stallConn{conn, cmp.Or(o.stallTimeout, stallTimeout)}, nil
 	}
+	source, err := o.Credentials.source(o.Location.Profile)
+	if err != nil {
+		return nil, err
+	}
 	c.s3, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: o.Credentials.source(o.Location.Profile), Secure: secure, Transport: c.transport, Region: o.Location.Region, MaxRetries: attempts,
+		Creds: source, Secure: secure, Transport: c.transport, Region: o.Location.Region, MaxRetries: attempts,
 	})
 	return c, err
 }
 
 func (c *client) close() { c.transport.CloseIdleConnections() }
+
+// Versioned reports whether the server says that it keeps deleted objects. It returns false on any error.
+func Versioned(ctx context.Context, o Options) bool {
+	c, err := newClient(o)
+	if err != nil {
+		return false
+	}
+	defer c.close()
+	versioning, err := c.s3.GetBucketVersioning(ctx, c.bucket)
+	return err == nil && versioning.Enabled()
+}
 
 // stallConn fails when nothing is transferred in either direction. Unlike a time limit per request,
 // this works on links of any speed.
@@ -184,13 +210,15 @@ func classify(ctx context.Context, err error) error {
 	return fmt.Errorf("the S3 server rejected a request: %w", err)
 }
 
-// put uploads ciphertext. It does not hash the payload, which age already authenticates.
+// put uploads ciphertext. The checksum makes the server reject an upload that was damaged in transit.
 func (c *client) put(ctx context.Context, name string, data []byte) error {
 	var body io.ReadSeeker = bytes.NewReader(data)
 	if c.throttle != nil {
 		body = throttled{body, func(n int) error { return c.throttle(ctx, n) }}
 	}
-	_, err := c.s3.PutObject(ctx, c.bucket, c.prefix+name, body, int64(len(data)), "", "", minio.PutObjectOptions{DisableContentSha256: true})
+	sum := md5.Sum(data)
+	_, err := c.s3.PutObject(ctx, c.bucket, c.prefix+name, body, int64(len(data)), base64.StdEncoding.EncodeToString(sum[:]), "",
+		minio.PutObjectOptions{DisableContentSha256: true})
 	return classify(ctx, err)
 }
 
@@ -206,7 +234,7 @@ func (t throttled) Read(p []byte) (int, error) {
 
 // remove deletes an object, provided that this node is still the writer.
 func (c *client) remove(ctx context.Context, name string) error {
-	if err := c.checkOwner(ctx); err != nil {
+	if err := errors.Join(failpoint.Hit("bucket/remove"), c.checkOwner(ctx)); err != nil {
 		return err
 	}
 	return classify(ctx, c.s3.RemoveObject(ctx, c.bucket, c.prefix+name, minio.RemoveObjectOptions{}))

@@ -28,10 +28,11 @@ var (
 	copySuffixes = []string{".a", ".b"}
 )
 
-// Info describes the node that wrote a snapshot.
+// Info describes the node that wrote a snapshot, and its history.
 type Info struct {
 	Node  string            `json:"node"`  // its name
 	Paths map[string]string `json:"paths"` // its root directories, by folder name
+	Heads Heads             `json:"heads"`
 }
 
 // Snapshot describes a copy of the cluster's metadata.
@@ -70,8 +71,8 @@ func (c *client) removeOlder(ctx context.Context, names []string) error {
 }
 
 // Snapshot flushes the buffered objects and then stores v. It reads all of v but uploads only the
-// parts that have changed. It keeps the previous snapshot and deletes older ones. The caller should
-// first Put the content of every version in v, since a recovery can bring back only that.
+// parts that have changed. It keeps the previous snapshot and tries to delete older ones. A recovery
+// brings back those versions in v whose content has been flushed, before or after this call.
 func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error {
 	return r.write(ctx, func() (err error) {
 		s := Snapshot{Info: info, Created: time.Now().UTC()}
@@ -81,7 +82,7 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		if err := r.uploader.flush(ctx); err != nil {
 			return err
 		}
-		older, err := r.client.snapshotNames(ctx)
+		older, err := r.client.checkHeads(ctx, r.owner)
 		if err != nil {
 			return err
 		}
@@ -101,7 +102,8 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		if err := r.index.set(keySnapshot, name, false); err != nil {
 			return err
 		}
-		return r.client.removeOlder(ctx, older)
+		_ = r.client.removeOlder(ctx, older) // Collect tries again and reports a failure.
+		return nil
 	})
 }
 

@@ -38,6 +38,8 @@ type RemoteAddResult struct {
 	URL  string `json:"url"`
 	// Action is "created", "attached" or "updated".
 	Action string `json:"action"`
+	// Versioned is true if the server is known to keep deleted objects.
+	Versioned bool `json:"versioned,omitempty"`
 	// Key is set only if the request generated it.
 	Key string `json:"recovery_key,omitempty"`
 }

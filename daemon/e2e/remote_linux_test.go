@@ -189,6 +189,19 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	r.run(a, "remote", "rm", "offsite")
 	r.commit(b, "later", 2, 1000)
 	r.run(b, "wait", folderName, "--copies", "2")
+
+	// A save that is queued without a quorum is in no bucket.
+	r.await(b, "")
+	must(t, a.Stop(r.ctx))
+	writeFile(t, b, "queued", []byte("offline"))
+	must(t, harness.Until(r.ctx, "the remote to be behind", func() error {
+		if list := decode[[]control.Remote](t, r.run(b, "remote", "ls", "--json")); list[0].State != control.RemoteBehind {
+			return fmt.Errorf("%+v", list)
+		}
+		return nil
+	}))
+	must(t, a.Start(r.ctx))
+	r.run(b, "wait", folderName)
 	r.run(b, "remote", "rm", "offsite")
 	if _, now := r.objects(); now < len(content) || now > size+1<<20 {
 		t.Errorf("the bucket had %d bytes, and has %d after the takeover and removal", size, now)
@@ -296,7 +309,7 @@ func TestRemoteCorruptionAndCollection(t *testing.T) {
 	r.commit(a, "file", 1, 4*mib)
 	r.commit(a, "file", 2, 2*mib)
 	r.commit(a, "secret", 3, mib/2) // too small for an ordinary collection to rewrite its pack
-	r.add(a, "created")
+	key := r.add(a, "created")
 	checkSize(6*mib + mib/2)
 	corruptLargest()
 	if out := r.run(a, "verify", "--repair"); !strings.Contains(out, "repaired remote offsite") {
@@ -312,6 +325,7 @@ func TestRemoteCorruptionAndCollection(t *testing.T) {
 	r.run(a, "wait", folderName)
 	r.run(a, "purge", folderName+":secret", "--yes")
 	checkSize(2 * mib)
+	r.recoverNode(key, 0, nil, "--read-only") // A purged version is not lost.
 
 	// A bucket that has been emptied is no copy, until it is added again.
 	all, _ := r.objects()
@@ -338,4 +352,103 @@ func TestRemoteCorruptionAndCollection(t *testing.T) {
 	if out := lockstep(t, r.ctx, a, 5, "verify", folderName).Stdout; !strings.Contains(out, folderName+":file@") {
 		t.Errorf("verify does not name the lost version: %s", out)
 	}
+}
+
+// recoverNode runs `remote recover` on a new machine, and checks its exit code.
+func (r *remoteTest) recoverNode(key string, code int, env []string, flags ...string) *harness.Node {
+	r.t.Helper()
+	n, err := newCluster(r.t, func(o *harness.Options) { o.Direct = true }).NewNode("a")
+	must(r.t, err)
+	args := []string{"--home", n.Home, "remote", "recover", r.s3.URL("p") + "/", "--endpoint", r.s3.Endpoint, "--to", n.Tree, "--listen", "127.0.0.1:0"}
+	cmd := exec.CommandContext(r.ctx, binary, append(args, flags...)...)
+	cmd.Env = slices.Concat(r.s3.Env(), env, []string{"LOCKSTEP_RECOVERY_KEY=" + key})
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code {
+		r.t.Fatalf("remote recover: %v, want exit code %d: %s", err, code, out)
+	}
+	n.Tree = filepath.Join(n.Tree, folderName)
+	return n
+}
+
+func TestRemoteKeepsNewerHistory(t *testing.T) {
+	r := newRemoteTest(t, 1)
+	a := r.Nodes[0]
+	r.commit(a, "file", 1, 1000)
+	key := r.add(a, "created")
+	r.await(a, "")
+
+	t.Log("a failed recovery leaves the bucket to its writer")
+	must(t, a.Stop(r.ctx))
+	r.recoverNode(key, -1, []string{"LOCKSTEP_FAILPOINTS=chunks.pack.written=kill"})
+	must(t, a.Start(r.ctx))
+	r.run(a, "verify")
+
+	t.Log("the cluster reclaims a bucket whose history has not changed")
+	must(t, a.Stop(r.ctx))
+	other := r.recoverNode(key, 0, nil)
+	must(t, a.Start(r.ctx))
+	r.await(a, reason.RemoteTakenOver)
+	r.add(a, "updated")
+	r.run(a, "wait", folderName, "--copies", "2")
+
+	t.Log("a writer that was reverted changes nothing")
+	must(t, a.Stop(r.ctx))
+	image := filepath.Join(t.TempDir(), "home")
+	copyDir(t, a.Home, image)
+	must(t, a.Start(r.ctx))
+	r.commit(a, "newer", 2, 1000)
+	r.run(a, "wait", folderName, "--copies", "2")
+	must(t, errors.Join(a.Stop(r.ctx), os.Remove(treePath(a, "newer")), os.RemoveAll(a.Home), os.Rename(image, a.Home)))
+	before, _ := r.objects()
+	must(t, a.Start(r.ctx))
+	r.commit(a, "diverged", 3, 1000)
+	runGC(t, r.ctx, a)
+	r.await(a, reason.RemoteAhead)
+	r.add(a, "history that this cluster lacks")
+	must(t, errors.Join(a.Stop(r.ctx), other.Start(r.ctx)))
+	r.add(other, "history that this cluster lacks")
+	if after, _ := r.objects(); !maps.EqualFunc(before, after, bytes.Equal) {
+		t.Error("an outdated cluster changed the bucket")
+	}
+}
+
+func TestRemoteSnapshotDuringBacklog(t *testing.T) {
+	r := newRemoteTest(t, 1)
+	a := r.Nodes[0]
+	old := r.commit(a, "file", 1, 1000)
+	r.run(a, "tag", "old", folderName)
+	key := r.add(a, "created")
+	r.await(a, "")
+	// interrupt replaces the file with a large one, and kills the writer after its next snapshot.
+	interrupt := func(seed byte) {
+		r.run(a, "remote", "rm", "offsite", "--force")
+		r.commit(a, "file", seed, 40<<20)
+		runGC(t, r.ctx, a)
+		restartAll(t, r.ctx, r.Cluster, "LOCKSTEP_FAILPOINTS=bucket/snapshot=kill@2")
+		r.run(a, "folder", "pause", folderName) // Only the snapshot uploads.
+		r.add(a, "attached", "LOCKSTEP_RECOVERY_KEY="+key)
+		must(t, errors.Join(waitExit(r.ctx, a), a.Kill()))
+	}
+	interrupt(2)
+	n := r.recoverNode(key, 5, nil, "--read-only")
+	must(t, n.Start(r.ctx))
+	if r.run(n, "cat", folderName+":file@old") != old {
+		t.Error("the older version was not recovered")
+	}
+	must(t, errors.Join(n.Stop(r.ctx), a.Start(r.ctx)))
+	r.run(a, "folder", "resume", folderName)
+	r.run(a, "wait", folderName, "--copies", "2")
+
+	t.Log("retention keeps the newest revision that the bucket has")
+	stored := r.commit(a, "small", 4, 1000)
+	r.run(a, "wait", folderName, "--copies", "2")
+	must(t, r.s3.Process.Signal(syscall.SIGSTOP))
+	current := r.commit(a, "small", 5, 1000)
+	r.run(a, "folder", "set", folderName, "retention=last=1")
+	runGC(t, r.ctx, a)
+	checkVersions(t, r.ctx, a, "small", current, stored)
+	must(t, r.s3.Process.Signal(syscall.SIGCONT))
+
+	t.Log("a snapshot waits for a version whose predecessor was pruned")
+	interrupt(3)
+	r.recoverNode(key, 0, nil, "--read-only")
 }

@@ -128,6 +128,15 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	for _, t := range tags {
 		h.Pins, tagged[t.Revision] = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name}), true
 	}
+	keepers, err := v.Keepers(f)
+	if err != nil {
+		return err
+	}
+	for _, k := range keepers { // A recovery needs this revision until the bucket has a later one.
+		if rev := k.Complete(); k.IsBucket() && rev > 0 && rev < head {
+			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in remote " + k.Name})
+		}
+	}
 	pinned, err := v.ProtectedRevisions(f)
 	slices.Sort(pinned)
 	for _, rev := range slices.Compact(pinned) {

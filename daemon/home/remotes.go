@@ -1,6 +1,12 @@
 package home
 
-import "github.com/lockstep-sync/lockstep/internal/id"
+import (
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
 
 // Remote is a bucket that this node writes. It holds secrets, and must not leave the home.
 type Remote struct {
@@ -18,6 +24,23 @@ type Remote struct {
 	AccessKey    string `json:"access_key,omitempty"`
 	SecretKey    string `json:"secret_key,omitempty"`
 	SessionToken string `json:"session_token,omitempty"`
+}
+
+// NewRemote returns the remote that r describes, with its URL and key normalized. It has no ID or Writer yet.
+func NewRemote(r control.RemoteAddRequest) Remote {
+	return Remote{
+		Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile,
+		Key: strings.ToUpper(strings.TrimSpace(r.Key)), AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken,
+	}
+}
+
+// Access returns the options that locate and unlock the bucket.
+func (r Remote) Access() bucket.Options {
+	return bucket.Options{
+		Location:    bucket.Location{URL: r.URL, Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile},
+		Credentials: bucket.Credentials{AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken},
+		Key:         r.Key, Writer: r.Writer,
+	}
 }
 
 // RemotesFile is remotes.json, which lists the buckets that this node writes.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -43,8 +42,8 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 	}
 }
 
-// catchUp waits until this node has all committed metadata.
-func (s *Service) catchUp(ctx context.Context, action string) error {
+// awaitMetadata waits until this node has all committed metadata.
+func (s *Service) awaitMetadata(ctx context.Context, action string) error {
 	err := s.opts.Quorum.WaitLeader(ctx)
 	if err == nil {
 		err = s.opts.Quorum.Barrier(ctx)
@@ -82,10 +81,7 @@ func (s *Service) replace(run context.Context, old *remote, add ...home.Remote) 
 
 // RemoteAdd implements control.Service.
 func (s *Service) RemoteAdd(ctx context.Context, req control.RemoteAddRequest) (res control.RemoteAddResult, err error) {
-	c := home.Remote{
-		Name: req.Name, URL: strings.TrimSuffix(req.URL, "/"), Endpoint: req.Endpoint, Region: req.Region, Profile: req.Profile,
-		Key: strings.ToUpper(strings.TrimSpace(req.Key)), AccessKey: req.AccessKey, SecretKey: req.SecretKey, SessionToken: req.SessionToken,
-	}
+	c := home.NewRemote(req)
 	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
 		return res, control.Errorf(control.CodeUsage, "add remote: %w", err)
 	}
@@ -101,6 +97,7 @@ func (s *Service) RemoteAdd(ctx context.Context, req control.RemoteAddRequest) (
 		if res.Action, err = s.connect(ctx, &c, old); err != nil {
 			return connectError(c, err)
 		}
+		res.Versioned = bucket.Versioned(ctx, s.bucketOptions(c))
 		if res.Action == "created" {
 			res.Key = c.Key
 		}
@@ -120,22 +117,18 @@ func (s *Service) checkAdd(ctx context.Context, c home.Remote, old *remote) erro
 	case len(s.all()) >= peers.MaxRemotes:
 		return control.Errorf(control.CodeFailed, "a node can write at most %d remotes", peers.MaxRemotes).WithHint("add this one on another node")
 	}
-	return s.catchUp(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
+	return s.awaitMetadata(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
 }
 
 // connect makes this node the bucket's writer, which also checks that it can read and write there.
 // It completes c and returns a control.RemoteAddResult.Action.
 func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (action string, err error) {
-	cluster, err := view(s, (*meta.View).Cluster)
-	if err != nil {
-		return "", err
-	}
 	action, c.ID, c.Writer = "attached", id.Node(id.Sum([]byte(rand.Text()))), rand.Text()
 	if old != nil {
 		action, c.ID, c.Writer = "updated", old.ID, old.Writer
 		c.Key, c.Endpoint, c.Region = old.Key, cmp.Or(c.Endpoint, old.Endpoint), cmp.Or(c.Region, old.Region)
 	}
-	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: cluster.ID, Recoveries: cluster.Recoveries, Writer: c.Writer}
+	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer}
 	if c.Key == "" {
 		if c.Key, err = bucket.NewKey(); err != nil {
 			return "", err
@@ -160,6 +153,8 @@ func connectError(c home.Remote, err error) error {
 		return control.NewError(control.CodeFailed, reason.New(reason.RemoteInUse))
 	case errors.Is(err, bucket.ErrOtherCluster):
 		return e.WithHint("choose another prefix, or recover that cluster with `lockstep remote recover`")
+	case errors.Is(err, bucket.ErrProfile):
+		return e.WithHint("check AWS_PROFILE and the ~/.aws files of the daemon's user")
 	case code == reason.RemoteGone:
 		return e.WithHint("check the URL, and give a recovery key only for a prefix that is already in use")
 	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:
@@ -179,7 +174,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequ
 				WithHint("run the command on the writer that `lockstep remote ls` shows")
 		}
 		res.Name, res.URL = r.Name, r.URL
-		err := s.catchUp(ctx, action)
+		err := s.awaitMetadata(ctx, action)
 		if err == nil && !req.Force {
 			err = r.handOver(ctx)
 		}
@@ -187,7 +182,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequ
 			return err
 		}
 		r.stop()
-		if err = s.catchUp(ctx, action); err == nil { // An offer may still have been queued.
+		if err = s.awaitMetadata(ctx, action); err == nil { // An offer may still have been queued.
 			err = s.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns)
 		}
 		if err == nil {

@@ -113,8 +113,8 @@ func (r *remote) setFailure(err error) {
 // owns matches this bucket's records, unless another node has taken them over.
 func (r *remote) owns(k meta.Keeper) bool { return k.ID == r.ID && k.Writer == r.s.self }
 
-// lost matches the records of this bucket that another node writes.
-func (r *remote) lost(k meta.Keeper) bool { return k.ID == r.ID && k.Writer != r.s.self }
+// takenOver matches the records of this bucket that another node writes.
+func (r *remote) takenOver(k meta.Keeper) bool { return k.ID == r.ID && k.Writer != r.s.self }
 
 // void resets the watermarks, unless they already refer to the given generation.
 func (r *remote) void(ctx context.Context, generation string) error {
@@ -143,7 +143,7 @@ func (r *remote) start(ctx context.Context) {
 				return
 			}
 			// If one of these changes fails, the next round repeats it.
-			if r.setFailure(err); isGone(err) {
+			if r.setFailure(err); isGone(err) || errors.Is(err, bucket.ErrAhead) {
 				_ = r.void(ctx, "gone")
 			} else if errors.Is(err, bucket.ErrNotOwner) && r.s.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns) == nil {
 				return
@@ -184,7 +184,7 @@ func (r *remote) runSession(ctx context.Context) error {
 	r.setFailure(nil)
 	r.setTried()
 
-	if err = r.s.change(x.ctx, meta.KeeperClaim, meta.Keeper{}, r.lost); err == nil {
+	if err = r.s.change(x.ctx, meta.KeeperClaim, meta.Keeper{}, r.takenOver); err == nil {
 		err = r.void(x.ctx, repo.Generation())
 	}
 	if err == nil {
@@ -236,7 +236,7 @@ func (x *session) observe(ctx context.Context, err error) error {
 	}
 	x.r.setFailure(err)
 	signal(x.wakeMaintain)
-	if isGone(err) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, kv.ErrCorrupt) {
+	if isGone(err) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, bucket.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
 		x.end(err)
 	}
 	return err
@@ -272,7 +272,7 @@ func (x *session) loop(wake chan struct{}, step func(context.Context) error) {
 // checkRecords keeps the keeper records truthful. It never waits for the bucket.
 func (x *session) checkRecords(ctx context.Context) error {
 	all, err := view(x.r.s, foldersOf)
-	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Keepers, x.r.lost) }) {
+	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Keepers, x.r.takenOver) }) {
 		x.end(errClaimed)
 	}
 	generation := x.repo.Generation()

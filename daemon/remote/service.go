@@ -151,10 +151,24 @@ func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper,
 }
 
 func (s *Service) bucketOptions(c home.Remote) bucket.Options {
-	return bucket.Options{
-		Location:    bucket.Location{URL: c.URL, Endpoint: c.Endpoint, Region: c.Region, Profile: c.Profile},
-		Credentials: bucket.Credentials{AccessKey: c.AccessKey, SecretKey: c.SecretKey, SessionToken: c.SessionToken},
-		Key:         c.Key, Writer: c.Writer, Dir: filepath.Join(s.opts.Home.RemotesDir(), c.ID.String()),
-		Local: s.opts.Chunks, Throttle: s.opts.Peers.WaitUpload, Log: s.opts.Log, Fatal: s.opts.Fatal,
+	o := c.Access()
+	o.Dir, o.CheckHeads = filepath.Join(s.opts.Home.RemotesDir(), c.ID.String()), s.checkHeads
+	o.Local, o.Throttle, o.Log, o.Fatal = s.opts.Chunks, s.opts.Peers.WaitUpload, s.opts.Log, s.opts.Fatal
+	return o
+}
+
+// checkHeads returns bucket.ErrAhead if the cluster's history does not contain heads.
+func (s *Service) checkHeads(ctx context.Context, heads bucket.Heads) error {
+	check := func() error {
+		v := s.opts.Machine.View()
+		defer v.Close()
+		return heads.Check(v)
 	}
+	if check() == nil {
+		return nil
+	}
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // Only this node may be behind.
+		return err
+	}
+	return check()
 }

@@ -20,10 +20,12 @@ func codeOf(err error) reason.Code {
 		return ""
 	case errors.Is(err, bucket.ErrUnreachable):
 		return reason.RemoteUnreachable
-	case errors.Is(err, bucket.ErrDenied):
+	case errors.Is(err, bucket.ErrDenied), errors.Is(err, bucket.ErrProfile):
 		return reason.RemoteDenied
 	case errors.Is(err, bucket.ErrWrongKey):
 		return reason.RemoteWrongKey
+	case errors.Is(err, bucket.ErrAhead):
+		return reason.RemoteAhead
 	case isGone(err):
 		return reason.RemoteGone
 	case errors.Is(err, bucket.ErrCorrupt):
@@ -85,6 +87,16 @@ func (s *Service) Down() (out []id.Node) {
 	return out
 }
 
+// hasQueued reports whether this node has saves in f that are not committed, and therefore in no bucket.
+func (s *Service) hasQueued(f folder) bool {
+	e := s.opts.Folders.Engine(f.ID)
+	if e == nil {
+		return false
+	}
+	info, err := e.Info()
+	return err == nil && info.QueuedSaves > 0
+}
+
 // List describes the remotes of all members, sorted by name. It sends no request.
 func (s *Service) List() (out []control.Remote, err error) {
 	all, err := view(s, foldersOf)
@@ -106,7 +118,7 @@ func (s *Service) List() (out []control.Remote, err error) {
 			r.State, r.Bytes, r.Saved = control.RemoteCurrent, st.Bytes, st.Saved
 			if st.Problem != "" {
 				r.State, r.Cause = control.RemoteFailed, reason.New(st.Problem)
-			} else if now, _ := view(s, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records {
+			} else if now, _ := view(s, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
 				r.State = control.RemoteBehind
 			}
 			if own := s.find(func(own *remote) bool { return own.owns(k) }); own != nil {

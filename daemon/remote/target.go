@@ -17,6 +17,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
+// snapshotWindows is how many windows of each folder a snapshot waits for. The keeper uploads the rest.
+const snapshotWindows = 4
+
+// errBacklog means that a folder has more to upload than a snapshot waits for.
+var errBacklog = errors.New("the folder has a backlog")
+
 // summary identifies the metadata that is worth a snapshot. It leaves out the keeper records, since
 // every snapshot changes them.
 type summary struct {
@@ -52,14 +58,16 @@ func summarize(v *meta.View) (s summary, err error) {
 // target writes to a bucket. It implements keeper.Target.
 type target struct {
 	x *session
-	// busy is held for each operation, and guards saved.
+	// busy is held for each operation, and guards the other fields.
 	busy *semaphore.Weighted
-	// saved has the heads in this session's last snapshot.
+	// saved has the heads in this session's last snapshot, except those of folders with a backlog.
 	saved map[id.Folder]id.Revision
+	// savedAt is the time of the last snapshot, or of the start of the session.
+	savedAt time.Time
 }
 
 func newTarget(x *session) *target {
-	return &target{x: x, busy: semaphore.NewWeighted(1), saved: map[id.Folder]id.Revision{}}
+	return &target{x: x, busy: semaphore.NewWeighted(1), saved: map[id.Folder]id.Revision{}, savedAt: time.Now()}
 }
 
 // exclusive calls fn with a view that includes all that earlier operations have stored.
@@ -78,7 +86,13 @@ func (t *target) Offer(id.Folder) meta.Offer { return meta.OfferFull }
 func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
 	err = t.exclusive(ctx, func(v *meta.View) error {
 		// Reading the versions again skips any that were purged and collected while this call waited.
-		failed, err := upload(ctx, t.x, v, f, meta.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position})
+		span := meta.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
+		failed, err := upload(ctx, t.x, v, f, span, func(meta.Position) (err error) {
+			if time.Since(t.savedAt) >= saveInterval { // One file can take days.
+				_, err = view(t.x.r.s, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
+			}
+			return err
+		})
 		for i, c := range batch {
 			if failed[c.Position] {
 				missing = append(missing, i)
@@ -108,8 +122,30 @@ func (t *target) save(ctx context.Context, recheck bool) (missing int, err error
 	return missing, err
 }
 
-// snapshot uploads the content in v and then v itself, unless it is unchanged. It returns the number
-// of versions that no node could supply. With recheck, it does not trust the watermarks.
+// prepare uploads the versions of f that follow revision after, and returns how many no node could supply.
+// Unless all is set, it may stop with errBacklog, but only after the revision that follows the last pruned
+// one. A snapshot therefore never drops a stored version in favour of one that is still to be uploaded.
+func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.Revision, all bool) (missing int, err error) {
+	pruned, err := v.PrunedRanges(f.ID)
+	if err != nil {
+		return 0, err
+	}
+	var required id.Revision
+	if len(pruned) > 0 {
+		required = pruned[len(pruned)-1].Last + 1
+	}
+	windows := 0
+	failed, err := upload(ctx, t.x, v, f.ID, meta.SpanOf(after, f.Head), func(at meta.Position) error {
+		if windows++; !all && windows >= snapshotWindows && at.Revision > required {
+			return errBacklog
+		}
+		return nil
+	})
+	return len(failed), err
+}
+
+// snapshot uploads the content in v, apart from backlogs, and then v itself, unless it is unchanged. It returns
+// the number of versions that no node could supply. With recheck, it ignores the watermarks and leaves no backlog.
 func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (missing int, err error) {
 	r, repo := t.x.r, t.x.repo
 	p, _ := r.state()
@@ -119,17 +155,25 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 		return 0, err
 	}
 	now.Generation = repo.Generation()
-	info := bucket.Info{Node: r.s.opts.Members.Name(r.s.self), Paths: map[string]string{}}
+	info := bucket.Info{Node: r.s.opts.Members.Name(r.s.self), Paths: map[string]string{}, Heads: bucket.Heads{}}
+	saved := map[id.Folder]id.Revision{}
 	for _, f := range all {
 		var after id.Revision
 		if !recheck && now.Generation == p.Snapshot.Generation {
 			after = max(t.saved[f.ID], f.Keeper(r.ID).Watermark)
 		}
-		failed, err := upload(ctx, t.x, v, f.ID, meta.SpanOf(after, f.Head))
+		failed, err := t.prepare(ctx, v, f, after, recheck)
+		if err == nil {
+			saved[f.ID] = f.Head
+		} else if !errors.Is(err, errBacklog) {
+			return 0, err
+		}
+		missing += failed
+		head, err := v.Head(f.ID)
 		if err != nil {
 			return 0, err
 		}
-		missing += len(failed)
+		info.Heads[f.ID] = bucket.Head{Revision: head.Revision, Hash: head.Hash, Purges: f.Purges}
 		if e := r.s.opts.Folders.Engine(f.ID); e != nil {
 			info.Paths[f.Name] = e.Root()
 		}
@@ -142,9 +186,7 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 	if err != nil {
 		return 0, err
 	}
-	for _, f := range all {
-		t.saved[f.ID] = f.Head
-	}
+	t.saved, t.savedAt = saved, time.Now()
 	return missing, nil
 }
 

@@ -29,18 +29,20 @@ const (
 // uploader copies the versions of one folder to a bucket. Chunks from peers pass only through memory.
 type uploader struct {
 	*Options
-	repo   *bucket.Repository
-	folder id.Folder
-	window []peers.Want
-	users  map[bucket.Object][]meta.Position // the versions that need each object in the window
-	size   int                               // of the window, in bytes
-	failed map[meta.Position]bool
-	buf    []byte
+	repo    *bucket.Repository
+	folder  id.Folder
+	window  []peers.Want
+	users   map[bucket.Object][]meta.Position // the versions that need each object in the window
+	size    int                               // of the window, in bytes
+	failed  map[meta.Position]bool
+	buf     []byte
+	between func(meta.Position) error
 }
 
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
-func upload(ctx context.Context, x *session, v *meta.View, f id.Folder, span meta.Span) (failed map[meta.Position]bool, err error) {
-	u := uploader{Options: &x.r.s.opts, repo: x.repo, folder: f, users: map[bucket.Object][]meta.Position{}, failed: map[meta.Position]bool{}}
+// After each full window it calls between with the version in progress, and stops if that fails.
+func upload(ctx context.Context, x *session, v *meta.View, f id.Folder, span meta.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
+	u := uploader{Options: &x.r.s.opts, repo: x.repo, folder: f, between: between, users: map[bucket.Object][]meta.Position{}, failed: map[meta.Position]bool{}}
 	err = v.ContentsIn(f, span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o bucket.Object, length int) error { return u.add(ctx, c.Position, o, length) })
 		if unusable(err) {
@@ -79,7 +81,10 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 			_ = ctxutil.Sleep(ctx, yieldTime) // flush notices if ctx is done.
 		}
 	}
-	return u.flush(ctx)
+	if err := u.flush(ctx); err != nil {
+		return err
+	}
+	return u.between(version)
 }
 
 func objectOf(w peers.Want) bucket.Object { return bucket.Object{Kind: w.Kind, ID: w.ID} }

@@ -67,9 +67,9 @@ func (s Storage) Verify(ctx context.Context, req control.VerifyRequest, emit fun
 // verify checks every object. What was lost is always uploaded again; with repair, verify waits for that.
 func (x *session) verify(ctx context.Context, repair bool) (found []control.VerifyProblem, err error) {
 	watched, stop := x.watch(ctx)
-	report, err := x.repo.Verify(watched, true)
+	corrupt, err := x.repo.Verify(watched, true)
 	stop()
-	if x.observe(ctx, err) != nil || len(report.Corrupt) == 0 {
+	if x.observe(ctx, err) != nil || len(corrupt) == 0 {
 		return nil, err
 	}
 	if x.r.s.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
@@ -84,7 +84,7 @@ func (x *session) verify(ctx context.Context, repair bool) (found []control.Veri
 			p.Repaired, p.Note = true, "uploaded its content again"
 		}
 	}
-	for _, name := range report.Corrupt {
+	for _, name := range corrupt {
 		p.Message = fmt.Sprintf("the object %s is missing or corrupt", name)
 		found = append(found, p)
 	}

@@ -293,6 +293,7 @@ const (
 	RemoteWrongKey    Code = "remote_wrong_key"
 	RemoteGone        Code = "remote_gone"
 	RemoteCorrupt     Code = "remote_corrupt"
+	RemoteAhead       Code = "remote_ahead"
 	RemoteTakenOver   Code = "remote_taken_over"
 	RemoteInUse       Code = "remote_in_use"
 	RemoteFailed      Code = "remote_failed"

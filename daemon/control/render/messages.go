@@ -53,7 +53,8 @@ var messages = map[reason.Code]message{
 	reason.RemoteWrongKey:  {text: "the recovery key does not match the bucket", hint: "use the key that `lockstep remote add` printed"},
 	reason.RemoteGone:      {text: "the bucket holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
 	reason.RemoteCorrupt:   {text: "data in the bucket is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
-	reason.RemoteTakenOver: {text: "another node has taken over the bucket", hint: "run `lockstep remote rm` on the former writer"},
+	reason.RemoteAhead:     {text: "the bucket has history that this cluster lacks", hint: "get it back with `lockstep remote recover` in a new home directory, or use another prefix"},
+	reason.RemoteTakenOver: {text: "another node has taken over the bucket", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
 	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
 	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
 
@@ -407,7 +408,8 @@ var messages = map[reason.Code]message{
 	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these nodes: {nodes:plain}",
-		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`; after an upgrade, run `lockstep migrate --rejoin` on them first",
+		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`; after an upgrade, run `lockstep migrate --rejoin` on them first; " +
+			"after a recovery from a bucket, they must join as new nodes instead",
 	},
 	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},
 	reason.FolderPendingFailed: {

@@ -1,0 +1,54 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Head identifies the history of one folder.
+type Head struct {
+	Revision id.Revision `json:"revision"`
+	Hash     id.Digest   `json:"hash"`
+	Purges   uint64      `json:"purges"`
+}
+
+// Heads identifies the history in a snapshot.
+type Heads map[id.Folder]Head
+
+// Check returns ErrAhead unless the history in v is the same as h or continues it.
+func (h Heads) Check(v *meta.View) error {
+	for folder, head := range h {
+		f, found, folderErr := v.Folder(folder)
+		c, _, err := v.Commit(folder, head.Revision)
+		if err := errors.Join(folderErr, err); err != nil {
+			return err
+		}
+		if !found || f.Purges < head.Purges || c.Hash != head.Hash {
+			return ErrAhead
+		}
+	}
+	return nil
+}
+
+// checkHeads calls Options.CheckHeads for the newest readable snapshot. It returns the result of snapshotNames.
+func (c *client) checkHeads(ctx context.Context, owner Owner) ([]string, error) {
+	names, err := c.snapshotNames(ctx)
+	if err != nil || c.accept == nil {
+		return names, err
+	}
+	for _, name := range names {
+		d, err := c.readDocument(ctx, name)
+		if errors.Is(err, ErrCorrupt) || slices.Contains(owner.Skipped, name) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		return names, c.accept(ctx, d.Snapshot.Heads)
+	}
+	return names, nil
+}
