@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
@@ -111,14 +112,23 @@ func (gc *collector) collect(ctx context.Context, o CollectOptions) (c CollectSt
 	return c, nil
 }
 
-// checkRemoved returns an error if any of the packs still exists.
+// checkRemoved returns an error if a victim of this or an earlier collection still exists.
 func (gc *collector) checkRemoved(victims []*packUsage) error {
+	condemned, err := gc.index.condemned()
+	if err != nil {
+		return err
+	}
+	numbers := slices.Collect(maps.Keys(condemned))
 	for _, u := range victims {
-		if gc.packs.fs.detached(u.n) {
-			return fmt.Errorf("rewrite pack %s: %w", packName(u.n), errDetached)
+		numbers = append(numbers, u.n)
+	}
+	for _, n := range slices.DeleteFunc(numbers, gc.packs.fs.abandoned) {
+		f, err := gc.packs.openRead(n)
+		if err == nil {
+			return errors.Join(fmt.Errorf("pack %s is corrupt, cannot be removed or has no room to be rewritten", packName(n)), f.Close())
 		}
-		if f, err := gc.packs.openRead(u.n); err == nil {
-			return errors.Join(fmt.Errorf("pack %s is corrupt, cannot be removed or has no room to be rewritten", packName(u.n)), f.Close())
+		if !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("rewrite pack %s: %w", packName(n), err)
 		}
 	}
 	return nil
@@ -180,7 +190,7 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 // space before any is needed. It returns the net number of bytes freed.
 func (gc *collector) rewriteAll(ctx context.Context, victims []*packUsage) (freed int64, err error) {
 	for len(victims) > 0 {
-		if u := victims[0]; u.live > gc.budget(u.n) || gc.packs.fs.detached(u.n) {
+		if u := victims[0]; u.live > gc.budget(u.n) || gc.packs.fs.detached(u.n) && !gc.packs.fs.abandoned(u.n) {
 			gc.log.Info("not compacting a pack because its disk is full or absent", "pack", packName(u.n))
 			victims = victims[1:]
 			continue

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +26,19 @@ const FolderPacks id.Path = id.ReservedName + "/packs"
 // errDetached means that a pack's folder is unmounted, moved or no longer synced. The pack may
 // return, so its objects stay in the index and do not count as lost.
 var errDetached = errors.New("the folder that holds the pack is not available")
+
+// ErrAbandoned is returned by Options.OpenFolder for a folder that is not expected to return. An
+// exhaustive collection does not wait for its packs, and they are forgotten once they are wholly dead.
+var ErrAbandoned = errors.New("the folder is no longer synced, and its packs were not found")
+
+// HasFolderPacks reports whether the directory root contains packs of folder f.
+func HasFolderPacks(root string, f id.Folder) bool {
+	entries, _ := os.ReadDir(filepath.Join(root, string(FolderPacks)))
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, l, ok := linkNamed(e.Name())
+		return ok && l.folder == f
+	})
+}
 
 // A link is an empty file in the main directory that stands for a pack of the same name in a
 // folder. It reserves the pack's number even if the index is lost. The name is PACK.FOLDER.RANDOM,
@@ -120,6 +135,19 @@ func (d *folderFS) detached(n uint32) bool {
 	return d.withRoot(f, func(vfs.FS) error { return nil }) != nil
 }
 
+// abandoned reports whether pack n is in a folder that is not expected to return.
+func (d *folderFS) abandoned(n uint32) bool {
+	f := d.link(n).folder
+	if f == mainDir || d.openRoot == nil {
+		return false
+	}
+	root, err := d.openRoot(f)
+	if err == nil {
+		err = root.Close()
+	}
+	return errors.Is(err, ErrAbandoned)
+}
+
 // createIn creates pack n in a folder or in mainDir. The caller must sync the main directory.
 func (d *folderFS) createIn(f id.Folder, n uint32) (packFile, error) {
 	path := filepath.Join(d.dir, packName(n))
@@ -188,7 +216,7 @@ func (d *folderFS) Remove(path string) error {
 	if l.folder == mainDir {
 		return d.packFS.Remove(path)
 	}
-	if err := d.removeTarget(l); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := d.removeTarget(l); err != nil && !errors.Is(err, fs.ErrNotExist) && !d.abandoned(n) {
 		return err
 	}
 	return d.unlink(n, l)
@@ -233,10 +261,13 @@ func (s *packSet) moveToMain(n uint32) error {
 	return s.fs.removeTarget(l)
 }
 
+// UsesFolder reports whether any packs are in folder f, even if it is not available.
+func (s *Store) UsesFolder(f id.Folder) bool { return len(s.packs.fs.packsIn(f)) > 0 }
+
 // Vacate moves the packs in folder f to Options.Dir. If they do not all fit, it moves none and
 // returns ErrNoSpace. It waits for a running collection.
 func (s *Store) Vacate(ctx context.Context, f id.Folder) error {
-	if len(s.packs.fs.packsIn(f)) == 0 {
+	if !s.UsesFolder(f) {
 		return nil
 	}
 	s.collector.maintenance.Lock()

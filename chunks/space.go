@@ -142,7 +142,8 @@ func (o Options) space() (free, total uint64, err error) {
 
 // Space describes the room for one folder's chunks.
 type Space struct {
-	// Low is true if less than twice the reserve is free. Full is true if writes may fail with ErrNoSpace.
+	// Low is true if less than twice the reserve is free, which stops EnsureStored. Full is true if
+	// any write may fail with ErrNoSpace.
 	Low, Full bool
 	// Written counts the bytes of chunks that were packed for the folder since Open.
 	Written int64

@@ -21,6 +21,7 @@ type twoDisks struct {
 	*testStore
 	system, data *memfs.FS
 	unplugged    atomic.Bool
+	abandoned    atomic.Bool
 	files        []File // of onDataDisk
 }
 
@@ -34,6 +35,8 @@ func newTwoDisks(t *testing.T) *twoDisks {
 		o.OpenFolder = func(f id.Folder) (vfs.FS, error) {
 			if f == onSystemDisk {
 				return d.system.Plain(), nil
+			} else if d.abandoned.Load() {
+				return nil, ErrAbandoned
 			} else if d.unplugged.Load() {
 				return nil, fs.ErrNotExist
 			}
@@ -60,14 +63,18 @@ func (d *twoDisks) expect(err, want error) {
 	}
 }
 
-func (d *twoDisks) retain(files ...File) {
-	_, err := d.Collect(d.t.Context(), CollectOptions{Mark: func(ctx context.Context, m *Marker) (err error) {
+func (d *twoDisks) retain(files ...File) { d.expect(d.collectExcept(false, files), nil) }
+
+func (d *twoDisks) eraseExcept(files ...File) error { return d.collectExcept(true, files) }
+
+func (d *twoDisks) collectExcept(exhaustive bool, files []File) error {
+	_, err := d.Collect(d.t.Context(), CollectOptions{Exhaustive: exhaustive, Mark: func(ctx context.Context, m *Marker) (err error) {
 		for _, f := range files {
 			err = errors.Join(err, m.File(ctx, f))
 		}
 		return err
 	}})
-	d.expect(err, nil)
+	return err
 }
 
 func (d *twoDisks) countLost() (n int) {
@@ -137,8 +144,35 @@ func TestExhaustiveCollectionNeedsFolderDisk(t *testing.T) {
 	d := newTwoDisks(t)
 	d.unplugged.Store(true)
 	d.reopen()
-	_, err := d.Collect(t.Context(), CollectOptions{Exhaustive: true, Mark: func(context.Context, *Marker) error { return nil }})
-	d.expect(err, errDetached)
+	d.expect(d.eraseExcept(d.files[20]), errDetached)
+
+	d.abandoned.Store(true)
+	d.expect(d.eraseExcept(d.files[20]), nil)
+	if !d.UsesFolder(onDataDisk) {
+		t.Error("a pack with live content was forgotten")
+	}
+	d.expect(d.eraseExcept(), nil)
+	if d.UsesFolder(onDataDisk) {
+		t.Error("dead packs were not forgotten")
+	}
+}
+
+type failingRemove struct{ packFS }
+
+func (failingRemove) Remove(string) error { return fs.ErrPermission }
+
+func TestExhaustiveCollectionFailsUntilPacksAreRemoved(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	healthy := d.packs.fs.packFS
+	d.packs.fs.packFS = failingRemove{healthy}
+	for attempt := range 2 {
+		if d.eraseExcept() == nil {
+			t.Errorf("attempt %d succeeded", attempt)
+		}
+	}
+	d.packs.fs.packFS = healthy
+	d.expect(d.eraseExcept(), nil)
 }
 
 func TestFolderPacksAreDeleted(t *testing.T) {
@@ -149,6 +183,10 @@ func TestFolderPacksAreDeleted(t *testing.T) {
 		t.Fatal("the loss was not noticed")
 	}
 	d.expect(d.Verifier().CheckFolder(onDataDisk), nil)
+	d.expect(d.Verifier().Lost(func(l Lost) error { // Repair must not fill the system disk.
+		_, err := d.Verifier().Restore(t.Context(), l)
+		return err
+	}), ErrNoSpace)
 	_, err := d.put(onDataDisk, 21)
 	d.expect(err, nil)
 	d.reopen()

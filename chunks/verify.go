@@ -64,6 +64,9 @@ func (vf *Verifier) MarkLost(all []Lost) error {
 // Restore repairs a lost object from local data. It returns false if there is no local copy;
 // the caller must then fetch the object and call Store.Put. In both cases the object stops
 // being lost at the next Store.Sync.
+//
+// It returns ErrNoSpace for a chunk that may belong on a folder's disk while Options.Dir is short of
+// space. Such a chunk must be stored through Store.For.
 func (vf *Verifier) Restore(ctx context.Context, l Lost) (bool, error) {
 	k := key{l.Kind, l.ID}
 	if ok, err := vf.objects.stored(k); err != nil {
@@ -72,6 +75,9 @@ func (vf *Verifier) Restore(ctx context.Context, l Lost) (bool, error) {
 		b := vf.db.NewBatch()
 		vf.damage.clearLost(b, k)
 		return true, b.Commit(false)
+	}
+	if to, _ := vf.writer.space.allocate(mainDir, 0); l.Kind == Chunk && to.short() && vf.packs.fs.used.Load() {
+		return false, ErrNoSpace
 	}
 	data, err := vf.objects.get(ctx, k, nil)
 	if errors.Is(err, ErrMissing) {

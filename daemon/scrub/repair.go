@@ -285,6 +285,10 @@ type repairPass struct {
 
 func (p *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
 	ok, err := p.r.chunks.Verifier().Restore(ctx, l)
+	if errors.Is(err, chunks.ErrNoSpace) { // The keeper fetches it, and knows which disk it belongs on.
+		p.stillLost(l.ID)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -302,6 +306,12 @@ func (p *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
 	return p.pull(ctx)
 }
 
+func (p *repairPass) stillLost(d id.Digest) {
+	if len(p.lost) < maxLost {
+		p.lost[d] = true
+	}
+}
+
 // pull requests the batch from peers, which serve objects regardless of folder.
 func (p *repairPass) pull(ctx context.Context) error {
 	want := p.want
@@ -314,9 +324,7 @@ func (p *repairPass) pull(ctx context.Context) error {
 	}
 	p.recovered += len(want) - len(missing)
 	for _, i := range missing {
-		if len(p.lost) < maxLost {
-			p.lost[want[i].ID] = true
-		}
+		p.stillLost(want[i].ID)
 	}
 	return nil
 }
@@ -360,9 +368,7 @@ func (p *repairPass) repackFiles(ctx context.Context) error {
 func (p *repairPass) reload() error {
 	clear(p.lost)
 	return p.r.chunks.Verifier().Lost(func(l chunks.Lost) error {
-		if len(p.lost) < maxLost {
-			p.lost[l.ID] = true
-		}
+		p.stillLost(l.ID)
 		return nil
 	})
 }
