@@ -135,6 +135,10 @@ func runFolderRm(ctx context.Context, a *app, r control.FolderRemoveRequest) err
 		format = "stopped syncing %s on all nodes; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
 	_, err = fmt.Fprintf(a.Out, format, res.Name)
+	if res.HistoryLeft != "" {
+		fmt.Fprintf(a.Err, "warning: part of this node's history could not be moved and remains in %s\n"+
+			"hint: keep that directory if you may need the history\n", printable(res.HistoryLeft))
+	}
 	if n := res.NotPacked; n > 0 {
 		fmt.Fprintf(a.Err, "warning: could not read %s in %s, so this node's history is incomplete\n"+
 			"hint: unless another node has the data, put %s back as it was and run `lockstep folder add` again\n",
@@ -340,7 +344,6 @@ func runFolderRevert(ctx context.Context, a *app, r control.FolderRevertRequest)
 }
 
 func newFolderSetCommand(a *app) *cobra.Command {
-	acceptLoss := false
 	c := &cobra.Command{
 		Use:   "set NAME [KEY=VALUE]...",
 		Short: "Show or change a folder's settings",
@@ -391,19 +394,19 @@ Settings for this node only:
   lockstep folder set docs retention=all=30d,daily=1y,monthly=all`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderSet(cmd.Context(), a, args[0], args[1:], acceptLoss)
+			return runFolderSet(cmd.Context(), a, args[0], args[1:])
 		},
 	}
-	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "has no effect; history=thin never discards the last copy")
+	c.Flags().Bool("accept-loss", false, "has no effect; history=thin never discards the last copy")
 	return c
 }
 
-func runFolderSet(ctx context.Context, a *app, name string, pairs []string, acceptLoss bool) error {
+func runFolderSet(ctx context.Context, a *app, name string, pairs []string) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
-	r := control.FolderSetRequest{Name: name, Set: make(map[string]string), AcceptLoss: acceptLoss}
+	r := control.FolderSetRequest{Name: name, Set: make(map[string]string)}
 	for _, p := range pairs {
 		k, v, ok := strings.Cut(p, "=")
 		if !ok || k == "" || v == "" && k != "only" {

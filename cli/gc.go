@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -28,13 +29,33 @@ only after every node has confirmed that it has no copy.`,
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
 	cmd.Flags().BoolVar(&r.Ended, "ended", false, "first destroy all removed folders, on every node")
 	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
+	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation of --ended")
 	return cmd
+}
+
+// confirmEnded asks whether to destroy the removed folders. It returns false if there are none.
+func confirmEnded(ctx context.Context, a *app, svc control.PurgeService) (bool, error) {
+	removed, err := svc.RemovedFolders(ctx)
+	if err != nil || len(removed) == 0 {
+		return false, err
+	}
+	var names []string
+	for _, f := range removed {
+		names = append(names, f.Name)
+	}
+	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every node and bucket?", strings.Join(names, ", "))
+	return true, a.confirmDestruction(ctx, "gc --ended", question)
 }
 
 func runGC(ctx context.Context, a *app, r control.GCRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
+	}
+	if r.Ended && !r.DryRun && !a.yes {
+		if r.Ended, err = confirmEnded(ctx, a, svc); err != nil {
+			return err
+		}
 	}
 	bar := a.progress("gc")
 	res, err := svc.GC(ctx, r)
@@ -110,6 +131,6 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.Out, "total stored in the node's home directory: %s\n", size(s.Packs))
+	_, err = fmt.Fprintf(a.Out, "total stored on this node: %s\n", size(s.Packs))
 	return err
 }

@@ -77,6 +77,8 @@ func runPurge(ctx context.Context, a *app, path string, r control.PurgeRequest) 
 		if err := a.confirmDestruction(ctx, "purge", "Erase this content on every node and bucket?"); err != nil {
 			return err
 		}
+	}
+	if err == nil && ask {
 		r.DryRun, r.Plan = false, res.Plan
 		res, err = svc.Purge(ctx, r)
 	}
@@ -94,8 +96,10 @@ func purgeName(p control.PurgePath) string { return p.Folder + ":" + printable(p
 func printPurge(a *app, w io.Writer, res control.PurgeResult) (err error) {
 	name, versions := purgeName(res.PurgePath), plural(res.Versions, "version", "versions")
 	switch {
+	case res.Versions == 0 && !res.DryRun:
+		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; nodes and buckets erase any data of pruned versions in the background\n", name)
 	case res.Versions == 0:
-		_, err = fmt.Fprintf(w, "nothing to purge in %s\n", name)
+		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; would erase any data of pruned versions\n", name)
 	case res.DryRun:
 		t := newTable("VERSIONS", "PATH")
 		t.right = map[int]bool{0: true}

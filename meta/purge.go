@@ -19,7 +19,8 @@ const MaxPurge = 100_000
 // and leaves the hash chain as it is. It is proposed in the cluster lane.
 //
 // Versions that are already pruned or purged are skipped. The command is refused if a version has
-// the current content of its entry, because the head must remain available.
+// the current content of its entry, because the head must remain available. Folder.Purges rises even if
+// no version is marked, since packs may still hold the content of pruned ones.
 type PurgeCmd struct {
 	Folder id.Folder
 	// Path is what the user asked to purge. It is only recorded.
@@ -101,9 +102,6 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 			tree.Purge(t.batch, x)
 			row.Versions++
 		}
-	}
-	if row.Versions == 0 {
-		return Outcome{Kind: Unchanged}, nil
 	}
 	f.Purges++
 	t.set(folderKey(keyFolder, f.ID), packRow(f.row()))

@@ -63,6 +63,8 @@ type FolderRemoveResult struct {
 	// NotPacked counts files whose committed content could not be copied into history
 	// because they had changed or were unreadable.
 	NotPacked int `json:"not_packed,omitempty"`
+	// HistoryLeft is the directory inside Path that still holds history, if there is one.
+	HistoryLeft string `json:"history_left,omitempty"`
 }
 
 // FolderPlan compares a local directory with the existing folder that it is about to join. It
@@ -202,8 +204,7 @@ type FolderForgetResult struct {
 type FolderSetRequest struct {
 	Name string            `json:"name"`
 	Set  map[string]string `json:"set,omitempty"`
-	// AcceptLoss applies to history=thin. It accepts that overwriting a file may lose a version
-	// that no other member stores.
+	// AcceptLoss is ignored.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 

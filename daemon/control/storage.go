@@ -94,7 +94,7 @@ type GCRequest struct {
 	// AcceptLoss abandons versions whose chunk lists are lost and not available from any online
 	// member. Such versions otherwise prevent collection.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
-	// Ended also frees the data of folders that were removed from the cluster.
+	// Ended first destroys all removed folders, on every node.
 	Ended bool `json:"ended,omitempty"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,7 +41,14 @@ func TestDestroyErasesPacksOnTheFolderDisk(t *testing.T) {
 	}
 	addFolder(t, ctx, a)
 	lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "1")
-	lockstep(t, ctx, a, 0, "folder", "rm", folderName, "--everywhere")
+	checkFails(t, ctx, a, 1, []string{"no other keeper"}, "folder", "rm", folderName)
+	if out := lockstep(t, ctx, a, 0, "folder", "rm", folderName, "--everywhere").Stderr; !strings.Contains(out, string(chunks.FolderPacks)) {
+		t.Errorf("the warning is %q", out)
+	}
+	for i := range 4 {
+		must(t, os.Remove(treePath(a, fmt.Sprint(i))))
+	}
+	lockstep(t, ctx, a, 0, "folder", "add", a.Tree, "--name", "reused")
 	noPacks := func() error {
 		if packs, _ := os.ReadDir(treePath(a, string(chunks.FolderPacks))); len(packs) > 0 {
 			return fmt.Errorf("%d packs remain", len(packs))

@@ -32,6 +32,17 @@ func filesWith(secret []byte, dirs ...string) (found []string) {
 	return found
 }
 
+func waitStorageNotice(t *testing.T, ctx context.Context, n *harness.Node, text string) {
+	t.Helper()
+	must(t, harness.Until(ctx, "the notice "+text, func() error {
+		st, err := n.Client().Status(ctx, control.StatusRequest{})
+		if err == nil && !strings.Contains(strings.Join(st.Notices, "\n"), text) {
+			err = fmt.Errorf("the notices are %q", st.Notices)
+		}
+		return err
+	}))
+}
+
 // checkErased waits until n reports that its purges are done, and then searches its disk.
 func checkErased(t *testing.T, ctx context.Context, n *harness.Node, purges int, secret []byte) {
 	t.Helper()
@@ -98,6 +109,55 @@ func TestPurgeErasesEveryDisk(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestPurgeOfPrunedFile(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, time.Minute)
+	n := startCluster(t, ctx, 1).Nodes[0]
+	secret := randomBytes(1, 48)
+	writeFile(t, n, "innocent", randomBytes(2, 1<<20))
+	writeFile(t, n, "key", secret)
+	lockstep(t, ctx, n, 0, "wait")
+	must(t, os.Remove(treePath(n, "key")))
+	for i := range 2 {
+		writeFile(t, n, fmt.Sprint(i), []byte("later"))
+		lockstep(t, ctx, n, 0, "wait")
+	}
+	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
+	runGC(t, ctx, n)
+	if out := lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes").Stdout; !strings.Contains(out, "pruned versions") {
+		t.Fatalf("the file was not pruned: %s", out)
+	}
+	checkErased(t, ctx, n, 1, secret)
+}
+
+func TestPurgeWaitsForArchives(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	n := startCluster(t, ctx, 1).Nodes[0]
+	archive := func(dir string) {
+		lockstep(t, ctx, n, 0, "wait")
+		must(t, n.Stop(ctx))
+		must(t, os.CopyFS(filepath.Join(n.Home, dir), os.DirFS(filepath.Join(n.Home, "meta"))))
+		must(t, n.Start(ctx))
+	}
+	secret := randomBytes(1, 48)
+	writeFile(t, n, "innocent", []byte("text"))
+	archive("branch-harmless")
+	writeFile(t, n, "key", secret)
+	archive("branch-secret")
+	archive("previous-secret/meta")
+	must(t, os.Remove(treePath(n, "key")))
+	lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes")
+	for _, dir := range []string{"branch-secret", "previous-secret"} {
+		waitStorageNotice(t, ctx, n, dir+" once")
+		if out := lockstep(t, ctx, n, 0, "purge", "--list").Stdout; !strings.Contains(out, "pending") {
+			t.Errorf("%s exists, but the list is:\n%s", dir, out)
+		}
+		must(t, os.RemoveAll(filepath.Join(n.Home, dir)))
+	}
+	checkErased(t, ctx, n, 1, secret)
 }
 
 func TestRemovedFolderIsRestoredOrDestroyed(t *testing.T) {

@@ -36,17 +36,6 @@ func startOnSmallDisk(t *testing.T, dir func(*harness.Node) string) (context.Con
 	return ctx, c
 }
 
-func waitStorageNotice(t *testing.T, ctx context.Context, n *harness.Node, text string) {
-	t.Helper()
-	must(t, harness.Until(ctx, "the notice "+text, func() error {
-		st, err := n.Client().Status(ctx, control.StatusRequest{})
-		if err == nil && !strings.Contains(strings.Join(st.Notices, "\n"), text) {
-			err = fmt.Errorf("the notices are %q", st.Notices)
-		}
-		return err
-	}))
-}
-
 func freeBytes(t *testing.T, dir string) int64 {
 	var st syscall.Statfs_t
 	must(t, syscall.Statfs(dir, &st))
@@ -85,7 +74,7 @@ func TestSmallSystemDisk(t *testing.T) {
 
 	// The packs do not fit in the home directory, so they wait for the folder to be added again.
 	lockstep(t, ctx, a, 0, "folder", "rm", folderName)
-	waitStorageNotice(t, ctx, a, "is not available")
+	waitStorageNotice(t, ctx, a, "was left in")
 	addFolder(t, ctx, a)
 	twoCopies()
 	must(t, b.Stop(ctx))

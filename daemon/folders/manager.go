@@ -494,11 +494,11 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		set, readErr := m.opts.Local.Settings(f)
 		err = errors.Join(readErr, m.recordRemoved(f, e.Root(), set))
 	}
+	if err == nil {
+		err = m.vacate(ctx, f, e.Root(), everywhere)
+	}
 	if err != nil {
 		return 0, errors.Join(err, m.open(f, e.Root()))
-	}
-	if err := m.opts.Chunks.Vacate(ctx, f); err != nil {
-		m.opts.Log.Warn("history remains in the folder's .lockstep directory until the folder is added again or destroyed", "root", e.Root(), "error", err)
 	}
 	m.opts.Proposer.Release(f) // queued proposals are still sent
 	if err := content.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {
@@ -512,6 +512,27 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		return lost, fmt.Errorf("remove folder marker: %w", err)
 	}
 	return lost, nil
+}
+
+var errOnlyHistory = errors.New("no other keeper has all of its history")
+
+// vacate moves the packs in a folder to the home, or records where they stay. It fails rather than leave
+// the only history of a folder that the cluster still has in a directory that the user may delete.
+func (m *Manager) vacate(ctx context.Context, f id.Folder, root string, everywhere bool) error {
+	if err := m.opts.Chunks.Vacate(ctx, f); err != nil {
+		if !everywhere && chunks.HasFolderPacks(root, f) && !m.keptElsewhere(f) {
+			return fmt.Errorf("%w, and %s cannot be moved to the home directory: %w", errOnlyHistory, packsDir(root), err)
+		}
+		m.opts.Log.Warn("history remains in a directory that is no longer synced", "path", packsDir(root), "error", err)
+	}
+	return m.opts.Local.SetNote(home.FormerRootNote(f), []byte(root), true)
+}
+
+func (m *Manager) keptElsewhere(f id.Folder) bool {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	r, err := v.Replication(f)
+	return err == nil && slices.ContainsFunc(r.Keepers, func(k meta.Keeper) bool { return k.ID != m.opts.Self && k.Complete() >= r.Head })
 }
 
 // saveMappings updates folders.json. A failure is only logged, because the next start writes it

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -102,6 +104,18 @@ func (m *Manager) forgetRemoved(f id.Folder, root string) error {
 	maps.DeleteFunc(all, func(g id.Folder, r RemovedFolder) bool { return g == f || r.Root == root })
 	return m.saveRemoved(all)
 }
+
+// HistoryLeft returns the directory in which a folder that was removed from this node has left packs,
+// or "" if there are none.
+func (m *Manager) HistoryLeft(f id.Folder) string {
+	root, _ := m.opts.Local.Note(home.FormerRootNote(f))
+	if len(root) == 0 || !m.opts.Chunks.UsesFolder(f) || m.mapped(f) {
+		return ""
+	}
+	return packsDir(string(root))
+}
+
+func packsDir(root string) string { return filepath.Join(root, string(chunks.FolderPacks)) }
 
 // needsRescue reports whether restoring a removed folder may need content that is only in its files.
 func (m *Manager) needsRescue(f id.Folder) bool {

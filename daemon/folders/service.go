@@ -154,10 +154,15 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 	}
 	if e != nil {
 		durable := !r.Everywhere && s.opts.Detach(ctx, rec.ID)
-		if res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable); err != nil {
+		res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable)
+		if errors.Is(err, errOnlyHistory) {
+			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err).
+				WithHint("free space there, wait until another node or a bucket has the history, or use --everywhere if no node needs the folder")
+		} else if err != nil {
 			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err)
 		}
 	}
+	res.HistoryLeft = s.manager.HistoryLeft(rec.ID)
 	return res, nil
 }
 

@@ -223,9 +223,6 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 		return res, control.Errorf(control.CodeFailed, "set folder: privileged=true needs a daemon that runs as root").
 			WithHint("run this node as root, or leave the setting off to sync everything except owners and privileged attributes")
 	}
-	if r.AcceptLoss && own[keyHistory] != HistoryThin {
-		return res, control.Errorf(control.CodeUsage, "set folder: --accept-loss requires history=thin")
-	}
 	if len(replicated) > 0 {
 		if err := s.setOptions(ctx, rec, replicated); err != nil {
 			return res, err

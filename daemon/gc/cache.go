@@ -29,9 +29,6 @@ type cache struct {
 	size    int64 // the configured limit in bytes
 	evicted func()
 
-	// evicting makes a request wait for an automatic eviction instead of failing.
-	evicting sync.RWMutex
-
 	mu      sync.Mutex
 	used    int64
 	written map[id.Folder]int64 // nil before the first measurement
@@ -62,7 +59,8 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 	written, kept := map[id.Folder]int64{}, map[id.Folder]bool{}
 	for _, f := range all {
 		coverage, space, synced := workspace.CoverageOf(v, f.ID, c.self), c.chunks.For(f.ID).Space(), c.folders.Engine(f.ID) != nil
-		if written[f.ID], kept[f.ID] = space.Written, !coverage.IsCache(); kept[f.ID] || f.Destroyed() {
+		written[f.ID], kept[f.ID] = space.Written, !coverage.IsCache()
+		if kept[f.ID] || f.Destroyed() {
 			continue
 		}
 		cache.used += space.Written - cache.written[f.ID]
@@ -95,17 +93,18 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 		s, err := c.measureCache()
 		due := len(s.evictable) > 0 && s.used >= minEviction && (s.low || s.used > c.cache.size/4*3) &&
 			(s.watermarks != last.watermarks || !s.behind && s.used >= last.used+minEviction) && !c.raft.Leader().IsZero()
-		if due && !c.cache.evicting.TryLock() {
+		if due && !c.running.TryAcquire(1) {
 			continue
 		} else if due {
 			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, control.GCRequest{}) })
-			c.cache.evicting.Unlock()
+			c.running.Release(1)
 			last, _ = c.measureCache()
 			last.watermarks = s.watermarks
 		}
 		pause = time.Second + min(evictPause*time.Since(start), thinInterval)
 		if err != nil && ctx.Err() == nil {
-			if last = (cacheState{}); !errors.Is(err, chunks.ErrCollecting) {
+			last = cacheState{}
+			if !errors.Is(err, chunks.ErrCollecting) {
 				c.log.Warn("could not evict cached history", "error", err)
 				pause = max(pause, time.Minute)
 			}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -71,6 +72,8 @@ type Collector struct {
 	connect  func(context.Context)
 	log      *slog.Logger
 	cache    cache
+	// running makes requests, erasures and evictions wait for each other instead of failing.
+	running *semaphore.Weighted
 }
 
 // New returns a Collector.
@@ -89,15 +92,24 @@ func New(o Options) *Collector {
 		repairer: o.Repairer,
 		connect:  o.Connect,
 		log:      o.Log,
+		running:  semaphore.NewWeighted(1),
 		cache:    cache{size: o.CacheSize, evicted: o.Evicted},
 	}
 }
 
 // GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
 // is lost, unless r.AcceptLoss is set and no member has a copy.
-func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GCResult, err error) {
-	c.cache.evicting.RLock()
-	defer c.cache.evicting.RUnlock()
+// With r.Ended it calls destroyRemoved first.
+func (c *Collector) GC(ctx context.Context, r control.GCRequest, destroyRemoved func() error) (res control.GCResult, err error) {
+	if err := c.running.Acquire(ctx, 1); err != nil {
+		return res, err
+	}
+	defer c.running.Release(1)
+	if r.Ended && !r.DryRun {
+		if err := destroyRemoved(); err != nil {
+			return res, err
+		}
+	}
 	res.DryRun = r.DryRun
 	if !r.DryRun {
 		if err := c.pruner.catchUp(ctx); err != nil {
@@ -162,7 +174,7 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest, evict ...i
 		for _, f := range evict {
 			exempt[f] = liveset.Exemption{EvictFrom: c.self}
 		}
-		if r.Ended {
+		if r.Ended && r.DryRun {
 			if err := c.exemptRemoved(exempt); err != nil {
 				return err
 			}

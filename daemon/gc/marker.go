@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -41,6 +42,8 @@ type Marker struct {
 	waitReady func(context.Context) error
 	fatal     func(error)
 	log       *slog.Logger
+
+	archiveMu sync.Mutex // A store can be open only once.
 }
 
 // NewMarker returns a Marker.
@@ -99,14 +102,17 @@ func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.
 		return err
 	}
 	for _, dir := range mk.home.Branches() {
-		if err := mk.markBranch(ctx, live, dir); err != nil {
+		err := mk.withArchive(dir, func(m *meta.Machine) error { return liveset.MarkHistory(ctx, live, m, nil) })
+		if err != nil {
 			return fmt.Errorf("scan archived history in %s: %w", dir, err)
 		}
 	}
 	return nil
 }
 
-func (mk *Marker) markBranch(ctx context.Context, live *chunks.Marker, dir string) (err error) {
+func (mk *Marker) withArchive(dir string, fn func(*meta.Machine) error) (err error) {
+	mk.archiveMu.Lock()
+	defer mk.archiveMu.Unlock()
 	st, err := store.Open(dir, store.Options{Log: mk.log, Fatal: mk.fatal})
 	if err != nil {
 		return err
@@ -116,5 +122,5 @@ func (mk *Marker) markBranch(ctx context.Context, live *chunks.Marker, dir strin
 	if err != nil {
 		return err
 	}
-	return liveset.MarkHistory(ctx, live, archived, nil)
+	return fn(archived)
 }

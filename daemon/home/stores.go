@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -108,18 +107,16 @@ func (s *Stores) openFolder(f id.Folder) (vfs.FS, error) {
 // RemovedNote is the local note that holds the result of folders.Manager.Removed.
 const RemovedNote = "removed"
 
-// openRemoved opens the former root of a folder that was removed from the cluster. Packs that did not
-// fit in the home stay there until the folder is destroyed.
+// FormerRootNote names the local note with the root that folder f had when it was last removed from this node.
+func FormerRootNote(f id.Folder) string { return "root-" + f.String() }
+
+// openRemoved opens the former root of a folder, which keeps the packs that did not fit in the home.
 func (s *Stores) openRemoved(f id.Folder) (vfs.FS, error) {
-	var removed map[id.Folder]struct{ Root string }
-	if _, err := ReadNote(s.Local, RemovedNote, &removed); removed[f].Root == "" {
-		return nil, cmp.Or(err, errors.New("it is not synced on this node"))
+	root, err := s.Local.Note(FormerRootNote(f))
+	if len(root) == 0 || !chunks.HasFolderPacks(string(root), f) { // There is no marker to check.
+		return nil, cmp.Or(err, chunks.ErrAbandoned)
 	}
-	// The marker is gone. Without packs, the disk is either not mounted or no longer needed.
-	if packs, err := os.ReadDir(filepath.Join(removed[f].Root, string(chunks.FolderPacks))); len(packs) == 0 {
-		return nil, cmp.Or(err, errors.New("it was removed"))
-	}
-	return vfs.OpenReal(removed[f].Root)
+	return vfs.OpenReal(string(root))
 }
 
 // Close closes the stores in reverse dependency order.

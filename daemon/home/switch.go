@@ -22,6 +22,7 @@ import (
 const (
 	stagedName     = "joining"
 	installingName = "joined"
+	previousPrefix = "previous-"
 )
 
 // Staged returns the directory in which the node that will replace this one is prepared.
@@ -29,7 +30,13 @@ func (h Dir) Staged() Dir { return Dir(h.Path(stagedName)) }
 
 // Previous returns the home directory to which the node replaced by next is moved. Only the user
 // deletes it.
-func (h Dir) Previous(next id.Node) Dir { return Dir(h.Path("previous-" + next.Short())) }
+func (h Dir) Previous(next id.Node) Dir { return Dir(h.Path(previousPrefix + next.Short())) }
+
+// PreviousHomes lists the home directories of the nodes that joins have replaced.
+func (h Dir) PreviousHomes() []string {
+	all, _ := filepath.Glob(h.Path(previousPrefix) + "*")
+	return all
+}
 
 // FinishSwitch completes a committed switch, if there is one. It can be repeated after a crash.
 // The caller must hold the lock, and the node must be stopped.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -18,12 +19,13 @@ import (
 
 const (
 	erasedNote = "erased" // local note: the value of meta.Folder.Purges that is done, by folder
-	exclusive  = 1 << 30  // the capacity of Service.collecting
 	// patience is how long a folder gets to delete its own copies. After that, the node erases what it
 	// can and tells the user.
 	patience = 15 * time.Second
 	maxRetry = 5 * time.Minute
 )
+
+var errArchived = errors.New("an archived history still holds the content")
 
 // follow calls step with all folders: at once, when they change, and after the delay that it returned,
 // unless that is zero.
@@ -78,6 +80,8 @@ type eraser struct {
 	goal    map[id.Folder]uint64
 	since   time.Time
 	partial bool
+	// archives has the directory that was last found to hold purged content of a folder.
+	archives map[id.Folder]string
 }
 
 func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
@@ -87,7 +91,7 @@ func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
 		return 0
 	}
 	waited := time.Since(e.since)
-	if waited > patience && e.notice.Swap(&reason.Reason{Code: reason.PurgePending, Detail: err.Error()}) == nil {
+	if (waited > patience || errors.Is(err, errArchived)) && e.notice.Swap(&reason.Reason{Code: reason.PurgePending, Detail: err.Error()}) == nil {
 		e.opts.Log.Warn("cannot erase all purged data yet", "error", err)
 	}
 	return min(max(waited/4, time.Second), maxRetry)
@@ -96,10 +100,11 @@ func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
 func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 	done, goal, progress := e.erased(), map[id.Folder]uint64{}, false
 	for _, f := range all {
-		if goal[f.ID] = f.Purges; f.Purges == done[f.ID] {
+		goal[f.ID] = f.Purges
+		if f.Purges == done[f.ID] {
 			continue
 		}
-		if err := e.release(ctx, f); err != nil {
+		if err := cmp.Or(e.release(ctx, f), e.checkArchives(ctx, f)); err != nil {
 			waiting = fmt.Errorf("folder %q: %w", f.Name, err)
 		} else {
 			done[f.ID], progress = f.Purges, true
@@ -112,10 +117,6 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 		return waiting
 	}
 	e.opts.Keepers.WaitBatch()
-	if err := e.collecting.Acquire(ctx, exclusive); err != nil {
-		return err
-	}
-	defer e.collecting.Release(exclusive)
 	if err := e.opts.Collector.Erase(ctx); err != nil {
 		return err
 	}
@@ -135,23 +136,27 @@ func (e *eraser) release(ctx context.Context, f meta.Folder) error {
 	return engine.DropPurged(ctx)
 }
 
-// GC is like gc.Collector.GC, but waits for an erasure in progress. With r.Ended it first destroys
-// the removed folders, so that no node frees content that the cluster still counts on.
-func (s *Service) GC(ctx context.Context, r control.GCRequest) (res control.GCResult, err error) {
-	if err := s.collecting.Acquire(ctx, 1); err != nil {
-		return res, err
+// checkArchives returns an error while an archived history holds purged content. Only the user deletes those.
+func (e *eraser) checkArchives(ctx context.Context, f meta.Folder) (err error) {
+	if _, gone := os.Stat(e.archives[f.ID]); gone != nil {
+		e.archives[f.ID], err = e.opts.Collector.ArchiveWithPurged(ctx, f)
 	}
-	defer s.collecting.Release(1)
-	if r.Ended && !r.DryRun {
+	if dir := e.archives[f.ID]; dir != "" {
+		return fmt.Errorf("%w; delete %s once you need nothing else from it", errArchived, dir)
+	}
+	return err
+}
+
+// GC collects garbage. With r.Ended it first destroys the removed folders, so that no node frees
+// content that the cluster still counts on.
+func (s *Service) GC(ctx context.Context, r control.GCRequest) (control.GCResult, error) {
+	return s.opts.Collector.GC(ctx, r, func() error {
 		all, err := s.folders()
 		for _, f := range all {
 			if f.Restorable && err == nil {
 				err = s.destroy(ctx, f)
 			}
 		}
-		if r.Ended = false; err != nil {
-			return res, err
-		}
-	}
-	return s.opts.Collector.GC(ctx, r)
+		return err
+	})
 }

@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -24,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/gc"
+	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/keeper"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
@@ -47,14 +47,12 @@ type Options struct {
 
 // Service implements control.PurgeService. It is safe for concurrent use.
 type Service struct {
-	opts Options
-	// collecting makes the gc command wait for an erasure instead of failing. An erasure takes all of it.
-	collecting *semaphore.Weighted
-	notice     atomic.Pointer[reason.Reason]
+	opts   Options
+	notice atomic.Pointer[reason.Reason]
 }
 
 // New returns a Service.
-func New(o Options) *Service { return &Service{opts: o, collecting: semaphore.NewWeighted(exclusive)} }
+func New(o Options) *Service { return &Service{opts: o} }
 
 // Run erases purged data and expires removed folders until ctx is done.
 func (s *Service) Run(ctx context.Context) error {
@@ -62,7 +60,7 @@ func (s *Service) Run(ctx context.Context) error {
 		return nil // shutting down
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.follow(ctx, (&eraser{Service: s}).step) })
+	g.Go(func() error { return s.follow(ctx, (&eraser{Service: s, archives: map[id.Folder]string{}}).step) })
 	g.Go(func() error { return s.follow(ctx, s.expire) })
 	return g.Wait()
 }
@@ -82,9 +80,13 @@ func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res contro
 	}
 	v := s.opts.Machine.View()
 	defer v.Close()
+	pruned, err := history.PruneStateOf(v, f.ID)
+	if err != nil {
+		return res, err
+	}
 	if _, known, err := v.At(f.ID, p, ^id.Revision(0)); err != nil {
 		return res, err
-	} else if !known {
+	} else if !known && pruned.Revisions == 0 {
 		return res, control.Errorf(control.CodeFailed, "purge: %q has no history in folder %q", string(p), f.Name).
 			WithHint("see `lockstep ls --deleted -R %s`", f.Name)
 	}
@@ -107,6 +109,9 @@ func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res contro
 	res.DryRun = r.DryRun
 	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
 		return res, err
+	}
+	if len(plan.Versions) == 0 { // The packs may still hold pruned versions.
+		return res, s.commit(ctx, "purge", meta.PurgeCmd{Folder: f.ID, Path: p})
 	}
 	for part := range slices.Chunk(plan.Versions, meta.MaxPurge) {
 		if err := s.commit(ctx, "purge", meta.PurgeCmd{Folder: f.ID, Path: p, Versions: part}); err != nil {

@@ -73,7 +73,9 @@ func (n *Notices) space() (out []*reason.Reason) {
 	defer v.Close()
 	all, _ := v.Folders()
 	for _, f := range all {
-		switch e := n.Folders.Engine(f.ID); {
+		switch e, left := n.Folders.Engine(f.ID), n.Folders.HistoryLeft(f.ID); {
+		case left != "":
+			out = append(out, &reason.Reason{Code: reason.HistoryLeft, Folder: f.Name, Path: left})
 		case e == nil || e.Halted():
 			if !f.Removed && n.Chunks.Verifier().CheckFolder(f.ID) != nil {
 				out = append(out, &reason.Reason{Code: reason.HistoryDetached, Folder: f.Name})

@@ -279,6 +279,7 @@ const (
 	SnapshotReplaced     Code = "snapshot_replaced"     // Time
 	SnapshotFailed       Code = "snapshot_failed"       // Detail
 	HistoryDiskFull      Code = "history_disk_full"     // Folder
+	HistoryLeft          Code = "history_left"          // Folder, Path
 	HistoryDetached      Code = "history_detached"      // Folder
 	SnapshotDiskFull     Code = "snapshot_disk_full"    // Detail
 	GitRefsSaved         Code = "git_refs_saved"        // Folder, Path: the Git directory

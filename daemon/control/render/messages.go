@@ -458,9 +458,13 @@ var messages = map[reason.Code]message{
 		text: "there is no room for the history of {folder} on this node, so a version that you overwrite is lost unless another node has stored it",
 		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up",
 	},
+	reason.HistoryLeft: {
+		text: "part of this node's history of {folder} was left in {path:plain}, which is no longer synced",
+		hint: "keep that directory if you may need the history; a purge erases data there only while it is available",
+	},
 	reason.HistoryDetached: {
 		text: "part of this node's history of {folder} is in that folder's .lockstep directory, which is not available",
-		hint: "mount its disk, or add the folder again with `lockstep folder add`",
+		hint: "mount its disk",
 	},
 	reason.SnapshotDiskFull: {
 		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",

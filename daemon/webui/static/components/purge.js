@@ -41,7 +41,7 @@ export function PurgeDialog({ folder, path }) {
     submit="Purge"
     danger
     action=${purge}
-    disabled=${!preview.data?.versions}
+    disabled=${!preview.data}
   >
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
