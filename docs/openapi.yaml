@@ -740,6 +740,8 @@ components:
           type: boolean
         everywhere:
           type: boolean
+        history_left:
+          type: string
         id:
           type: string
         name:
