@@ -136,10 +136,11 @@ func TestPurgeWaitsForArchives(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
 	n := startCluster(t, ctx, 1).Nodes[0]
+	staged := t.TempDir() // At startup, the daemon deletes branches that have not diverged.
 	archive := func(dir string) {
 		lockstep(t, ctx, n, 0, "wait")
 		must(t, n.Stop(ctx))
-		must(t, os.CopyFS(filepath.Join(n.Home, dir), os.DirFS(filepath.Join(n.Home, "meta"))))
+		must(t, os.CopyFS(filepath.Join(staged, dir), os.DirFS(filepath.Join(n.Home, "meta"))))
 		must(t, n.Start(ctx))
 	}
 	secret := randomBytes(1, 48)
@@ -148,6 +149,8 @@ func TestPurgeWaitsForArchives(t *testing.T) {
 	writeFile(t, n, "key", secret)
 	archive("branch-secret")
 	archive("previous-secret/meta")
+	lockstep(t, ctx, n, 0, "wait")
+	must(t, os.CopyFS(n.Home, os.DirFS(staged)))
 	must(t, os.Remove(treePath(n, "key")))
 	lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes")
 	for _, dir := range []string{"branch-secret", "previous-secret"} {
