@@ -288,7 +288,7 @@ func TestOverwriteAfterNodeRemoval(t *testing.T) {
 	}
 }
 
-// `node rm --force` does not wait for re-replication, and status reports the files that are
+// `node rm --force` does not wait for re-replication, and status reports the history that is
 // still at risk.
 func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
@@ -304,7 +304,7 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
 	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name, "--force")
-	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files must still be copied into history") {
+	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "history from revision 1 on has 0 of 1 confirmed copies") {
 		t.Errorf("status:\n%s", out)
 	}
 }
