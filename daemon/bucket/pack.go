@@ -47,10 +47,10 @@ type Object struct {
 // A class is a set of kinds that may share a pack.
 type class uint8
 
-const (
-	contentClass class = 0
-	classes            = 3
-)
+const contentClass class = 0
+
+// classes is the number of classes.
+const classes = 3
 
 func (o Object) class() class { return class(max(o.Kind, chunks.Node) - chunks.Node) }
 

@@ -94,6 +94,7 @@ func TestPurgeErasesEveryDisk(t *testing.T) {
 	}
 
 	lockstep(t, ctx, a, 0, "rollback", folderName+"@before")
+	waitSynced(t, ctx, c, a)
 	writeFile(t, b, "key", secret)
 	waitSynced(t, ctx, c, b)
 	lockstep(t, ctx, b, 0, "tag", "again", folderName)
