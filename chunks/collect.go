@@ -151,8 +151,10 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 		}
 	}
 	live := newBloomFilter(n)
-	gc.pins.start(live)
-	defer gc.pins.stop()
+	if !o.DryRun { // Background reads would make a dry run report too little.
+		gc.pins.start(live)
+		defer gc.pins.stop()
+	}
 	if err := gc.writer.sync(ctx); err != nil {
 		return nil, err
 	}

@@ -439,3 +439,17 @@ func TestMarkWhileManifestArrives(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestDryRunIgnoresConcurrentReads(t *testing.T) {
+	t.Parallel()
+	r := newTestStore(t)
+	f := r.ingest(noise(1, 1000), Pack)
+	r.sync()
+	stats, err := r.Collect(t.Context(), CollectOptions{DryRun: true, Mark: func(context.Context, *Marker) error {
+		_, err := r.read(f)
+		return err
+	}})
+	if err != nil || stats.Objects != 1 {
+		t.Errorf("dry run = %+v, %v; want 1 object", stats, err)
+	}
+}
