@@ -124,6 +124,10 @@ func Open(dir string, o Options) (*DB, error) {
 		},
 	}
 	po.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 1 } // see openOnce
+	// A compaction of keys that are hashes rewrites all such keys in the next level. Merge four flushes at
+	// a time, into a small level.
+	po.L0CompactionThreshold, po.L0StopWritesThreshold, po.LBaseMaxBytes = 8, 24, 16<<20
+	po.Experimental.SpanPolicyFunc = splitByKind
 	po.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	po.Levels[0].BlockSize = 16 << 10
 	po.ApplyCompressionSettings(func() pebble.DBCompressionSettings {
@@ -145,6 +149,12 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, err
 	}
 	return d, nil
+}
+
+// splitByKind keeps keys with different first bytes in different tables. Most kinds of key are written
+// in ascending order, so their new tables overlap no old ones and need not be merged with them.
+func splitByKind(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	return pebble.SpanPolicy{}, PrefixEnd(start[:min(len(start), 1)]), nil
 }
 
 // Close closes the store, flushing it first if it has no WAL.
@@ -194,11 +204,22 @@ func (d *DB) Get(key []byte) ([]byte, bool, error) {
 	return get(d.p, key)
 }
 
-// Read is like Get but reuses dst if it is large enough.
-func (d *DB) Read(key, dst []byte) ([]byte, bool, error) {
+// Probe is like Get for keys that are often absent. It consults the Bloom filters of all levels, whereas
+// Get skips those of the last level. It reuses dst if that is large enough.
+func (d *DB) Probe(key, dst []byte) (value []byte, ok bool, err error) {
 	h := d.pin()
 	defer h.release()
-	return read(d.p, key, dst[:0])
+	it, err := d.p.NewIter(&pebble.IterOptions{UseL6Filters: true})
+	if err != nil {
+		return nil, false, wrapCorruption(err)
+	}
+	if ok = it.SeekPrefixGE(key); ok {
+		value = append(dst[:0], it.Value()...)
+	}
+	if err := it.Close(); err != nil {
+		return nil, false, wrapCorruption(err)
+	}
+	return value, ok, nil
 }
 
 // Iter implements Reader.
@@ -382,10 +403,7 @@ func PrefixEnd(prefix []byte) []byte {
 	return nil
 }
 
-func get(r pebble.Reader, key []byte) ([]byte, bool, error) { return read(r, key, []byte{}) }
-
-// read appends the value to dst.
-func read(r pebble.Reader, key, dst []byte) ([]byte, bool, error) {
+func get(r pebble.Reader, key []byte) ([]byte, bool, error) {
 	v, c, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
@@ -393,7 +411,7 @@ func read(r pebble.Reader, key, dst []byte) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, wrapCorruption(err)
 	}
-	return append(dst, v...), true, c.Close()
+	return append([]byte{}, v...), true, c.Close()
 }
 
 // iter returns an iterator that takes ownership of h.

@@ -34,7 +34,7 @@ func TestVerifyReadsTheDisk(t *testing.T) {
 	calls := 0
 	d := open(t, "db", Options{NoWAL: true, FS: fs, OnCorruption: func(error) { calls++ }})
 	defer d.Close()
-	set(t, d, false, "a", "b", "c", "d")
+	set(t, d, false, "ka", "kb", "kc", "kd")
 	if err := d.Flush(); err != nil {
 		t.Fatal(err)
 	}
@@ -83,15 +83,15 @@ func TestVerifyDuringCompaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("a", "b")
-	write("y", "z")
+	write("ka", "kb")
+	write("ky", "kz")
 	before := tableFiles(t, fs, "db")
 	paced := 0
 	err := d.Verify(t.Context(), func(ctx context.Context, _ int64) error {
 		if paced++; paced > 1 {
 			return nil
 		}
-		write("a", "z") // which overlaps both
+		write("ka", "kz") // which overlaps both
 		err := d.p.Compact(ctx, []byte("a"), []byte("zz"), false)
 		d.p.TestOnlyWaitForCleaning()
 		return err
