@@ -58,7 +58,7 @@ func (ix *index) find(k key) (packEntry, bool, error) {
 	c := scratches.Get().(*scratch)
 	defer scratches.Put(c)
 	c.key = appendPackKey(c.key[:0], k)
-	v, ok, err := ix.db.Read(c.key, c.value)
+	v, ok, err := ix.db.Probe(c.key, c.value)
 	if err != nil || !ok {
 		return packEntry{}, false, err
 	}

@@ -285,6 +285,20 @@ func (s *Store) EnsureStored(ctx context.Context, d id.Digest, r *Reader) error 
 	return s.ingester.put(ctx, k, data)
 }
 
+// IsStored reports whether packs or clones have verified copies of the manifest and all chunks of f.
+// It returns false if that cannot be determined.
+func (s *Store) IsStored(ctx context.Context, f File) bool {
+	for row, err := range s.objects.rows(ctx, f, nil) {
+		if err != nil {
+			return false
+		}
+		if stored, _ := s.ingester.stored(ctx, key{Chunk, row.ID}); !stored {
+			return false
+		}
+	}
+	return true
+}
+
 // Sync makes all completed writes durable. Concurrent callers share one round of
 // fsyncs, which continues even if a waiting caller's ctx is canceled. If the
 // round fails, the store becomes read-only; see ErrBroken.

@@ -5,9 +5,9 @@
 // the manifest. Chunks to be pulled are grouped into windows that span files, so many small
 // files need few round trips and a large file needs bounded memory.
 //
-// [Filler.Fill] does not pack pulled chunks, because the assembled file becomes their location.
-// Until it is installed, a [Share] can serve them to other peers. Manifest nodes are always
-// packed.
+// [Filler.Fill] packs a file's chunks only on request. Otherwise the assembled file becomes their
+// location, and until it is installed, a [Share] can serve them to other peers. Manifest nodes are
+// always packed.
 package fetch
 
 import (
@@ -49,6 +49,13 @@ type Puller interface {
 	Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error)
 }
 
+// An objectPuller is a Puller that can also deliver objects in the compressed form in which they arrived.
+type objectPuller interface {
+	PullObjects(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, o peers.Object) error) (missing []int, err error)
+}
+
+var _ objectPuller = (*peers.Peers)(nil)
+
 // A Request asks for File to be written to To. The caller must not use To until Fill returns.
 type Request struct {
 	File chunks.File
@@ -60,6 +67,8 @@ type Request struct {
 	Source *Source
 	// Meter, if not nil, receives progress updates.
 	Meter Meter
+	// Packer, if not nil, receives all of the file's chunks. It cannot be combined with Resume.
+	Packer *chunks.Packer
 }
 
 // A Meter tracks the progress of one file. Want reports n bytes queued for pulling, and Done
@@ -97,6 +106,7 @@ func (f *Filler) Fill(ctx context.Context, reqs []Request) []error {
 	defer r.reader.Close()
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxWindows)
+	r.prefetchManifests(gctx)
 	for i := range reqs {
 		if err := r.fillFile(gctx, g, i); err != nil {
 			r.fail(i, err)
@@ -156,6 +166,20 @@ func (r *fill) failed(i int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.errs[i] != nil
+}
+
+// prefetchManifests pulls the root nodes of several files in one round trip. fillFile tries again for
+// those that are still missing, and reports any error.
+func (r *fill) prefetchManifests(ctx context.Context) {
+	var roots []id.Digest
+	for _, req := range r.reqs {
+		if d := req.File.Manifest; !d.IsZero() && !slices.Contains(roots, d) && !r.f.Store.HasKind(chunks.Node, []id.Digest{d})[0] {
+			roots = append(roots, d)
+		}
+	}
+	if len(roots) > 1 {
+		_ = r.fetchNodes(ctx, roots)
+	}
 }
 
 // fillFile writes the local chunks of request i and queues the others for pulling.
@@ -240,10 +264,16 @@ func (r *fill) flush(ctx context.Context, g *errgroup.Group) {
 	done := r.f.Share.expect(w.want)
 	g.Go(func() error {
 		defer done()
-		missing, err := r.f.Peers.Pull(ctx, r.f.Folder, r.prefer(), w.want, func(k int, data []byte) error {
+		missing, err := r.pullObjects(ctx, w.want, func(k int, o peers.Object) error {
+			data := o.Data
+			var packed *chunks.Packer
 			for _, at := range w.dest[k] {
 				if r.failed(at.req) {
 					continue
+				}
+				if p := r.reqs[at.req].Packer; p != nil && p != packed {
+					p.Add(ctx, w.want[k].ID, data, o.Compressed)
+					packed = p
 				}
 				if _, err := r.reqs[at.req].To.WriteAt(data, at.offset); err != nil {
 					r.fail(at.req, err)
@@ -268,6 +298,13 @@ func (r *fill) flush(ctx context.Context, g *errgroup.Group) {
 		}
 		return ctx.Err()
 	})
+}
+
+func (r *fill) pullObjects(ctx context.Context, want []Want, got func(int, peers.Object) error) (missing []int, err error) {
+	if p, ok := r.f.Peers.(objectPuller); ok {
+		return p.PullObjects(ctx, r.f.Folder, r.prefer(), want, got)
+	}
+	return r.f.Peers.Pull(ctx, r.f.Folder, r.prefer(), want, func(i int, data []byte) error { return got(i, peers.Object{Data: data}) })
 }
 
 func (r *fill) prefer() []id.Node {

@@ -182,8 +182,12 @@ func (lc *localCopier) copyLocal(ctx context.Context, p chunks.Piece, buf *[]byt
 	if len(data) != p.Len {
 		return false, fmt.Errorf("chunk %s: %w: length is %d, manifest specifies %d", p.ID.Short(), chunks.ErrCorrupt, len(data), p.Len)
 	}
-	if _, err := lc.fill.reqs[lc.req].To.WriteAt(data, p.Offset); err != nil {
+	req := lc.fill.reqs[lc.req]
+	if _, err := req.To.WriteAt(data, p.Offset); err != nil {
 		return false, err
+	}
+	if req.Packer != nil {
+		req.Packer.Ensure(ctx, p.ID, data)
 	}
 	lc.fill.progress(lc.req, p.Len, false)
 	return true, nil

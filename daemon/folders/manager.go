@@ -237,6 +237,12 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online,
+		IsKeeper: func() bool {
+			v := m.opts.Machine.View()
+			defer v.Close()
+			r, err := v.Replication(f)
+			return err == nil && r.Keeper(m.opts.Self).Active
+		},
 		Upload: func() content.Upload {
 			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},

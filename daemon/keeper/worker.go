@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -264,9 +265,34 @@ func (j *job) store(ctx context.Context, head id.Revision) (time.Duration, error
 	}
 	busy = busy || backlog && j.w.s.opts.Peers.Behind(j.folder)
 	if j.pacer.yield(busy && j.request == nil, time.Now()) || j.next.Revision > limit && len(j.retry) == 0 {
-		return settleDelay, nil
+		if backlog {
+			return settleDelay, nil
+		}
+		return settleDelay, j.skipStored(ctx, limit)
 	}
 	return 0, j.storeNext(ctx, limit)
+}
+
+// skipStored advances over the versions up to limit that live sync has just packed on this node. That
+// takes no I/O now, whereas later each would have to be looked up and verified on disk.
+func (j *job) skipStored(ctx context.Context, limit id.Revision) error {
+	if j.w != j.w.s.node || j.next.Revision > limit {
+		return nil
+	}
+	store, next := j.w.s.opts.Chunks.For(j.folder), meta.Position{Revision: limit + 1}
+	v := j.w.s.opts.Machine.View()
+	err := v.ContentsIn(j.folder, meta.Span{First: j.next, Last: meta.SpanOf(0, limit).Last}, func(c meta.Content) error {
+		if c.Size <= batchBytes && ctx.Err() == nil && store.IsStored(ctx, workspace.FileOf(c.Content)) {
+			return nil
+		}
+		next = c.Position
+		return errStop
+	})
+	if err = cmp.Or(v.Close(), err); err != nil && !errors.Is(err, errStop) {
+		return err
+	}
+	j.next = next
+	return nil
 }
 
 // storeNext stores a batch of new versions, and then a batch of those to retry.

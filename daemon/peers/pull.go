@@ -32,19 +32,34 @@ const (
 // data. If got returns an error or ctx is canceled, Pull waits for running calls of got and
 // returns that error.
 func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error) {
+	return p.PullObjects(ctx, folder, prefer, want, func(i int, o Object) error { return got(i, o.Data) })
+}
+
+// Object is the verified content of an object.
+type Object struct {
+	Data []byte
+	// Compressed is the zstd encoding in which Data arrived, or nil.
+	Compressed []byte
+}
+
+// PullObjects is like Pull, but also delivers the compressed form of the objects that had one.
+func (p *Peers) PullObjects(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, o Object) error) (missing []int, err error) {
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
-	fromPeers := func(remote bool) Source {
-		return func(ctx context.Context, want []Want, got func(int, []byte) error) ([]int, error) {
+	fromPeers := func(remote bool) Source[Object] {
+		return func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
 			return p.pull(ctx, folder, prefer, remote, want, got)
 		}
 	}
-	return ReadFirst(ctx, []Source{fromPeers(false), p.readRemotes, fromPeers(true)}, want, got)
+	fromBuckets := func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
+		return p.readRemotes(ctx, want, func(i int, data []byte) error { return got(i, Object{Data: data}) })
+	}
+	return ReadFirst(ctx, []Source[Object]{fromPeers(false), fromBuckets, fromPeers(true)}, want, got)
 }
 
 // pull reads from the disks of peers or, if remote is set, from their buckets.
-func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, []byte) error) (missing []int, err error) {
+func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, Object) error) (missing []int, err error) {
 	var size int64
 	for _, w := range want {
 		size += int64(w.maxLen())
@@ -98,7 +113,7 @@ type pull struct {
 	want   []Want
 	small  bool // see smallPull
 	remote bool // see remoteQuery
-	got    func(int, []byte) error
+	got    func(int, Object) error
 	cancel context.CancelCauseFunc
 	meter  *counters
 

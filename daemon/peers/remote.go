@@ -52,10 +52,10 @@ type RemoteReader interface {
 }
 
 // A Source delivers objects in the way that Peers.Pull does.
-type Source func(ctx context.Context, want []Want, got func(i int, data []byte) error) (missing []int, err error)
+type Source[T any] func(ctx context.Context, want []Want, got func(i int, object T) error) (missing []int, err error)
 
 // ReadFirst asks each source in turn for the objects that the earlier ones lack.
-func ReadFirst(ctx context.Context, sources []Source, want []Want, got func(i int, data []byte) error) (missing []int, err error) {
+func ReadFirst[T any](ctx context.Context, sources []Source[T], want []Want, got func(i int, object T) error) (missing []int, err error) {
 	missing = make([]int, len(want))
 	for i := range missing {
 		missing[i] = i
@@ -65,7 +65,7 @@ func ReadFirst(ctx context.Context, sources []Source, want []Want, got func(i in
 			break
 		}
 		index, asked := missing, want
-		left, err := read(ctx, asked, func(i int, data []byte) error { return got(index[i], data) })
+		left, err := read(ctx, asked, func(i int, object T) error { return got(index[i], object) })
 		if err != nil {
 			return nil, err
 		}

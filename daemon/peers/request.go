@@ -170,7 +170,11 @@ func (l *pull) receiveObject(ctx context.Context, i int, h frame, r io.Reader) (
 	if !l.state[i].CompareAndSwap(wantOpen, wantClaimed) {
 		return nil, nil
 	}
-	if err := l.got(i, data); err != nil {
+	object := Object{Data: data}
+	if h.state == frameZstd {
+		object.Compressed = *stored
+	}
+	if err := l.got(i, object); err != nil {
 		l.cancel(err)
 		return nil, err
 	}

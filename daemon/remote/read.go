@@ -19,7 +19,7 @@ const (
 
 // ReadRemotes implements peers.RemoteReader.
 func (s *Service) ReadRemotes(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
-	var sources []peers.Source
+	var sources []peers.Source[[]byte]
 	for _, r := range s.all() {
 		sources = append(sources, r.read)
 	}

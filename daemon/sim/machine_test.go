@@ -157,10 +157,12 @@ func (m *machine) start() {
 	lane, err := p.propose.Lane(w.folder)
 	w.must(err)
 	disk, boot := m.disk, fmt.Sprintf("%d/%d", m.boots, m.mounts) // copied because crash changes them while the node runs
+	packs := (int(m.name[len(m.name)-1])+m.boots)%2 == 0          // Cover both ways of storing received files.
 	p.engine = folder.New(folder.Options{
 		ID: w.folder, Root: "/" + m.name, Self: m.id, Machine: p.machine, Local: p.local, Chunks: p.chunks, Lane: lane,
 		Peers: p, Wake: p.wake, Caught: p.waitCaughtUp, Log: log, Signals: p.signals, Boot: func(string) string { return boot },
-		FS: func(string) (vfs.FS, error) { return noCloseFS{disk}, nil },
+		FS:       func(string) (vfs.FS, error) { return noCloseFS{disk}, nil },
+		IsKeeper: func() bool { return packs },
 	})
 	disk.Observe(p.observe)
 	disk.Hook(func(c memfs.Call) error { return errors.Join(m.delayFolderIO(c), p.crashHook(c)) })

@@ -23,6 +23,7 @@ import (
 // their rows. It returns one result per operation. Only one Commit may run at a time, and nothing else
 // may change the rows involved. After an error, the folder must stop until Recover has run.
 func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
+	defer j.p.wakeSweeper()
 	defer j.Discard()
 	changing := &pathSet{make(map[id.Path]bool, len(j.tasks)), time.Now()}
 	for i, t := range j.tasks {
@@ -215,13 +216,23 @@ func (p *Puller) record(tasks []*task) error {
 	return failpoint.Hit("pull/recorded")
 }
 
-// indexChunks makes new files the locations of their chunks. It must precede their rows, or a file
-// could be replaced without being packed. A file whose manifest is unreadable is hashed again instead.
+// indexChunks makes the chunks of packed files durable, and makes other new files the locations of
+// their chunks. It must precede their rows, or a file could be replaced without being packed. A file
+// whose manifest is unreadable is hashed again instead.
 func (p *Puller) indexChunks(tasks []*task) error {
-	files := map[uint64]chunks.File{}
+	files, anyPacked := map[uint64]chunks.File{}, false
 	for _, t := range tasks {
-		if t.State == Done && t.New.File != 0 && t.writes() {
+		switch {
+		case t.State != Done || t.New.File == 0 || !t.writes():
+		case t.packed: // Its number was only for the journal, in case the pack did not survive a crash.
+			t.New.File, anyPacked = 0, true
+		default:
 			files[t.New.File] = workspace.FileOf(t.New.Content)
+		}
+	}
+	if anyPacked {
+		if err := p.ws.Chunks.Sync(context.Background()); err != nil {
+			return err
 		}
 	}
 	if len(files) == 0 {

@@ -44,6 +44,7 @@ func (j *Job) CommitEdit() ([]Result, error) {
 	if j.staged = nil; staged == nil {
 		return j.results(), nil
 	}
+	defer j.p.wakeSweeper()
 	results, err := j.p.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, nil)
 	if err != nil {
 		return nil, err

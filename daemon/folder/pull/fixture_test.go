@@ -46,6 +46,7 @@ func check(t testing.TB, err error) {
 // cluster is the committed history, and a peer that has its content.
 type cluster struct {
 	limits *vfs.Capabilities // replaces the probed capabilities of every disk
+	keeper bool              // every node packs files as they arrive
 
 	t         *testing.T
 	db        *kv.DB
@@ -178,6 +179,7 @@ func (n *node) start() (stop func()) {
 	n.ws = &workspace.Workspace{
 		ID: folderID, Machine: n.machine, Local: db, Chunks: store, Log: slog.New(slog.DiscardHandler), Room: room,
 		OpenRoot: func(string) (vfs.FS, error) { return n.disk, nil },
+		IsKeeper: func() bool { return n.keeper },
 	}
 	if n.ws.Probe(); n.limits != nil {
 		n.ws.SetCapabilities(*n.limits)

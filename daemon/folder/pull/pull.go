@@ -84,6 +84,8 @@ type Puller struct {
 	installing  atomic.Pointer[pathSet]
 	// interrupted is set when a job leaves staged files that another attempt could reuse.
 	interrupted atomic.Bool
+	// committed wakes Run, because a job may have displaced files.
+	committed chan struct{}
 }
 
 // pathSet holds the paths that a commit changes.
@@ -94,7 +96,7 @@ type pathSet struct {
 
 // New returns a Puller. It does no I/O.
 func New(o Options) *Puller {
-	p := &Puller{opts: o, ws: o.Workspace}
+	p := &Puller{opts: o, ws: o.Workspace, committed: make(chan struct{}, 1)}
 	p.exec = materialize.New(materialize.Options{
 		FS: p.ws.Open, Content: downloader{}, Displaced: sweeper{o, p.ws}, OnRecovered: p.replayJournal, Log: p.ws.Log,
 		Reserve: p.ws.Reserve,
@@ -106,7 +108,7 @@ func New(o Options) *Puller {
 func (p *Puller) Recover(ctx context.Context) error { return p.exec.Recover(ctx) }
 
 const (
-	minSweepDelay, maxSweepDelay = 2 * time.Second, 10 * time.Second
+	minSweepDelay, maxSweepDelay = 500 * time.Millisecond, 10 * time.Second
 	// leftoverAge is how long partial downloads are kept after the last attempt.
 	leftoverAge = time.Hour
 )
@@ -129,9 +131,23 @@ func (p *Puller) Run(ctx context.Context) error {
 		if err != nil && ctx.Err() == nil && !errors.Is(err, vfs.ErrMount) {
 			p.ws.Log.Warn("failed to clean up temporary files", "error", err)
 		}
-		if delay = maxSweepDelay; swept.Waiting > 0 {
+		if swept.Waiting > 0 {
 			delay = min(max(time.Until(swept.Next), minSweepDelay), maxSweepDelay)
+			continue
 		}
+		select {
+		case <-ctx.Done():
+		case <-p.committed:
+		case <-time.After(leftoverAge / 4):
+		}
+		delay = minSweepDelay
+	}
+}
+
+func (p *Puller) wakeSweeper() {
+	select {
+	case p.committed <- struct{}{}:
+	default:
 	}
 }
 

@@ -21,13 +21,14 @@ import (
 
 // A crash before any change of the disk, or around the journal, must not look like a local change.
 func TestCrashAnywhere(t *testing.T) {
-	t.Run("POSIX", func(t *testing.T) { crashAnywhere(t, nil) })
-	t.Run("FAT", func(t *testing.T) { crashAnywhere(t, &fat) })
+	t.Run("POSIX", func(t *testing.T) { crashAnywhere(t, nil, false) })
+	t.Run("keeper", func(t *testing.T) { crashAnywhere(t, nil, true) })
+	t.Run("FAT", func(t *testing.T) { crashAnywhere(t, &fat, false) })
 }
 
 var fat = vfs.Capabilities{NoPermissions: true, NoInodes: true, NoCTime: true, NoExchange: true, IgnoresCase: true, Precision: 2 * time.Second}
 
-func crashAnywhere(t *testing.T, limits *vfs.Capabilities) {
+func crashAnywhere(t *testing.T, limits *vfs.Capabilities, keeper bool) {
 	for name, tc := range map[string]struct {
 		from, to string
 		disk     memfs.Options
@@ -48,6 +49,7 @@ func crashAnywhere(t *testing.T, limits *vfs.Capabilities) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newLimitedNode(t, tc.disk, limits, tc.from)
+			n.keeper = keeper
 			n.set(tc.to)
 			var images []*node
 			var labels []string
@@ -81,6 +83,21 @@ func crashAnywhere(t *testing.T, limits *vfs.Capabilities) {
 			}
 		})
 	}
+}
+
+// A received version survives being overwritten at once, even across a power loss.
+func TestKeeperPacksOnArrival(t *testing.T) {
+	n := newNode(t, memfs.Options{}, "old=1")
+	n.keeper = true
+	n.set("old=1 copy=1 new=2")
+	n.converge()
+	image := n.crash(memfs.PowerLoss)
+	defer image.start()()
+	for _, p := range []id.Path{"old", "copy", "new"} {
+		image.write(p, "x")
+	}
+	image.checkStored("1")
+	image.checkStored("2")
 }
 
 func TestEditAfterCrashIsBasedOnPulledVersion(t *testing.T) {

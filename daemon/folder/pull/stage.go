@@ -32,6 +32,8 @@ type Job struct {
 	items    []*task // one per item of staged
 	staged   *materialize.Staged
 	bytes    atomic.Int64
+	// packs is true if small files are packed as they are downloaded.
+	packs bool
 }
 
 // task is the state of an operation. Its State is zero until the outcome is known.
@@ -48,6 +50,8 @@ type task struct {
 	source    *fetch.Source
 	// database is true if the file of Old is one.
 	database bool
+	// packed is true if all chunks of New are in the chunk store.
+	packed bool
 }
 
 func (t *task) pending() bool { return t.State == 0 }
@@ -79,7 +83,7 @@ func filter(tasks []*task, keep func(*task) bool) []*task {
 // Stage prepares one list of a reconcile.RemotePlan, which was planned at the given index of the log.
 // Calls may be concurrent. Failures appear in the results of Commit.
 func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64) *Job {
-	j := &Job{p: p, logIndex: logIndex, tasks: make([]*task, len(ops))}
+	j := &Job{p: p, logIndex: logIndex, tasks: make([]*task, len(ops)), packs: p.ws.PacksOnArrival()}
 	for i, op := range ops {
 		j.tasks[i] = &task{Op: op, job: j}
 	}
@@ -176,7 +180,8 @@ func (j *Job) prepare(ctx context.Context) error {
 	}
 }
 
-// largeFile is the size in bytes from which a new file's path is checked before it is downloaded.
+// largeFile is the size in bytes from which a new file's path is checked before it is downloaded, and
+// from which it is never packed during the download.
 const largeFile = 1 << 20
 
 // checkDisk avoids downloads that could not be installed.
@@ -299,17 +304,22 @@ type downloader struct{}
 func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []error {
 	j := files[0].Tag.(*task).job
 	p := j.p
-	requests := make([]fetch.Request, len(files))
+	requests, packer := make([]fetch.Request, len(files)), p.ws.Chunks.NewPacker()
 	for i, r := range files {
 		t, path := r.Tag.(*task), r.Stage
 		t.source = p.opts.Share.Source(func() (chunks.LocationFile, error) { return p.ws.OpenFile(path) })
 		requests[i] = fetch.Request{
 			File: workspace.FileOf(t.New.Content), To: r.Handle, Resume: r.Resume, Source: t.source, Meter: p.files.Begin(t.Path, t.New.Size),
 		}
+		if j.packs && t.New.Size < largeFile && !r.Resume {
+			requests[i].Packer = packer
+		}
 	}
 	filler := fetch.Filler{Folder: p.ws.ID, Store: p.ws.Chunks, Peers: p.opts.Peers, Prefer: p.opts.Prefer, Share: p.opts.Share, Progress: j.count}
 	errs := filler.Fill(ctx, requests)
+	packed := packer.Close(ctx) == nil // Otherwise the files become the locations of their chunks.
 	for i, err := range errs {
+		files[i].Tag.(*task).packed = packed && err == nil && requests[i].Packer != nil
 		if err != nil {
 			p.interrupted.Store(true)
 		}

@@ -75,6 +75,12 @@ func (w *Workspace) Covered(e entry.ID, hash id.Digest) (covered bool) {
 	return covered
 }
 
+// PacksOnArrival reports whether received files are packed while they are downloaded. A keeper has to
+// pack them anyway, and this saves reading and compressing them again.
+func (w *Workspace) PacksOnArrival() bool {
+	return w.IsKeeper != nil && w.IsKeeper() && !w.Chunks.Space().Low
+}
+
 // PackBudget returns how many bytes of new files to pack. It is limited only if this node is not a
 // keeper and enough keepers are online to fetch the rest from the files themselves.
 func (w *Workspace) PackBudget() int64 {

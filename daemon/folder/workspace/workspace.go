@@ -47,6 +47,8 @@ type Workspace struct {
 	// is connected. If CacheRoom is nil, everything is packed as on a keeper.
 	CacheRoom func() int64
 	Online    func(id.Node) bool
+	// IsKeeper, if set, reports whether this node stores the folder's whole history.
+	IsKeeper func() bool
 	// SharedAttrs has the optional attributes that the folder syncs. Privileged is true if this node
 	// applies those that need root.
 	SharedAttrs attrs.Scope
