@@ -71,6 +71,7 @@ func PlanRemote(s State, ids []entry.ID, busy func(entry.ID) bool) RemotePlan {
 		outcomes: make(map[entry.ID]outcome, len(ids)), dirs: map[entry.ID]Record{},
 		moving: map[entry.ID]bool{}, rebound: map[entry.ID]bool{},
 	}
+	p.plan.Ops = make([]Op, 0, len(ids))
 	for _, e := range ids {
 		p.visit(e)
 	}

@@ -111,7 +111,8 @@ func (q *Queue) ResumeReserved() {
 
 // HasCompared reports whether the queue has all differences up to a revision.
 func (q *Queue) HasCompared(revision id.Revision) bool {
-	return q.head >= revision && !q.recheckAll && len(q.recheck) == 0
+	since, hasBacklog := q.backlog.oldest()
+	return q.head >= revision && !q.recheckAll && len(q.recheck) == 0 && (!hasBacklog || since > revision)
 }
 
 // Head returns the revision of the last Update.
@@ -123,10 +124,10 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[ent
 	c := newComparer(q, s)
 	c.since, c.arrived = min(q.head+1, head), arrived
 	if q.recheckAll {
-		c.compareTree(entry.Root)
 		for e := range q.items {
 			c.compare(e)
 		}
+		c.compareTree(entry.Root)
 	}
 	for i := len(decided) - 1; i >= 0; i-- {
 		switch own := decided[i]; {
@@ -136,6 +137,7 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[ent
 			q.wake(own.ID)
 		default:
 			c.compare(own.ID)
+			c.done[own.ID] = true
 		}
 	}
 	if head > q.head && !q.recheckAll {
@@ -147,11 +149,14 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[ent
 		delete(c.done, e)
 		c.compare(e)
 	}
+	for _, d := range c.first {
+		c.add(c.Synced.Get(d.id), c.head(d.id))
+	}
 	q.head, q.recheck, q.recheckAll = head, nil, false
 
 	for _, it := range c.added {
 		// A bulk file is only planned there, and then moves to its own lane.
-		if len(c.added) <= expressEntries && (it.bytes <= expressBytes || it.bytes >= bulkBytes) {
+		if c.found <= expressEntries && (it.bytes <= expressBytes || it.bytes >= bulkBytes) {
 			it.lane = Express
 		}
 		q.lanes[it.lane] = append(q.lanes[it.lane], it)
@@ -165,8 +170,13 @@ type comparer struct {
 	syncedPaths, remotePaths reconcile.Paths
 	since                    id.Revision
 	arrived                  func(id.Path)
-	done                     map[entry.ID]bool
-	added                    []*item // not in a lane yet
+	// done has entries that need no further comparison. Most files are left out, to save memory.
+	done  map[entry.ID]bool
+	added []*item // not in a lane yet
+	// found counts the differing entries that had no item. first has the earliest of those that are
+	// bound for the backlog, until it is clear that there are too many for the Express lane.
+	found int
+	first []deferred
 }
 
 func newComparer(q *Queue, s reconcile.State) *comparer {
@@ -189,28 +199,72 @@ func (c *comparer) compare(e entry.ID) {
 }
 
 func (c *comparer) compareTree(dir entry.ID) {
+	synced := map[entry.ID]bool{}
 	for have := range c.Synced.Children(dir) {
-		if !c.done[have.ID] {
+		if synced[have.ID] = true; !c.done[have.ID] {
 			c.compareRecord(have, c.head(have.ID))
 		}
 	}
 	for e := range c.Remote.Children(dir) {
-		c.compare(e)
+		if !synced[e] {
+			c.compare(e)
+		}
 	}
 }
 
+func (c *comparer) isWanted(v entry.Version) bool {
+	return v.IsLive() && (c.Includes == nil || c.Includes(c.remotePaths.Of(v.Location), v.Kind == entry.Dir))
+}
+
+func (c *comparer) differs(have reconcile.Record, want entry.Version) bool {
+	wanted := c.isWanted(want)
+	return have.Exists() != wanted || wanted && (have.Entry != want.Entry || have.Version != want.Version || have.Lost())
+}
+
 func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
-	c.done[want.ID] = true
 	c.q.wake(want.ID)
-	wanted := want.IsLive() && (c.Includes == nil || c.Includes(c.remotePaths.Of(want.Location), want.Kind == entry.Dir))
-	differs := have.Exists() != wanted || wanted && (have.Entry != want.Entry || have.Version != want.Version || have.Lost())
-	if differs || c.q.items[want.ID] != nil {
+	if c.q.items[want.ID] != nil {
 		c.arrived(c.add(have, want).path())
+	} else if c.differs(have, want) {
+		c.addOrDefer(have, want)
 	}
 	// With a filter, moving a directory can include or exclude anything in it.
-	if (c.q.recheckAll || c.Includes != nil) && (have.Kind == entry.Dir || wanted && want.Kind == entry.Dir) {
+	if (c.q.recheckAll || c.Includes != nil) && (have.Kind == entry.Dir || want.Kind == entry.Dir && c.isWanted(want)) {
+		c.done[want.ID] = true
 		c.compareTree(want.ID)
 	}
+}
+
+// addOrDefer takes a differing entry that has no item. Entries of a stage always get one, because
+// others may have to wait for them.
+func (c *comparer) addOrDefer(have reconcile.Record, want entry.Version) {
+	p, size := c.pathOf(have, want), downloadSize(have, want)
+	c.arrived(p)
+	if c.found++; !c.q.isFull() || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
+		c.add(have, want)
+	} else {
+		c.first = append(c.first, deferred{want.ID, size})
+	}
+	if c.found > expressEntries {
+		for _, d := range c.first {
+			c.q.backlog.push(c.since, d)
+		}
+		c.first = c.first[:0]
+	}
+}
+
+func (c *comparer) pathOf(have reconcile.Record, want entry.Version) id.Path {
+	if want.IsLive() || !have.Exists() {
+		return c.remotePaths.Of(want.Location)
+	}
+	return c.syncedPaths.Of(have.Location)
+}
+
+func downloadSize(have reconcile.Record, want entry.Version) int64 {
+	if want.IsLive() && (have.Content != want.Content || have.Lost()) {
+		return want.Size
+	}
+	return 0
 }
 
 // add creates or updates the item of an entry.
@@ -221,21 +275,15 @@ func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
 		c.added = append(c.added, it)
 	} else {
 		c.q.unindex(it)
+		it.since = min(it.since, c.since) // It is lower if the entry was also in the backlog.
 	}
 	defer c.q.index(it)
 	if it.phase == running {
 		it.changedSince = cmp.Or(it.changedSince, c.since)
 		return it
 	}
-	if it.bytes = 0; want.IsLive() && (have.Content != want.Content || have.Lost()) {
-		it.bytes = want.Size
-	}
-	if want.IsLive() || !have.Exists() {
-		it.setPath(c.remotePaths.Of(want.Location))
-	} else {
-		it.setPath(c.syncedPaths.Of(have.Location))
-	}
-	it.isNew = !have.Exists() || have.Lost()
-	it.stage = stageOf(it.path(), want, !have.Exists())
+	p := c.pathOf(have, want)
+	it.setPath(p)
+	it.bytes, it.isNew, it.stage = downloadSize(have, want), !have.Exists() || have.Lost(), stageOf(p, want, !have.Exists())
 	return it
 }

@@ -2,10 +2,13 @@
 //
 // Small recent commits have a lane of their own, as do large files, so neither a first sync nor a
 // long download delays an edit. An entry that cannot proceed waits for another entry or for a retry.
+// Only the next few jobs are tracked in detail. The rest of a large change waits in a compact backlog.
 package schedule
 
 import (
+	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +35,7 @@ var maxJobs = [...]int{Express: 2, Normal: 2, Bulk: 2}
 
 const (
 	// A job has about this many entries or bytes at most.
-	jobEntries, jobBytes = 4000, 128 << 20
+	jobEntries, jobBytes = 2000, 128 << 20
 	// jobPathBytes limits the total length of its paths, which are copied several times.
 	jobPathBytes = 512 << 10
 	// bulkBytes is the download size from which a file goes to the Bulk lane.
@@ -93,6 +96,7 @@ type Queue struct {
 	active map[id.Revision]int
 	bytes  int64
 
+	backlog    backlog
 	lanes      [Bulk + 1][]*item
 	jobs       [Bulk + 1]int
 	dependents map[entry.ID]map[*item]bool
@@ -166,18 +170,27 @@ func (q *Queue) setPhase(it *item, p phase, wait reconcile.Wait) {
 	}
 }
 
-// resume queues an item that waits or has failed.
-func (q *Queue) resume(it *item) {
-	if it != nil && it.phase > running {
-		q.setPhase(it, queued, reconcile.Wait{})
+// resume queues an item that waits or has failed, and reports whether it did.
+func (q *Queue) resume(it *item) bool {
+	if it == nil || it.phase <= running {
+		return false
 	}
+	q.setPhase(it, queued, reconcile.Wait{})
+	return true
 }
 
-// wake resumes an entry and those that wait for it.
+// wake resumes an entry and all that wait for it, even indirectly. It keeps each subtree together, so
+// that one job can install it with one rename.
 func (q *Queue) wake(e entry.ID) {
 	q.resume(q.items[e])
-	for it := range q.dependents[e] {
-		q.resume(it)
+	if len(q.dependents[e]) == 0 {
+		return
+	}
+	byID := func(a, b *item) int { return bytes.Compare(a.id[:], b.id[:]) }
+	for _, it := range slices.SortedFunc(maps.Keys(q.dependents[e]), byID) {
+		if q.resume(it) {
+			q.wake(it.id)
+		}
 	}
 }
 
@@ -192,6 +205,7 @@ func (q *Queue) remove(e entry.ID) {
 // Next plans the next entries of a lane that has room, and reports whether there were any. The caller
 // must record the plan, and run and finish the jobs.
 func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, ok bool) {
+	q.refill(s)
 	for lane := range Bulk + 1 {
 		if q.jobs[lane] >= maxJobs[lane] {
 			continue
@@ -205,15 +219,16 @@ func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, 
 			return plan, q.apply(newComparer(q, s), lane, ids, plan), true
 		}
 	}
-	return plan, nil, false
+	// If all that was taken from the backlog has to wait, the next call takes more.
+	return plan, nil, q.needsRefill()
 }
 
 func (q *Queue) take(lane Lane) (ids []entry.ID) {
-	var bytes int64
+	var size int64
 	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < jobEntries && pathBytes < jobPathBytes; {
 		it := q.lanes[lane][0]
 		if it.bytes < bulkBytes || lane == Bulk {
-			if bytes += it.bytes; bytes > jobBytes && len(ids) > 0 {
+			if size += it.bytes; size > jobBytes && len(ids) > 0 {
 				break
 			}
 		}

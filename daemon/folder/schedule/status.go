@@ -54,14 +54,17 @@ const maxWaiting = 100
 
 // Status returns the current state. Its cost depends on the number of entries that are stuck.
 func (q *Queue) Status(obstacle Obstacle) Status {
-	s := Status{Attempted: int64(q.head), Bytes: q.bytes, NewIgnoreFiles: map[id.Path]bool{}}
+	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, NewIgnoreFiles: map[id.Path]bool{}}
 	if q.recheckAll || len(q.recheck) > 0 {
 		s.Attempted--
 	}
 	for since := range q.active {
 		s.Attempted = min(s.Attempted, int64(since)-1)
 	}
-	s.Applied, s.Counts[InProgress] = s.Attempted, len(q.items)-len(q.stuck)
+	if since, ok := q.backlog.oldest(); ok {
+		s.Attempted = min(s.Attempted, int64(since)-1)
+	}
+	s.Applied, s.Counts[InProgress] = s.Attempted, len(q.items)-len(q.stuck)+q.backlog.count
 	for _, it := range q.stuck {
 		p := q.explain(it, obstacle)
 		if s.Counts[p.Class]++; p.Class <= NoSpace {
@@ -82,7 +85,7 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 	return s
 }
 
-// Within yields the pending entries at or below dir.
+// Within yields the pending entries at or below dir, except for those in the backlog.
 func (q *Queue) Within(dir id.Path, obstacle Obstacle) iter.Seq[Pending] {
 	return func(yield func(Pending) bool) {
 		for _, it := range q.items {
@@ -93,7 +96,8 @@ func (q *Queue) Within(dir id.Path, obstacle Obstacle) iter.Seq[Pending] {
 	}
 }
 
-// Affecting returns a pending entry whose old or new path is at, below or above p.
+// Affecting returns a pending entry whose old or new path is at, below or above p. It does not
+// search the backlog, so the caller must check HasCompared first.
 func (q *Queue) Affecting(p id.Path, synced reconcile.Synced, obstacle Obstacle) (Pending, bool) {
 	subtree, paths := reconcile.Subtrees{p}, reconcile.SyncedPaths(synced)
 	for _, it := range q.items {
