@@ -19,7 +19,7 @@ const (
 	// are always checked again, in case they have reappeared.
 	maxStatAge = 20 * time.Millisecond
 	// maxRepeatedStats is the size of a batch beyond which that is skipped for files at rest.
-	maxRepeatedStats = 1000
+	maxRepeatedStats = 500
 	// maxOfferTTL limits how long an unreceived batch is offered before it is rebuilt.
 	maxOfferTTL = 10 * time.Second
 	// maxRenameCandidates limits the unsettled paths searched for rename targets.
@@ -110,7 +110,7 @@ func (l *loop) offer() {
 		cache := vfs.NewDirCache(f)
 		defer cache.Close()
 		b := &builder{l: l, f: f, cache: cache, now: now, changes: make(map[id.Path]Dirty, len(batch)), settled: make(map[id.Path]settle.Settled, len(batch)),
-			dirs: make(map[id.Path]bool)}
+			dirs: make(map[id.Path]bool), isLarge: len(batch) > maxRepeatedStats}
 		return b.build(b.withMoveSources(batch))
 	})
 }
@@ -142,6 +142,7 @@ type builder struct {
 	changes      map[id.Path]Dirty
 	settled      map[id.Path]settle.Settled
 	dirs         map[id.Path]bool // results of isDir
+	isLarge      bool             // see maxRepeatedStats
 	hasDeletions bool
 	removedDirs  []id.Path
 	inodes       map[uint64]bool           // of the changes; built on first use
@@ -209,7 +210,7 @@ func (b *builder) add(s settle.Settled) error {
 		return nil
 	}
 	st := s.Stat
-	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge && (len(b.settled) < maxRepeatedStats || !wasAtRest(s)) || s.At.Before(b.l.dirReplacedAt) {
+	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge && (!b.isLarge || !wasAtRest(s)) || s.At.Before(b.l.dirReplacedAt) {
 		lstat := b.cache.Lstat
 		if st.Kind == vfs.Absent {
 			lstat = b.f.Lstat
@@ -258,7 +259,7 @@ func (b *builder) add(s settle.Settled) error {
 // wasAtRest reports whether a file had stopped changing well before it was found, as in a first scan.
 // It is not worth another stat, because the consumer checks it when reading.
 func wasAtRest(s settle.Settled) bool {
-	return s.Stat.Kind == vfs.File && s.First.Sub(time.Unix(0, s.Stat.CTime)) > time.Second
+	return s.Stat.Kind == vfs.File && s.First.Sub(time.Unix(0, s.Stat.CTime)) > restPeriod
 }
 
 // addDeleted adds s, or its topmost indexed ancestor that was deleted too.

@@ -205,6 +205,29 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 	return res
 }
 
+// restPeriod is how long an entry must have been unchanged to count as being at rest.
+const restPeriod = time.Second
+
+// isAtRest reports whether a new entry that a scan has found would settle at its first check, so that
+// the check can be skipped. n is needed only for a file.
+func (w *Watcher) isAtRest(f vfs.FS, n vfs.DirCache, c dirEntry) bool {
+	if c.err != nil || c.st.Kind == vfs.Absent || c.st.Kind == vfs.Other ||
+		vfs.CapabilitiesOf(f).NoCTime || time.Since(time.Unix(0, c.st.CTime)) < restPeriod || w.isBlocked(c.path) {
+		return false
+	}
+	if w.opts.Installing != nil {
+		if installing, _ := w.opts.Installing(c.path); installing {
+			return false
+		}
+	}
+	if c.st.Kind != vfs.File {
+		return true
+	}
+	res := checkResult{Observation: settle.Observation{Stat: c.st}}
+	w.probe(n, c.path, &res)
+	return res.Probe == settle.Closed && res.Blocked == "" && res.Stat == c.st
+}
+
 // unchanged reports whether st needs no report, given the stat in the index.
 func (w *Watcher) unchanged(recorded, st vfs.Stat) bool {
 	return recorded.Same(st) && !recorded.TimeWasSet(st) && (!w.opts.DirCTimes || recorded.CTime == st.CTime)

@@ -28,6 +28,7 @@ type loop struct {
 	fullScan        *scan               // nil unless a full scan is running
 	fullScanWaiters []func(error)       // callbacks for the next full scan
 	deleted         map[*scan][]id.Path // deletions found by running scans
+	imports         map[*scan]bool      // running scans that have found a large new tree
 	received        int                 // paths received from scans since the last setTracked
 	nextFullScan    time.Time
 	hardLinkChanged bool      // a hard-linked file changed since the last full scan started
@@ -42,8 +43,9 @@ type loop struct {
 	dirReplacedAt time.Time           // when a watched directory last left its path
 	nextAudit     time.Time
 
-	moves     map[id.Path]*move  // unacknowledged moves by new path
-	moveScans map[*scan]struct{} // running scans of acknowledged moves
+	moves     map[id.Path]*move   // unacknowledged moves by new path
+	moveScans map[*scan]struct{}  // running scans of acknowledged moves
+	renamed   map[id.Path]id.Path // new paths of recently moved directories, by old path
 
 	writers        map[id.Path]writer
 	nextWriterPoll time.Time
@@ -89,6 +91,7 @@ func newLoop(w *Watcher) *loop {
 		deleted: make(map[*scan][]id.Path), offerTTL: time.Second,
 		writers: make(map[id.Path]writer), unexamined: make(map[id.Path]bool), owners: make(map[id.Path]id.Path),
 		moves: make(map[id.Path]*move), moveScans: make(map[*scan]struct{}),
+		renamed: make(map[id.Path]id.Path), imports: make(map[*scan]bool),
 		barrier: barrier{timeout: w.opts.barrierTimeout},
 	}
 }
@@ -381,7 +384,7 @@ func (l *loop) publishStatus() {
 	} else if unwatched > 0 {
 		_, why = l.table.unwatchedRoots()
 	}
-	l.pool.setTracked(l.machine.Len(), l.received)
+	l.pool.setTracked(l.machine.Len(), l.received, l.machine.Imports() >= l.machine.ImportBatch())
 	l.received = 0
 	w := l.w
 	w.mu.Lock()
@@ -391,7 +394,7 @@ func (l *loop) publishStatus() {
 	s.Watches, s.Unwatched, s.Why = watches, unwatched, why
 	s.Backlog = l.machine.Len()
 	s.Dirty = s.Backlog + l.inFlight.size() + l.offered.size()
-	s.Scanning = l.fullScan != nil || len(l.moveScans) > 0
+	s.Scanning = l.fullScan != nil || len(l.moveScans) > 0 || len(l.imports) > 0 || l.machine.Imports() > 0
 	s.NextScan = l.nextFullScan
 }
 

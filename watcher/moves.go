@@ -86,7 +86,7 @@ func (l *loop) addMove(m *move) {
 			l.scanMove(old, old.from)
 		}
 	}
-	l.moves[m.to] = m
+	l.moves[m.to], l.renamed[m.from] = m, m.to
 	moved := make(map[id.Path]writer)
 	for p, w := range l.writers {
 		if p.Within(m.from) {
@@ -94,6 +94,31 @@ func (l *loop) addMove(m *move) {
 		}
 	}
 	maps.Copy(l.writers, moved)
+}
+
+// redirectEvents repeats, for the new paths, the events that came from inside a moved directory and
+// still carry its old name. The scan would find those changes too, but takes seconds in a large tree.
+func (l *loop) redirectEvents(f vfs.FS, events []event) {
+	if len(l.renamed) == 0 {
+		return
+	}
+	refreshed := make(map[id.Path]bool)
+	for _, e := range events {
+		old, _ := l.table.rel(e.name)
+		from := old.Dir()
+		for from != "" && l.renamed[from] == "" {
+			from = from.Dir()
+		}
+		if from == "" || e.op == opRemove || l.table.has(old.Dir()) {
+			continue
+		}
+		p := old.Rebase(from, l.renamed[from])
+		if !refreshed[p.Dir()] {
+			l.w.Refresh(f, p) // The scan has not loaded the ignore rules yet.
+			refreshed[p.Dir()] = true
+		}
+		l.handleEvent(f, event{l.table.path(p), opWrite}, false)
+	}
 }
 
 // scanAcknowledgedMoves starts the scans of the moves that the consumer has processed.

@@ -38,6 +38,8 @@ type scan struct {
 	done   func(scanResult)
 	// release ends the hold that keeps batches open during the scan.
 	release func()
+	// atRest counts the new paths at rest that the loop has received.
+	atRest int
 
 	// Guarded by pool.mu:
 	remaining int           // directories not yet compared
@@ -45,7 +47,7 @@ type scan struct {
 	entries   int
 	// newDirs are compared after the indexed directories, when the possible sources of moves are
 	// known.
-	newDirs   []id.Path
+	newDirs   []job
 	inNewDirs bool
 	err       error
 }
@@ -67,17 +69,22 @@ type scanResult struct {
 type dirResult struct {
 	scan    *scan
 	dirty   []id.Path
-	deleted []id.Path // indexed but not on disk
+	atRest  []dirEntry // new, long unchanged and without writers, so that they need no check
+	deleted []id.Path  // indexed but not on disk
 	blocked []BlockedPath
 	newDirs map[id.Path]bool // subdirectories that are not indexed under their name
 	move    *move            // set if the directory has moved and was not compared
 	entries int
+	self    vfs.Stat // of the directory, if it was compared
 }
 
 // job is one directory to compare.
 type job struct {
 	scan *scan
 	dir  id.Path
+	// isNew is true if the directory is not indexed under its name. It is reported together with its
+	// entries, so that they can be committed and installed together.
+	isNew bool
 }
 
 // indexFailure marks an error from the local index, which stops the watcher.
@@ -101,8 +108,9 @@ type pool struct {
 	inBackground bool  // one of them is running
 	active       int   // workers
 	fs           vfs.FS
-	tracked      int // dirty paths in the loop
-	sent         int // dirty paths still in the inbox
+	tracked      int  // dirty paths in the loop
+	sent         int  // dirty paths still in the inbox
+	importsWait  bool // a whole batch of imported paths is waiting
 	stopped      bool
 }
 
@@ -118,17 +126,16 @@ func newPool(w *Watcher, t *table) *pool {
 func (p *pool) start(s *scan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.push(s, s.under)
+	p.push(job{scan: s, dir: s.under})
 }
 
-// push queues dirs and starts workers up to the limit. The caller must hold mu.
-func (p *pool) push(s *scan, dirs ...id.Path) {
-	s.remaining += len(dirs)
-	for _, d := range dirs {
-		if s.move != nil {
-			p.background = append(p.background, job{s, d})
+// push queues jobs and starts workers up to the limit. The caller must hold mu.
+func (p *pool) push(jobs ...job) {
+	for _, j := range jobs {
+		if j.scan.remaining++; j.scan.move != nil {
+			p.background = append(p.background, j)
 		} else {
-			p.stack = append(p.stack, job{s, d})
+			p.stack = append(p.stack, j)
 		}
 	}
 	for n := len(*p.runnable()); n > 0 && p.active < p.max && !p.stopped; n-- {
@@ -145,17 +152,20 @@ func (p *pool) runnable() *[]job {
 	return &p.background
 }
 
-// setTracked records the loop's number of dirty paths, and how many it has received from scans
-// since the last call.
-func (p *pool) setTracked(tracked, taken int) {
+// setTracked records the loop's number of dirty paths, how many it has received from scans since
+// the last call, and whether a batch of imported paths is waiting.
+func (p *pool) setTracked(tracked, taken int, importsWait bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sent -= taken
-	p.tracked = tracked
-	if p.tracked+p.sent <= maxTracked {
+	p.tracked, p.importsWait = tracked, importsWait
+	if !p.isPaused() {
 		p.more.Broadcast()
 	}
 }
+
+// isPaused reports whether scans wait for the consumer. The caller must hold mu.
+func (p *pool) isPaused() bool { return p.tracked+p.sent > maxTracked || p.importsWait }
 
 // stop stops the workers and waits for them to exit.
 func (p *pool) stop() {
@@ -179,6 +189,11 @@ func (p *pool) work() {
 		if err == nil {
 			r, dirs, err = p.compare(f.fs, j)
 		}
+		if self := (dirEntry{path: j.dir, st: r.self}); j.isNew && p.w.isAtRest(f.fs, nil, self) {
+			r.atRest = append(r.atRest, self)
+		} else if j.isNew {
+			r.dirty = append(r.dirty, j.dir)
+		}
 		p.finish(j, r, dirs, time.Since(start), err)
 	}
 }
@@ -194,7 +209,7 @@ type openResult struct {
 func (p *pool) next() (job, openResult, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.tracked+p.sent > maxTracked && len(*p.runnable()) > 0 && !p.stopped {
+	for p.isPaused() && len(*p.runnable()) > 0 && !p.stopped {
 		p.more.Wait()
 	}
 	jobs := p.runnable()
@@ -233,25 +248,21 @@ func (p *pool) finish(j job, r dirResult, dirs []id.Path, took time.Duration, er
 	}
 	if s.err == nil {
 		for _, d := range dirs {
-			if s.all && r.newDirs[d] && !s.inNewDirs {
-				s.newDirs = append(s.newDirs, d)
+			if next := (job{s, d, r.newDirs[d]}); s.all && next.isNew && !s.inNewDirs {
+				s.newDirs = append(s.newDirs, next)
 			} else {
-				p.push(s, d)
+				p.push(next)
 			}
 		}
-		if s.all && !s.inNewDirs { // Report them only when they can be paired with a source.
-			r.dirty = slices.DeleteFunc(r.dirty, func(d id.Path) bool { return r.newDirs[d] })
-		}
 		if s.remaining == 1 {
-			r.dirty = append(r.dirty, s.newDirs...)
-			p.push(s, s.newDirs...)
+			p.push(s.newDirs...)
 			s.newDirs, s.inNewDirs = nil, true
 		}
 	}
 	if s.move != nil {
 		p.inBackground = false
 	}
-	if n := len(r.dirty) + len(r.deleted); n+len(r.blocked) > 0 || r.move != nil {
+	if n := len(r.dirty) + len(r.atRest) + len(r.deleted); n+len(r.blocked) > 0 || r.move != nil {
 		p.sent += n
 		r.scan = s
 		p.w.inbox.call(func(l *loop) { l.applyDirResult(r) })
@@ -302,6 +313,9 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 		p.w.loadRules(f, j.dir) // The file may have changed before the watch was added.
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return p.w.owner(f, j.dir.Join(name)) != "" })
+	if st.Mode&0o500 == 0o500 && !p.w.isBlocked(j.dir) { // Otherwise its check starts another scan.
+		r.self = st
+	}
 	dirs, err = p.compareNames(f, j.dir, names, &r)
 	if err == nil && len(r.deleted) > 0 {
 		// If the directory moved during the comparison, its entries only seem to be deleted.
@@ -315,6 +329,8 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 // compareNames compares a sorted listing with the index in batches and returns the
 // subdirectories.
 func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult) (dirs []id.Path, err error) {
+	cache := vfs.NewDirCache(f)
+	defer cache.Close()
 	for after, more := "", true; more; {
 		known, err := p.w.opts.Index.Children(dir, after, p.batchSize)
 		if err != nil {
@@ -328,12 +344,14 @@ func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult)
 			n = sort.Search(n, func(i int) bool { return names[i] > after })
 		}
 		for some := range slices.Chunk(names[:n], p.batchSize) {
-			found, err := p.statEntries(f, dir, some, known)
+			found, err := p.statEntries(cache, dir, some, known)
 			if err != nil {
 				return nil, err
 			}
 			for _, c := range found {
-				if p.compareEntry(c, known, r) {
+				if _, indexed := known[c.path.Base()]; !indexed && c.st.Kind != vfs.Dir && p.w.isAtRest(f, cache, c) {
+					r.atRest, r.entries = append(r.atRest, c), r.entries+1
+				} else if p.compareEntry(c, known, r) {
 					dirs = append(dirs, c.path)
 				}
 				delete(known, c.path.Base())
@@ -356,12 +374,10 @@ type dirEntry struct {
 }
 
 // statEntries stats names in dir, omitting those that are ignored and untracked.
-func (p *pool) statEntries(f vfs.FS, dir id.Path, names []string, known map[string]vfs.Stat) ([]dirEntry, error) {
+func (p *pool) statEntries(n vfs.DirCache, dir id.Path, names []string, known map[string]vfs.Stat) ([]dirEntry, error) {
 	rules := p.w.rules.scope(dir)
 	out := make([]dirEntry, 0, len(names))
 	var ignored []dirEntry
-	n := vfs.NewDirCache(f)
-	defer n.Close()
 	for _, name := range names {
 		if dir == "" && name == id.ReservedName {
 			continue
@@ -427,17 +443,16 @@ func (p *pool) compareEntry(c dirEntry, known map[string]vfs.Stat, r *dirResult)
 		return false
 	}
 	r.entries++
-	if !indexed || !p.w.unchanged(old, st) {
-		r.dirty = append(r.dirty, child)
-	}
 	if old.Ino != st.Ino {
 		p.w.dirs.put(child, old)
-		if st.Kind == vfs.Dir {
-			if r.newDirs == nil {
-				r.newDirs = make(map[id.Path]bool)
-			}
-			r.newDirs[child] = true
+	}
+	if old.Ino != st.Ino && st.Kind == vfs.Dir {
+		if r.newDirs == nil {
+			r.newDirs = make(map[id.Path]bool)
 		}
+		r.newDirs[child] = true
+	} else if !indexed || !p.w.unchanged(old, st) {
+		r.dirty = append(r.dirty, child)
 	}
 	return st.Kind == vfs.Dir
 }

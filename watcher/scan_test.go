@@ -2,6 +2,7 @@ package watcher
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -211,6 +212,8 @@ func TestCompareNamesInBatches(t *testing.T) {
 		p.batchSize = rapid.IntRange(1, 11).Draw(r, "piece")
 		var got dirResult
 		below, err := p.compareNames(disk, "", listed, &got)
+		got.dirty = slices.AppendSeq(got.dirty, maps.Keys(got.newDirs)) // Their own jobs report them.
+		slices.Sort(got.dirty)
 		slices.Sort(got.deleted)
 		if err != nil || !slices.Equal(got.dirty, dirty) || !slices.Equal(got.deleted, gone) || !slices.Equal(below, dirs) {
 			r.Fatalf("dirty %q, gone %q, directories %q, %v; want %q, %q, %q", got.dirty, got.deleted, below, err, dirty, gone, dirs)

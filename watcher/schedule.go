@@ -104,13 +104,20 @@ func (l *loop) scheduleHardLinkScan(now time.Time) {
 }
 
 func (l *loop) applyDirResult(r dirResult) {
-	l.received += len(r.dirty) + len(r.deleted)
+	l.received += len(r.dirty) + len(r.atRest) + len(r.deleted)
 	now := time.Now()
 	if r.move != nil {
 		l.addMove(r.move)
 	}
 	for _, p := range r.dirty {
 		l.machine.Found(p, now)
+	}
+	for _, c := range r.atRest {
+		l.machine.FoundAtRest(c.path, c.st, l.imports[r.scan], now)
+	}
+	if r.scan.atRest += len(r.atRest); r.scan.atRest >= l.machine.ImportBatch() {
+		l.imports[r.scan] = true
+		r.scan.release() // An import is too large for one commit anyway.
 	}
 	for _, b := range r.blocked {
 		if l.w.block(b.Path, b.Reason, r.scan.number) {
@@ -126,6 +133,7 @@ func (l *loop) finishScan(r scanResult) {
 	s := r.scan
 	gone := l.deleted[s]
 	delete(l.deleted, s)
+	delete(l.imports, s)
 	if r.err != nil {
 		l.scanFailed(r)
 		gone = nil // Rename targets may have been missed.
@@ -141,10 +149,7 @@ func (l *loop) finishScan(r scanResult) {
 	if r.err == nil {
 		l.w.unblockWithin(s.under, s.number)
 	}
-	if l.nextAudit.IsZero() && l.pollingReason == "" {
-		watches, _ := l.table.counts()
-		l.nextAudit = now.Add(auditDelay + time.Duration(watches)*auditDelayPerWatch)
-	}
+	l.scheduleAudit(now)
 	if s.done != nil {
 		s.done(r)
 	}
@@ -229,10 +234,24 @@ func (l *loop) finishPoll(r scanResult) {
 	l.nextPoll = time.Now().Add(max(pollIntervalFactor*l.pollTime, l.w.opts.UnwatchedEvery))
 }
 
-// auditWatches restores lost watches. If a directory moves while it is being added, fsnotify
-// can report success without watching the path.
+func (l *loop) scheduleAudit(now time.Time) {
+	if l.nextAudit.IsZero() {
+		watches, _ := l.table.counts()
+		l.nextAudit = now.Add(auditDelay + time.Duration(watches)*auditDelayPerWatch)
+	}
+}
+
+// auditWatches removes the watches that moved directories have left behind, and restores lost ones. If
+// a directory moves while it is being added, fsnotify can report success without watching the path.
 func (l *loop) auditWatches() {
 	l.nextAudit = time.Time{}
+	if !l.hasUnscannedMove(l.scans) { // Otherwise the end of its scan schedules another audit.
+		l.table.removeFormer()
+		clear(l.renamed)
+	}
+	if l.pollingReason != "" {
+		return
+	}
 	for _, p := range l.table.lost() {
 		if p == "" {
 			l.checkRoot = true
@@ -288,6 +307,7 @@ func (l *loop) handleEvents(events []event) {
 		}
 		l.rewatch(f, l.replaced...)
 		l.replaced = nil
+		l.redirectEvents(f, events)
 		clear(l.owners)
 		return nil
 	})
@@ -343,9 +363,13 @@ func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 	if e.op == opRemove {
 		l.w.rules.drop(p)
 	}
-	wasDir := l.table.drop(p)
-	switch {
+	drop := l.table.drop
+	if e.op == opRemove {
+		drop = l.table.leave
+	}
+	switch wasDir := drop(p); {
 	case wasDir:
+		l.scheduleAudit(now)
 		if st, ok, err := l.w.opts.Index.Lookup(p); err == nil && ok && e.op == opRemove {
 			l.w.dirs.put(p, st)
 		}

@@ -14,8 +14,8 @@ import (
 //
 // fsnotify identifies watches by path, but the kernel identifies them by inode. A watch left on
 // a renamed directory would report wrong names and mask the new watch. All watches within a
-// path are therefore dropped when it is removed or created. add and drop hold mu while calling
-// the notifier, to keep it consistent with the tree.
+// path are therefore dropped from the tree when it is removed or created. add and drop hold mu while
+// calling the notifier, to keep it consistent with the tree.
 type table struct {
 	root string
 
@@ -24,6 +24,7 @@ type table struct {
 	tree      node
 	watches   int
 	unwatched map[id.Path]string // directories without events, and why
+	former    []id.Path          // see leave
 }
 
 // node is a watched directory or an ancestor of one.
@@ -63,7 +64,7 @@ func (t *table) swap(n notifier) notifier {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.n
-	t.n, t.tree, t.watches = n, node{}, 0
+	t.n, t.tree, t.watches, t.former = n, node{}, 0, nil
 	clear(t.unwatched)
 	return old
 }
@@ -99,7 +100,39 @@ func (t *table) add(p id.Path) error {
 
 // drop removes the watches of p and of everything below, and reports whether any directory
 // there was watched or polled. If so, the caller must look at p afterwards: see loop.rewatch.
-func (t *table) drop(p id.Path) (dropped bool) {
+func (t *table) drop(p id.Path) bool { return t.detach(p, t.remove) }
+
+// leave is like drop for a path that may have been renamed. The directories below it keep sending events
+// under their old names, until they are added under new ones or removeFormer is called.
+func (t *table) leave(p id.Path) bool {
+	return t.detach(p, func(q id.Path) {
+		if q == p {
+			t.remove(q)
+		} else {
+			t.former = append(t.former, q)
+		}
+	})
+}
+
+// removeFormer removes the watches that leave has kept.
+func (t *table) removeFormer() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range t.former {
+		if n := t.tree.find(p); n == nil || !n.watched {
+			t.remove(p)
+		}
+	}
+	t.former = nil
+}
+
+// remove removes one watch from the notifier. The caller must hold mu.
+func (t *table) remove(p id.Path) {
+	_ = t.n.Remove(t.path(p)) // A deleted directory has already lost its watch.
+}
+
+// detach takes p out of the tree, and calls unwatch with mu held for each watch within it.
+func (t *table) detach(p id.Path, unwatch func(id.Path)) (dropped bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.unwatched) > 0 {
@@ -116,7 +149,7 @@ func (t *table) drop(p id.Path) (dropped bool) {
 	}
 	n.each(p, func(q id.Path) {
 		t.watches--
-		_ = t.n.Remove(t.path(q)) // A deleted directory has already lost its watch.
+		unwatch(q)
 	})
 	return true
 }

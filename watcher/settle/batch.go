@@ -11,14 +11,16 @@ import (
 )
 
 // Hold keeps batches open, for at most CloseAfter, while a scan searches for related changes.
-// Call release exactly once.
+// release may be called more than once.
 func (m *Machine) Hold(now time.Time) (release func()) {
 	m.oldestHold(now) // Discard finished holds.
 	h := &hold{from: now}
 	m.holding++
 	m.holds = append(m.holds, h)
 	return func() {
-		m.holding--
+		if !h.ended {
+			m.holding--
+		}
 		h.ended = true
 	}
 }
@@ -26,9 +28,31 @@ func (m *Machine) Hold(now time.Time) (release func()) {
 // Close returns the next batch, sorted by path, if one is ready. Its paths are no longer dirty.
 //
 // To preserve write order, Close waits briefly for earlier changes that have not settled. After
-// that it omits the changes that followed them.
+// that it omits the changes that followed them. Batches of imported paths take turns with the others.
 func (m *Machine) Close(now time.Time) []Settled {
-	if !m.Ready(now) {
+	var batch []*entry
+	if !m.imports.hasTurn || m.imports.count == 0 {
+		batch = m.takeSettled(now)
+	}
+	if m.imports.hasTurn = len(batch) > 0; len(batch) == 0 {
+		batch = m.takeImports()
+	}
+	if len(batch) == 0 {
+		return nil
+	}
+	slices.SortFunc(batch, func(a, b *entry) int { return strings.Compare(string(a.Path), string(b.Path)) })
+	out := make([]Settled, len(batch))
+	for i, e := range batch {
+		out[i] = e.Settled
+		delete(m.entries, e.Path)
+	}
+	m.expireThrottles(now)
+	return out
+}
+
+// takeSettled returns the entries of the next ordinary batch, if it is due.
+func (m *Machine) takeSettled(now time.Time) []*entry {
+	if due, scheduled := m.settledDue(); !scheduled || due.After(now) {
 		return nil
 	}
 	since := m.unsettledSince(now)
@@ -58,15 +82,8 @@ func (m *Machine) Close(now time.Time) []Settled {
 		slices.SortFunc(ready, func(a, b *entry) int { return a.sortTime().Compare(b.sortTime()) })
 		ready = ready[:m.cfg.MaxBatch]
 	}
-	out := make([]Settled, len(ready))
-	for i, e := range ready {
-		out[i] = e.Settled
-		delete(m.entries, e.Path)
-	}
-	slices.SortFunc(out, func(a, b Settled) int { return strings.Compare(string(a.Path), string(b.Path)) })
-	m.settled -= len(out)
-	m.expireThrottles(now)
-	return out
+	m.settled -= len(ready)
+	return ready
 }
 
 // sortTime orders entries when they do not all fit in a batch. A requeued deletion keeps its
@@ -86,8 +103,16 @@ func (m *Machine) expireThrottles(now time.Time) {
 	}
 }
 
-// closeAt returns when the batch should close, or false if nothing has settled.
+// closeAt returns when the next batch should close, or false if nothing has settled.
 func (m *Machine) closeAt() (time.Time, bool) {
+	if m.imports.count > 0 {
+		return time.Time{}, true
+	}
+	return m.settledDue()
+}
+
+// settledDue is like closeAt for an ordinary batch.
+func (m *Machine) settledDue() (time.Time, bool) {
 	switch {
 	case m.settled == 0:
 		return time.Time{}, false
@@ -116,7 +141,7 @@ func (m *Machine) Next(closing bool) (at time.Time, scheduled bool) {
 func (m *Machine) Each(f func(s Settled, isSettled bool)) {
 	for _, e := range m.entries {
 		if !e.busy {
-			f(e.Settled, e.phase == settled)
+			f(e.Settled, e.phase >= settled)
 		}
 	}
 }
@@ -128,7 +153,9 @@ func (m *Machine) Has(p id.Path) bool { return m.entries[p] != nil }
 func (m *Machine) Len() int { return len(m.entries) }
 
 // Idle reports whether nothing keeps a batch open and nothing is settled.
-func (m *Machine) Idle() bool { return m.active == 0 && m.holding == 0 && m.settled == 0 }
+func (m *Machine) Idle() bool {
+	return m.active == 0 && m.holding == 0 && m.settled == 0 && m.imports.count == 0
+}
 
 // Busy returns the paths that are open for writing, in byte order.
 func (m *Machine) Busy() []id.Path {

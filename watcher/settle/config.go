@@ -32,6 +32,9 @@ type Config struct {
 	CloseAfter time.Duration
 	// MaxBatch limits the paths in a batch. The default is 20000, about 5 MB.
 	MaxBatch int
+	// ImportBatch is the number of paths at rest from which a scan counts as an import, and about the
+	// size of its batches. The default of 1000 lets receivers start early, and edits pass between them.
+	ImportBatch int
 }
 
 const (
@@ -96,6 +99,9 @@ func (c Config) withDefaults() Config {
 	set(&c.CloseAfter, time.Second)
 	if c.MaxBatch == 0 {
 		c.MaxBatch = 20000
+	}
+	if c.ImportBatch == 0 {
+		c.ImportBatch = 1000
 	}
 	c.MaxQuiet = max(c.MaxQuiet, c.Quiet)
 	return c

@@ -66,6 +66,7 @@ type Machine struct {
 	burstAt                  time.Time
 	throttles                map[id.Path]throttle
 	busy                     map[id.Path]struct{} // paths that are open for writing
+	imports                  imports
 }
 
 // throttle limits how often a file that is expensive to hash is reported.
@@ -80,6 +81,7 @@ const (
 	waiting  phase = iota // for its due time
 	checking              // returned by Due
 	settled
+	imported // settled, and in Machine.imports
 )
 
 type entry struct {
@@ -212,6 +214,8 @@ func (m *Machine) touch(e *entry, now time.Time) {
 			return
 		}
 		m.unsettle(e)
+	case imported:
+		m.imports.count--
 	}
 	m.wait(e, now)
 }

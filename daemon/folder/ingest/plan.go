@@ -139,8 +139,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		repository, isObject := gitrepo.Classify(path)
 		namesObjects := repository != "" && (!isObject || it.Stat.Kind == vfs.Absent) && it.state != parked
 		switch {
-		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked &&
-			(filling[path] || p.watcher.Backlog > importBacklog && time.Since(it.Settled) < scanPatience):
+		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked && filling[path]:
 			// It goes with its files, so that receivers install them with one rename.
 			it.state, unfinished = delayed, append(unfinished, path)
 		case namesObjects && (incomplete[repository] || isImporting(p.watcher) && time.Since(it.Settled) < scanPatience):
