@@ -86,7 +86,7 @@ func (a *Allowed) count(ws *workspace.Workspace, m deleteguard.Missing) error {
 	v := ws.Machine.View()
 	defer v.Close()
 	synced, remote := ws.Local.Tree(ws.ID), v.Entries(ws.ID)
-	for e := range m.Files {
+	for _, e := range m.Files {
 		switch head := remote.Head(e); {
 		case head.State == 0, head.IsLive() && head.Entry == synced.Get(e).Entry:
 			a.Deletes++

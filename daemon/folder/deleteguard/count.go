@@ -1,7 +1,10 @@
 package deleteguard
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
@@ -18,9 +21,39 @@ import (
 type Missing struct {
 	// Roots lists the topmost paths, and Files has the files and symlinks at or below them.
 	Roots []id.Path
-	Files map[entry.ID]bool
+	Files IDs
 	// Deletes is the number of Files, without the objects that Git has packed.
 	Deletes int
+}
+
+// IDs is a set of entries in ascending order, which takes less than half the memory of a map.
+type IDs []entry.ID
+
+func compareIDs(a, b entry.ID) int { return bytes.Compare(a[:], b[:]) }
+
+func (s IDs) has(e entry.ID) bool {
+	_, ok := slices.BinarySearchFunc(s, e, compareIDs)
+	return ok
+}
+
+// fingerprint shortens a content hash. A collision would only miscount one file.
+func fingerprint(d id.Digest) uint64 { return binary.LittleEndian.Uint64(d[:]) }
+
+// unmatched counts the elements of a that remain if each element of b cancels an equal one. It sorts both.
+func unmatched(a, b []uint64) (n int) {
+	slices.Sort(a)
+	slices.Sort(b)
+	for _, x := range a {
+		for len(b) > 0 && b[0] < x {
+			b = b[1:]
+		}
+		if len(b) > 0 && b[0] == x {
+			b = b[1:]
+		} else {
+			n++
+		}
+	}
+	return n
 }
 
 // census is a comparison of the synced tree with the disk. gone and total include recent deletions.
@@ -35,8 +68,8 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 	disk, packs := vfs.NewDirCache(f), gitrepo.NewPacks(f)
 	defer disk.Close()
 	defer packs.Close()
-	c := census{Missing: Missing{Files: map[entry.ID]bool{}}}
-	balance := map[id.Digest]int{} // missing files minus recently written ones
+	var c census
+	var missing, written []uint64 // fingerprints of the content
 	moved := map[entry.ID]id.Path{}
 	for _, u := range plan.Updates {
 		if u.New.Exists() {
@@ -58,25 +91,24 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 		case r.Kind == entry.Dir, r.Lost():
 		case present:
 			if c.total++; r.Stat.CTime > start.UnixNano() {
-				balance[r.Hash]--
+				written = append(written, fingerprint(r.Hash))
 			}
 		case !g.isTemporary(r, start):
-			c.Files[r.ID] = true
+			c.Files = append(c.Files, r.ID)
 			if c.total++; !packs.Has(recorded) {
 				c.Deletes++
-				balance[r.Hash]++
+				missing = append(missing, fingerprint(r.Hash))
 			}
 		}
 		return nil
 	})
 	for _, d := range g.stillDeleted(disk) {
 		if c.total++; !packs.Has(d.path) {
-			balance[d.hash]++
+			missing = append(missing, fingerprint(d.hash))
 		}
 	}
-	for _, n := range balance {
-		c.gone += max(n, 0)
-	}
+	slices.SortFunc(c.Files, compareIDs)
+	c.gone = unmatched(missing, written)
 	return c, cmp.Or(err, watcher.CheckOpened(f, g.ws.ID))
 }
 

@@ -52,7 +52,7 @@ type episode struct {
 	began, last time.Time
 	recent      []deletion // passed within the window
 	// cleared has the files that pass without another count. message describes those that the user allowed.
-	cleared map[entry.ID]bool
+	cleared IDs
 	message string
 	// waitingSince is set while deletions wait for the count to settle.
 	waitingSince time.Time
@@ -103,11 +103,11 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 	for _, u := range plan.Updates {
 		switch {
 		case u.New.Exists() || u.Old.Kind == entry.Dir || u.Old.Lost() || g.isTemporary(u.Old, start):
-		case g.cleared[u.Old.ID] && g.message != "":
+		case g.cleared.has(u.Old.ID) && g.message != "":
 			verdict.Message = g.message
 		default:
 			deleted = append(deleted, deletion{u.Path, u.Old.Hash, now})
-			if !g.cleared[u.Old.ID] {
+			if !g.cleared.has(u.Old.ID) {
 				uncleared++
 			}
 		}
@@ -250,7 +250,7 @@ func (g *Guard) whileHeld(fn func(local.Held, census) error) error {
 	return fn(*h, c)
 }
 
-func (g *Guard) release(cleared map[entry.ID]bool, message string) error {
+func (g *Guard) release(cleared IDs, message string) error {
 	b := g.ws.Local.NewBatch()
 	b.DropHeld(g.ws.ID)
 	if err := b.Commit(true); err != nil {
