@@ -60,7 +60,7 @@ func DefaultTimings() Timings {
 	return Timings{
 		Heartbeat:     2 * time.Second,
 		Commit:        time.Second,
-		Nudge:         time.Millisecond,
+		Nudge:         time.Microsecond, // A longer timer takes at least a millisecond.
 		Stable:        3 * time.Second,
 		Replace:       time.Minute,
 		Manage:        500 * time.Millisecond,
