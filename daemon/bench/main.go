@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -158,6 +157,9 @@ func compareAll(ctx context.Context, o options, dir string, isolated bool) (err 
 		defer f.Close()
 		b.jsonl = f
 	}
+	env := b.describeEnvironment(ctx)
+	fmt.Fprintf(b.out, "# %s\n# %s\n", env.machine(), env.tools())
+	b.writeJSON(env)
 	if isolated {
 		undo, err := mountImage("ext4", b.fs, b.imageSize)
 		if err != nil {
@@ -169,7 +171,7 @@ func compareAll(ctx context.Context, o options, dir string, isolated bool) (err 
 	}
 	defer func() { err = errors.Join(err, b.leaveXFS()) }()
 	err = b.runAll(ctx)
-	return errors.Join(err, b.report(b.out))
+	return errors.Join(err, b.printSummary(env))
 }
 
 // applySelection validates -workloads and -tools and reports tools that are not installed.
@@ -211,12 +213,12 @@ func splitList(s string) []string {
 	return slices.DeleteFunc(strings.Split(s, ","), func(s string) bool { return s == "" })
 }
 
-// report prints the table and writes the medians.
-func (b *bench) report(w io.Writer) error {
-	sums := summarize(b.results, "cp")
+// printSummary prints the table and writes the medians.
+func (b *bench) printSummary(env environment) error {
+	sums := summarize(b.results)
 	for _, s := range sums {
 		b.writeJSON(s)
 	}
-	fmt.Fprintf(w, "\n%d CPUs, %s, %s\n", runtime.NumCPU(), runtime.Version(), time.Now().UTC().Format(time.DateOnly))
-	return printTable(w, sums, "cp")
+	fmt.Fprintf(b.out, "\n%s\n%s\n", env.machine(), env.tools())
+	return printTable(b.out, sums)
 }

@@ -22,7 +22,7 @@ func TestResume(t *testing.T) {
 	first := &bench{jsonl: &lines}
 	first.finish(completedRun{"src", "cp", 1, 300}, []result{{Workload: "W1", Metric: "wall", Unit: "s", Tool: "cp", Run: 1, Value: 2}})
 	first.finish(completedRun{"src", "unison", 1, 300}, []result{{Workload: "W1", Metric: "wall", Unit: "s", Tool: "unison", Run: 1, Note: "over the limit"}})
-	for _, s := range summarize(first.results, "cp") {
+	for _, s := range summarize(first.results) {
 		first.writeJSON(s)
 	}
 	file := filepath.Join(t.TempDir(), "figures.jsonl")

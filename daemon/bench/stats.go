@@ -32,8 +32,9 @@ type summary struct {
 	Median   float64 `json:"median"`
 	Min      float64 `json:"min"`
 	Max      float64 `json:"max"`
-	// Ratio is Median divided by the baseline tool's median, or 0 without a baseline.
-	Ratio float64 `json:"ratio,omitempty"`
+	// Ratio is Median divided by the median of the tool named Baseline, or 0 without a baseline.
+	Ratio    float64 `json:"ratio,omitempty"`
+	Baseline string  `json:"baseline,omitempty"`
 	// Missed counts the runs without a value, and Note explains the first of them.
 	Missed int    `json:"missed,omitempty"`
 	Note   string `json:"note,omitempty"`
@@ -62,9 +63,16 @@ func percentile(v []float64, p int) float64 {
 	return s[max(rank, 1)-1]
 }
 
+// hashFloor is the name under which W11 reports the time to hash the file once.
+const hashFloor = "floor: hash once"
+
+// baselines lists the tools that ratios can refer to, in order of preference.
+var baselines = []string{"floor", hashFloor, "cp"}
+
 // summarize groups results by workload, metric and tool. Workloads are in natural order, and
-// the rest in order of first appearance. Ratios are relative to the tool named baseline.
-func summarize(results []result, baseline string) []summary {
+// the rest in order of first appearance. Ratios are relative to the first of baselines that has
+// a value.
+func summarize(results []result) []summary {
 	type line struct{ workload, metric string }
 	var lines []line
 	var tools []string
@@ -94,6 +102,10 @@ func summarize(results []result, baseline string) []summary {
 	slices.SortStableFunc(lines, func(a, b line) int { return compareNatural(a.workload, b.workload) })
 	var out []summary
 	for _, l := range lines {
+		var baseline string
+		if i := slices.IndexFunc(baselines, func(t string) bool { return len(values[l][t]) > 0 }); i >= 0 {
+			baseline = baselines[i]
+		}
 		base := median(values[l][baseline])
 		for _, t := range tools {
 			s := summaries[l][t]
@@ -103,7 +115,7 @@ func summarize(results []result, baseline string) []summary {
 			if v := values[l][t]; len(v) > 0 {
 				s.Runs, s.Median, s.Min, s.Max = len(v), median(v), slices.Min(v), slices.Max(v)
 				if base > 0 {
-					s.Ratio = s.Median / base
+					s.Ratio, s.Baseline = s.Median/base, baseline
 				}
 			}
 			out = append(out, *s)
@@ -132,10 +144,10 @@ func splitNumber(s string) (n int, rest string) {
 	return n, s[i:]
 }
 
-// printTable writes summaries as an aligned table. The ratio column is labeled with baseline.
-func printTable(w io.Writer, sums []summary, baseline string) error {
+// printTable writes summaries as an aligned table.
+func printTable(w io.Writer, sums []summary) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(tw, "workload\tmetric\ttool\tmedian\tmin\tmax\tratio to %s\truns\t\n", baseline)
+	fmt.Fprint(tw, "workload\tmetric\ttool\tmedian\tmin\tmax\tratio\truns\t\n")
 	last := ""
 	for _, s := range sums {
 		head := s.Workload + "\t" + s.Metric + ", " + s.Unit
@@ -151,7 +163,7 @@ func printTable(w io.Writer, sums []summary, baseline string) error {
 		}
 		ratio := ""
 		if s.Ratio > 0 {
-			ratio = strconv.FormatFloat(s.Ratio, 'f', 2, 64)
+			ratio = fmt.Sprintf("%.2f × %s", s.Ratio, s.Baseline)
 		}
 		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%d\t", formatValue(s.Median), formatValue(s.Min), formatValue(s.Max), ratio, s.Runs)
 		if s.Missed > 0 {

@@ -38,10 +38,10 @@ func TestSummarize(t *testing.T) {
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "lockstep", Run: 2, Note: "over the limit"},
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "slow", Run: 1, Note: "over the limit"},
 	}
-	got := summarize(results, "cp")
+	got := summarize(results)
 	want := []summary{
-		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "cp", Runs: 2, Median: 3, Min: 2, Max: 4, Ratio: 1},
-		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "lockstep", Runs: 1, Median: 3, Min: 3, Max: 3, Ratio: 1, Missed: 1, Note: "over the limit"},
+		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "cp", Runs: 2, Median: 3, Min: 2, Max: 4, Ratio: 1, Baseline: "cp"},
+		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "lockstep", Runs: 1, Median: 3, Min: 3, Max: 3, Ratio: 1, Baseline: "cp", Missed: 1, Note: "over the limit"},
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "slow", Missed: 1, Note: "over the limit"},
 		{Workload: "W10", Metric: "wall", Unit: "s", Tool: "lockstep", Runs: 1, Median: 4, Min: 4, Max: 4},
 	}
@@ -54,12 +54,22 @@ func TestSummarize(t *testing.T) {
 		t.Errorf("W10 is not last: %+v", got)
 	}
 	var sb strings.Builder
-	if err := printTable(&sb, got, "cp"); err != nil {
+	if err := printTable(&sb, got); err != nil {
 		t.Fatal(err)
 	}
-	for _, part := range []string{"to cp", "1 failed: over the limit", "W10"} {
+	for _, part := range []string{"1.00 × cp", "1 failed: over the limit", "W10"} {
 		if !strings.Contains(sb.String(), part) {
 			t.Errorf("no %q in\n%s", part, sb.String())
+		}
+	}
+}
+
+func TestSummarizePrefersFloor(t *testing.T) {
+	t.Parallel()
+	for _, floor := range []string{"floor", hashFloor} {
+		got := summarize([]result{{Tool: "lockstep", Value: 6}, {Tool: "cp", Value: 1}, {Tool: floor, Value: 4}})[0]
+		if got.Ratio != 1.5 || got.Baseline != floor {
+			t.Errorf("got %v × %s, want 1.5 × %s", got.Ratio, got.Baseline, floor)
 		}
 	}
 }

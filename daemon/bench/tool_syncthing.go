@@ -9,13 +9,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 )
 
 // syncthingTool runs directly connected Syncthing instances tuned for speed: the watcher delay
 // is the minimum of 1 second instead of 10, and the process priority is normal. Features that
-// contact the internet are off. TLS and fsync stay on.
+// contact the internet are off. TLS and fsync stay on. Periodic timers keep their defaults, so that
+// the tuning does not add to its idle CPU time.
 type syncthingTool struct{}
 
 func (syncthingTool) name() string    { return "syncthing" }
@@ -56,23 +58,27 @@ type syncthingSession struct{ nodes []*syncthingNode }
 
 const syncthingKey = "bench"
 
+var syncthingID = regexp.MustCompile(`[A-Z2-7]{7}(-[A-Z2-7]{7}){7}`)
+
 func newSyncthingNode(ctx context.Context, dir string) (*syncthingNode, error) {
 	n := &syncthingNode{home: filepath.Join(dir, "home"), root: filepath.Join(dir, "root")}
 	if err := os.MkdirAll(filepath.Join(n.root, ".stfolder"), 0o755); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, "syncthing", "generate", "--home", n.home, "--no-default-folder", "--skip-port-probing")
+	// Versions 1 and 2 have different commands for printing the ID, so read it from the generated
+	// configuration, which is replaced afterwards.
+	cmd := exec.CommandContext(ctx, "syncthing", "generate", "--home", n.home)
 	cmd.Env = append(os.Environ(), "HOME="+dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("syncthing generate: %w: %s", err, lastLine(string(out)))
 	}
-	cmd = exec.CommandContext(ctx, "syncthing", "--home", n.home, "--device-id")
-	cmd.Env = append(os.Environ(), "HOME="+dir)
-	out, err := cmd.Output()
+	config, err := os.ReadFile(filepath.Join(n.home, "config.xml"))
 	if err != nil {
-		return nil, fmt.Errorf("syncthing --device-id: %w", err)
+		return nil, err
 	}
-	n.id = strings.TrimSpace(string(out))
+	if n.id = string(syncthingID.Find(config)); n.id == "" {
+		return nil, errors.New("syncthing generate: the configuration has no device ID")
+	}
 	if n.gui, err = freePort(); err != nil {
 		return nil, err
 	}
@@ -99,7 +105,6 @@ func (s *syncthingSession) config(i int) string {
 <localAnnounceEnabled>false</localAnnounceEnabled>
 <relaysEnabled>false</relaysEnabled>
 <natEnabled>false</natEnabled>
-<reconnectionIntervalS>1</reconnectionIntervalS>
 <startBrowser>false</startBrowser>
 <urAccepted>-1</urAccepted>
 <autoUpgradeIntervalH>0</autoUpgradeIntervalH>

@@ -189,6 +189,11 @@ func idle(ctx context.Context, r *runner) error {
 		return err
 	}
 	d := max(time.Duration(30*r.b.scale*float64(time.Second)), time.Second)
+	if isDaemon { // exclude work that the preceding edits left on a timer
+		if err := pause(ctx, d/3); err != nil {
+			return err
+		}
+	}
 	before, start := r.s.used(), time.Now()
 	var err error
 	if isIdler {
@@ -529,7 +534,7 @@ func (r *runner) measureLowerBounds(suffix string, more []byte) error {
 	if _, err := sumOf(f, buf); err != nil {
 		return err
 	}
-	r.tool = "floor: hash once"
+	r.tool = hashFloor
 	r.add("W11", "wall"+suffix, "s", time.Since(start).Seconds())
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
