@@ -20,7 +20,8 @@
 //	W8   metadata changes committed per second by three voters
 //	W9   W1 and W2 with three receivers
 //	W10  rollback of 10,000 changed files
-//	W11  1 MiB appended to a 4 GiB file, on ext4 and on XFS
+//	W11  1 MiB appended to a 4 GiB file, on XFS
+//	W11b the same on ext4
 //	W12  a 128 MiB file, and small edits during it, at 50 Mbit/s and 80 ms
 //	W12b the same through a relay
 //	W13  traffic between two idle nodes
@@ -31,7 +32,7 @@
 // # Method
 //
 // All nodes share one machine. Runs use fresh directories and alternate between
-// tools, except that W8 and W11 do all of a tool's runs together. The table shows
+// tools, except that W8, W11 and W11b do all of a tool's runs together. The table shows
 // the median, the range and the ratio to cp. Slow third-party tools get fewer runs
 // (see -patience). The tool_*.go files describe each tool's settings.
 //
@@ -52,6 +53,6 @@
 // need weed on PATH, and do not count the CPU time or memory of that server.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
-// ext4 image below -dir. Otherwise it works directly in -dir and omits XFS, W13,
+// ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,
 // W13b and the loopback byte counts.
 package main

@@ -441,10 +441,10 @@ func (r *runner) rewrite(dir string, t tree) error {
 	return nil
 }
 
-// appendToLarge returns a step that appends 1 MiB to a 4 GiB file (W11). All runs share a
-// session, because the initial sync takes longer than the measurements. The runs of cp also
-// measure lower bounds.
-func appendToLarge(suffix string) func(context.Context, *runner) error {
+// appendToLarge returns a step that appends 1 MiB to a 4 GiB file (W11, W11b). All runs
+// share a session, because the initial sync takes longer than the measurements. The runs of cp
+// also measure lower bounds.
+func appendToLarge(workload, suffix string) func(context.Context, *runner) error {
 	return func(ctx context.Context, r *runner) error {
 		suffix := suffix
 		if !r.b.isolated {
@@ -460,7 +460,7 @@ func appendToLarge(suffix string) func(context.Context, *runner) error {
 			return err
 		}
 		for r.n = 1; r.n <= r.b.runs && (r.n == 1 || r.b.withinBudget(r.tool, time.Since(start))); r.n++ {
-			if err := r.appendOnce(ctx, suffix, content); err != nil {
+			if err := r.appendOnce(ctx, workload, suffix, content); err != nil {
 				return err
 			}
 		}
@@ -468,13 +468,13 @@ func appendToLarge(suffix string) func(context.Context, *runner) error {
 	}
 }
 
-func (r *runner) appendOnce(ctx context.Context, suffix string, content *blake3.Hasher) error {
+func (r *runner) appendOnce(ctx context.Context, workload, suffix string, content *blake3.Hasher) error {
 	more := make([]byte, 1<<20)
 	if _, err := rand.Read(more); err != nil {
 		return err
 	}
 	_, _ = content.Write(more) // never fails
-	err := r.measure(ctx, "W11", suffix, change{
+	err := r.measure(ctx, workload, suffix, change{
 		do: func() (time.Time, error) {
 			f, err := os.OpenFile(r.path(0, "large"), os.O_WRONLY|os.O_APPEND, 0)
 			if err != nil {
@@ -494,7 +494,7 @@ func (r *runner) appendOnce(ctx context.Context, suffix string, content *blake3.
 		return err
 	}
 	defer func() { r.tool = "cp" }()
-	return r.measureLowerBounds(suffix, more)
+	return r.measureLowerBounds(workload, suffix, more)
 }
 
 func (b *bench) hashLarge() (*blake3.Hasher, error) {
@@ -514,7 +514,7 @@ func (b *bench) hashLarge() (*blake3.Hasher, error) {
 
 // measureLowerBounds times the unavoidable parts of W11: reading the file, hashing it,
 // and cloning it with more appended. These can overlap, so the largest is the bound.
-func (r *runner) measureLowerBounds(suffix string, more []byte) error {
+func (r *runner) measureLowerBounds(workload, suffix string, more []byte) error {
 	p, buf := r.path(1, "large"), make([]byte, 1<<20)
 	start := time.Now()
 	f, err := os.Open(p)
@@ -526,7 +526,7 @@ func (r *runner) measureLowerBounds(suffix string, more []byte) error {
 		return err
 	}
 	r.tool = "floor: read once"
-	r.add("W11", "wall"+suffix, "s", time.Since(start).Seconds())
+	r.add(workload, "wall"+suffix, "s", time.Since(start).Seconds())
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -535,7 +535,7 @@ func (r *runner) measureLowerBounds(suffix string, more []byte) error {
 		return err
 	}
 	r.tool = hashFloor
-	r.add("W11", "wall"+suffix, "s", time.Since(start).Seconds())
+	r.add(workload, "wall"+suffix, "s", time.Since(start).Seconds())
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -561,7 +561,7 @@ func (r *runner) measureLowerBounds(suffix string, more []byte) error {
 	if err := out.Sync(); err != nil {
 		return err
 	}
-	r.add("W11", "wall"+suffix, "s", time.Since(start).Seconds())
+	r.add(workload, "wall"+suffix, "s", time.Since(start).Seconds())
 	return nil
 }
 
