@@ -12,6 +12,7 @@
 //	W2   initial sync of a 1 GiB random file
 //	W3   one byte inserted at the start of that file
 //	W4   latency of creating and overwriting a 4 KiB file
+//	W4b  latency of creating such files during W7b
 //	W5   rename of a directory with 5,000 files
 //	W5b  rename of a directory with 100 files, and of one with 100,000
 //	W6   CPU and memory during 30 idle seconds

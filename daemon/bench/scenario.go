@@ -53,6 +53,7 @@ func scenarios() []scenario {
 			steps: steps{renameFlat(100)}},
 		{name: "many", workloads: []string{"W7", "W7b"}, tools: everyone,
 			steps: steps{firstSync("W7b", "", "many", (*bench).tree100k), restart}},
+		{name: "busy", workloads: []string{"W4b"}, tools: []string{"lockstep"}, steps: steps{busyLatency}},
 		{name: "propose", workloads: []string{"W8"}, tools: []string{"lockstep"}, selfRepeating: true, standalone: propose, failureMetric: "changes"},
 		{name: "fan src", workloads: []string{"W9"}, tools: append(watchers, "cp", "floor", "rsync"), nodes: 4, failureMetric: "wall, src",
 			steps: steps{fanOut("src", ", src", (*bench).source)}},
