@@ -21,8 +21,9 @@ type bench struct {
 	scale     float64
 	limit     time.Duration
 	runs      int
+	runsSet   bool // whether -runs was given
 	tools     []tool
-	workloads []string // selected workloads; empty means all
+	workloads []string // selected workloads; empty means the default set
 	data      map[string]*data
 	results   []result // from completed runs
 	completed []completedRun
@@ -31,9 +32,8 @@ type bench struct {
 	jsonl     io.Writer     // nil without -json
 	seq       int
 
-	imageSize  int64
-	ext4       string // saved value of fs while XFS is in use
-	unmountXFS func() error
+	imageSize int64
+	restoreFS func() error // undoes enterImage
 }
 
 // errTimeLimit is the cancellation cause when a workload exceeds -limit.
@@ -47,7 +47,7 @@ func (b *bench) wants(name string) bool {
 // runAll runs every scenario that has a selected workload.
 func (b *bench) runAll(ctx context.Context) error {
 	for _, sc := range scenarios() {
-		if !slices.ContainsFunc(sc.workloads, b.wants) {
+		if !slices.ContainsFunc(sc.workloads, b.wants) || sc.onRequest && len(b.workloads) == 0 {
 			continue
 		}
 		if sc.prepare != nil {
@@ -71,7 +71,7 @@ func (b *bench) runAll(ctx context.Context) error {
 // runScenario runs sc with every tool, interleaving their runs.
 func (b *bench) runScenario(ctx context.Context, sc scenario) error {
 	runs := b.runs
-	if sc.selfRepeating {
+	if sc.selfRepeating || sc.onRequest && !b.runsSet {
 		runs = 1
 	}
 	for r := range runs {
@@ -97,7 +97,7 @@ func (b *bench) runScenario(ctx context.Context, sc scenario) error {
 // runOnce runs sc with one tool in a fresh directory.
 func (b *bench) runOnce(ctx context.Context, sc scenario, t tool, n int) (results []result, err error) {
 	b.seq++
-	r := &runner{b: b, tool: t.name(), n: n, dir: filepath.Join(b.fs, fmt.Sprintf("run%d", b.seq))}
+	r := &runner{b: b, tool: t.name(), n: n, quietMax: quietMax, dir: filepath.Join(b.fs, fmt.Sprintf("run%d", b.seq))}
 	defer func() {
 		err = errors.Join(err, os.RemoveAll(r.dir), syncFS(b.fs))
 		if b.isolated {
@@ -153,7 +153,8 @@ type runner struct {
 	tool     string
 	n        int
 	dir      string
-	measured []string // workloads that have results
+	quietMax time.Duration // limit of waitQuiet
+	measured []string      // workloads that have results
 	results  []result
 }
 
@@ -197,7 +198,7 @@ func (r *runner) record(f result) {
 	if f.Note != "" {
 		value = f.Note
 	}
-	fmt.Fprintf(r.b.out, "#   %-4s %-28s %s\n", f.Workload, f.Metric, value)
+	fmt.Fprintf(r.b.out, "#   %-4s %-36s %s\n", f.Workload, f.Metric, value)
 }
 
 // writeJSON appends v to the -json file, if there is one.

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 )
@@ -80,26 +81,44 @@ func (b *bench) randomFile(name string, size int64) (*data, error) {
 
 // randomTree returns n files of size bytes, 100 per directory. The count is scaled by -scale.
 func (b *bench) randomTree(name string, n, size int) (*data, error) {
-	n = max(int(float64(n)*b.scale), 10)
 	return b.dataset(name, func(p string) error {
-		r := noise(name)
-		buf := make([]byte, size)
-		for i := range n {
-			dir := filepath.Join(p, fmt.Sprintf("d%04d", i/100))
-			if i%100 == 0 {
-				if err := os.MkdirAll(dir, 0o755); err != nil {
-					return err
-				}
-			}
-			if _, err := io.ReadFull(r, buf); err != nil {
+		return writeRandomTree(p, name, b.scaleCount(n), size, func(string, []byte) error { return nil })
+	})
+}
+
+// scaleCount applies -scale to a number of files.
+func (b *bench) scaleCount(n int) int { return max(int(float64(n)*b.scale), 10) }
+
+// randomTreePath returns the path of file i in a random tree.
+func randomTreePath(i int) string { return fmt.Sprintf("d%04d/f%02d", i/100, i%100) }
+
+// writeRandomTree writes n files of size bytes below root. It calls created with the relative
+// path of each file and directory, and with the content of each file.
+func writeRandomTree(root, seed string, n, size int, created func(name string, content []byte) error) error {
+	r := noise(seed)
+	buf := make([]byte, size)
+	for i := range n {
+		name := randomTreePath(i)
+		file := filepath.Join(root, filepath.FromSlash(name))
+		if i%100 == 0 {
+			if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 				return err
 			}
-			if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("f%02d", i%100)), buf, 0o644); err != nil {
+			if err := created(path.Dir(name), nil); err != nil {
 				return err
 			}
 		}
-		return nil
-	})
+		if _, err := io.ReadFull(r, buf); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, buf, 0o644); err != nil {
+			return err
+		}
+		if err := created(name, buf); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // noise returns an endless, deterministic stream of random bytes.

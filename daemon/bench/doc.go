@@ -30,6 +30,10 @@
 //	W14  upload of the W1 data to SeaweedFS, and its restore from there alone
 //	W15  the same for the W2 data
 //
+// These run only if -workloads names them, and once unless -runs is given:
+//
+//	W16  a million files: first sync, restart, rename, delete and rollback
+//
 // # Method
 //
 // All nodes share one machine. Runs use fresh directories and alternate between
@@ -52,6 +56,14 @@
 //
 // W14 and W15 time the commands instead, and then compare the restored tree. They
 // need weed on PATH, and do not count the CPU time or memory of that server.
+//
+// W4b creates a file every 97 ms, whether or not the earlier ones have arrived.
+// It does so for four idle seconds, and then until the large tree has arrived.
+//
+// W16 compares the CPU time per file of its first sync with the median of three
+// first syncs of 10,000 files. Each phase resets the peak RSS, counts until the
+// nodes are quiet, and may take 30 minutes. The deletion includes the local rm -r
+// and "lockstep folder allow". The rollback ends when both disks are complete.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
 // ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,

@@ -35,6 +35,7 @@ func main() {
 
 type options struct {
 	runs             int
+	runsSet          bool
 	workloads, tools string
 	dir, json        string
 	limit            time.Duration
@@ -47,8 +48,8 @@ type options struct {
 
 func parse(args []string) (o options, err error) {
 	fl := flag.NewFlagSet("bench", flag.ContinueOnError)
-	fl.IntVar(&o.runs, "runs", 5, "number of runs per tool and workload")
-	fl.StringVar(&o.workloads, "workloads", "", "comma-separated workloads, such as W1,W3 (default all)")
+	fl.IntVar(&o.runs, "runs", 5, "number of runs per tool and workload; W16 and W17 run once unless this is given")
+	fl.StringVar(&o.workloads, "workloads", "", "comma-separated workloads, such as W1,W3 (default all but W16 and W17)")
 	fl.StringVar(&o.tools, "tools", "", "comma-separated tools from cp,floor,lockstep,rsync,unison,syncthing,restic,git (default all installed)")
 	fl.StringVar(&o.dir, "dir", os.TempDir(), "directory for temporary data")
 	fl.StringVar(&o.json, "json", "", "append each run's results and the final medians to this file as JSON lines")
@@ -62,6 +63,7 @@ func parse(args []string) (o options, err error) {
 	if err := fl.Parse(args); err != nil {
 		return o, err
 	}
+	fl.Visit(func(f *flag.Flag) { o.runsSet = o.runsSet || f.Name == "runs" })
 	if o.runs < 1 || o.scale <= 0 || o.scale > 1 || fl.NArg() > 0 {
 		return o, errors.New("-runs must be at least 1, -scale must be in (0, 1], and positional arguments are not allowed")
 	}
@@ -134,7 +136,7 @@ func reexecIsolated(ctx context.Context, dir string) error {
 // compareAll runs the benchmarks in dir and prints the results.
 func compareAll(ctx context.Context, o options, dir string, isolated bool) (err error) {
 	b := &bench{binary: o.binary, fs: filepath.Join(dir, "fs"), imageDir: dir, isolated: isolated, scale: o.scale, limit: o.limit,
-		runs: o.runs, patience: o.patience, data: map[string]*data{}, out: os.Stdout, imageSize: o.image << 30}
+		runs: o.runs, runsSet: o.runsSet, patience: o.patience, data: map[string]*data{}, out: os.Stdout, imageSize: o.image << 30}
 	if b.binary == "" {
 		b.binary = binaryIn(dir)
 	}
@@ -169,7 +171,7 @@ func compareAll(ctx context.Context, o options, dir string, isolated bool) (err 
 	} else if err := os.Mkdir(b.fs, 0o755); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, b.leaveXFS()) }()
+	defer func() { err = errors.Join(err, b.leaveImage()) }()
 	err = b.runAll(ctx)
 	return errors.Join(err, b.printSummary(env))
 }

@@ -143,7 +143,7 @@ func (r *runner) waitQuiet(ctx context.Context) error {
 	const span = int(quietWindow / quietPoll)
 	enough := quietCPU.Seconds() * float64(len(r.s.roots()))
 	samples := [][]usage{r.s.used()}
-	for n := 1; n <= int(quietMax/quietPoll); n++ {
+	for n := 1; n <= int(r.quietMax/quietPoll); n++ {
 		if err := pause(ctx, quietPoll); err != nil {
 			return err
 		}
@@ -152,5 +152,6 @@ func (r *runner) waitQuiet(ctx context.Context) error {
 			return nil
 		}
 	}
+	fmt.Fprintf(r.b.out, "#   %s is still busy after %s; continuing\n", r.tool, r.quietMax)
 	return nil
 }

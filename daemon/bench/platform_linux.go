@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -83,6 +84,11 @@ func procUsage(pid int) (u usage, err error) {
 		}
 	}
 	return u, err
+}
+
+// resetPeakRSS lowers the recorded peak RSS of a process to its current RSS.
+func resetPeakRSS(pid int) error {
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
 // threadTime returns the CPU time of a process's live threads with nanosecond resolution. Clock
@@ -173,7 +179,7 @@ func setupNamespaces() error {
 
 // mountImage creates a filesystem in a sparse file of size bytes and mounts it at dir. The
 // returned function unmounts and deletes it.
-func mountImage(kind, dir string, size int64) (func() error, error) {
+func mountImage(kind, dir string, size int64, mkfsArgs ...string) (func() error, error) {
 	mkfs := map[string][]string{
 		// Lazy initialization would disturb the measurements.
 		"ext4": {"mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-O", "has_journal"},
@@ -188,7 +194,7 @@ func mountImage(kind, dir string, size int64) (func() error, error) {
 		return nil, err
 	}
 	err = errors.Join(f.Truncate(size), f.Close())
-	for _, args := range [][]string{append(mkfs, image), {"mount", "-o", "loop", image, dir}} {
+	for _, args := range [][]string{slices.Concat(mkfs, mkfsArgs, []string{image}), {"mount", "-o", "loop", image, dir}} {
 		if err == nil {
 			err = run(args...)
 		}

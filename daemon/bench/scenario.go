@@ -21,6 +21,8 @@ type scenario struct {
 	start func(ctx context.Context, b *bench, dir string) (session, error)
 	// selfRepeating means that the scenario is started once and performs all runs itself.
 	selfRepeating bool
+	// onRequest means that the scenario runs only if -workloads names it, and by default once.
+	onRequest bool
 	// standalone, if set, replaces steps and runs without a session.
 	standalone func(ctx context.Context, r *runner) error
 	// failureMetric is the metric under which a failure is reported. The default is "wall".
@@ -63,13 +65,14 @@ func scenarios() []scenario {
 		{name: "append ext4", workloads: []string{"W11b"}, failureMetric: "wall, ext4", tools: []string{"cp", "lockstep", "rsync"},
 			selfRepeating: true, steps: steps{appendToLarge("W11b", ", ext4")}, after: func(b *bench) error { return b.removeDataset("large") }},
 		{name: "append xfs", workloads: []string{"W11"}, failureMetric: "wall, xfs", tools: []string{"cp", "lockstep", "rsync"},
-			prepare: (*bench).enterXFS, selfRepeating: true, steps: steps{appendToLarge("W11", ", xfs")}, after: (*bench).leaveXFS},
+			prepare: (*bench).enterXFS, selfRepeating: true, steps: steps{appendToLarge("W11", ", xfs")}, after: (*bench).leaveImage},
 		wanScenario("W12", control.RouteDirect),
 		wanScenario("W12b", control.RouteRelayed),
 		idleTrafficScenario("W13", 2),
 		idleTrafficScenario("W13b", 12),
 		bucketScenario("W14", "src", (*bench).source),
 		bucketScenario("W15", "big", (*bench).file1GiB),
+		millionScenario(),
 	}
 }
 

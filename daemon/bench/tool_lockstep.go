@@ -99,6 +99,16 @@ func (s *lockstepSession) revert(ctx context.Context, name string) (bool, error)
 	return false, s.run(ctx, "", nil, s.binary, "--home", s.c.Nodes[0].Home, "rollback", fmt.Sprintf("%s@%d", folderName, s.revs[name]))
 }
 
+// allowHeld runs "lockstep folder allow" if the first node holds a deletion. A node that is too
+// busy to report its status is left for the next call.
+func (s *lockstepSession) allowHeld(ctx context.Context) error {
+	n := s.c.Nodes[0]
+	if f, err := n.Folder(ctx, folderName); err == nil && len(f.Held) > 0 {
+		return s.run(ctx, "", nil, s.binary, "--home", n.Home, "folder", "allow", folderName)
+	}
+	return nil
+}
+
 func (s *lockstepSession) sent(ctx context.Context) (int64, error) {
 	f, err := s.c.Nodes[0].Folder(ctx, folderName)
 	return f.WireBytesSent, err

@@ -635,23 +635,30 @@ func (b *bench) enterXFS() error {
 	if !b.isolated {
 		return errors.New("mounting XFS requires root")
 	}
-	dir := filepath.Join(b.imageDir, "xfs")
-	undo, err := mountImage("xfs", dir, b.imageSize)
+	return b.enterImage("xfs", b.imageSize)
+}
+
+// enterImage switches the working directory to a new filesystem until leaveImage is called.
+func (b *bench) enterImage(kind string, size int64, mkfsArgs ...string) error {
+	dir := filepath.Join(b.imageDir, kind)
+	undo, err := mountImage(kind, dir, size, mkfsArgs...)
 	if err != nil {
 		return err
 	}
-	b.unmountXFS, b.ext4, b.fs = undo, b.fs, dir
+	fs, datasets := b.fs, b.data
+	b.fs, b.data = dir, map[string]*data{}
+	b.restoreFS = func() error {
+		b.fs, b.data, b.restoreFS = fs, datasets, nil
+		return undo()
+	}
 	return nil
 }
 
-func (b *bench) leaveXFS() error {
-	if b.unmountXFS == nil {
+func (b *bench) leaveImage() error {
+	if b.restoreFS == nil {
 		return nil
 	}
-	delete(b.data, "large")
-	undo := b.unmountXFS
-	b.fs, b.unmountXFS = b.ext4, nil
-	return undo()
+	return b.restoreFS()
 }
 
 // removeDataset removes data that later scenarios do not need.
