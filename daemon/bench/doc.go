@@ -33,6 +33,7 @@
 // These run only if -workloads names them, and once unless -runs is given:
 //
 //	W16  a million files: first sync, restart, rename, delete and rollback
+//	W17  cost of a commit in one cluster of 3, 10, 20 and then 30 nodes
 //
 // # Method
 //
@@ -64,6 +65,10 @@
 // first syncs of 10,000 files. Each phase resets the peak RSS, counts until the
 // nodes are quiet, and may take 30 minutes. The deletion includes the local rm -r
 // and "lockstep folder allow". The rollback ends when both disks are complete.
+//
+// W17 creates 50 files on a follower, one at a time, and subtracts the rates of an
+// idle period. It reads the leader's bytes from its TCP sockets with ss. They
+// include any content that the leader serves, and exclude TCP and IP headers.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
 // ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,

@@ -73,6 +73,7 @@ func scenarios() []scenario {
 		bucketScenario("W14", "src", (*bench).source),
 		bucketScenario("W15", "big", (*bench).file1GiB),
 		millionScenario(),
+		clusterScenario(),
 	}
 }
 

@@ -197,7 +197,13 @@ func (p *oneShot) push(context.Context, ...string) (bool, error) { return true, 
 // errNotApplicable means that a tool does not support a workload.
 var errNotApplicable = errors.New("not supported by this tool")
 
-func nodeName(i int) string { return string(rune('a' + i)) }
+// nodeName returns "a" to "z", and then "aa", "ab" and so on.
+func nodeName(i int) string {
+	if i >= 26 {
+		return nodeName(i/26-1) + nodeName(i%26)
+	}
+	return string(rune('a' + i))
+}
 
 // daemon is a long-running process of a tool.
 type daemon struct {
