@@ -5,6 +5,10 @@
 //	go run ./daemon/bench -dir /var/tmp -json results.jsonl
 //	go run ./daemon/bench -dir /var/tmp -json results.jsonl -resume
 //	go run ./daemon/bench -workloads W1,W4 -tools cp,lockstep -scale 0.01
+//	go run ./daemon/bench -report results.jsonl
+//
+// With -report, bench measures nothing. It draws docs/images/performance.svg and
+// prints a Markdown table, using the medians of all runs in the file.
 //
 // # Workloads
 //
@@ -15,7 +19,7 @@
 //	W4b  latency of creating such files during W7b
 //	W5   rename of a directory with 5,000 files
 //	W5b  rename of a directory with 100 files, and of one with 100,000
-//	W6   CPU and memory during 30 idle seconds
+//	W6   CPU and memory during 30 idle seconds, after 10 to settle
 //	W7   time from a restart to the first synced change, with 100,000 files
 //	W7b  initial sync of those 100,000 files of 1 KiB
 //	W8   metadata changes committed per second by three voters
@@ -39,8 +43,10 @@
 //
 // All nodes share one machine. Runs use fresh directories and alternate between
 // tools, except that W8, W11 and W11b do all of a tool's runs together. The table shows
-// the median, the range and the ratio to cp. Slow third-party tools get fewer runs
-// (see -patience). The tool_*.go files describe each tool's settings.
+// the median, the range and the ratio to the floor, or to cp where there is no
+// floor. The floor of W11 is the time to hash the file, which is measured along
+// with cp. Slow third-party tools get fewer runs (see -patience).
+// The tool_*.go files describe each tool's settings.
 //
 // Completion is determined from the disks, never by asking a tool. Bench polls one
 // path every 2 ms until all have matched, waits for the tool to become quiet, and

@@ -44,6 +44,7 @@ type options struct {
 	image            int64
 	patience         time.Duration
 	resume           bool
+	report, chart    string
 }
 
 func parse(args []string) (o options, err error) {
@@ -60,6 +61,8 @@ func parse(args []string) (o options, err error) {
 	fl.DurationVar(&o.patience, "patience", 20*time.Second, "stop repeating a scenario once a tool has spent this long on it, except for "+strings.Join(referenceTools, ", ")+
 		" (0 means no limit)")
 	fl.BoolVar(&o.resume, "resume", false, "reuse the completed runs in the -json file")
+	fl.StringVar(&o.report, "report", "", "measure nothing; draw the chart and print a Markdown table from this -json file")
+	fl.StringVar(&o.chart, "chart", "docs/images/performance.svg", "file to which -report writes the chart")
 	if err := fl.Parse(args); err != nil {
 		return o, err
 	}
@@ -80,6 +83,9 @@ func mainErr() (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if o.report != "" {
+		return writeReport(os.Stdout, o.report, o.chart)
 	}
 	signal.Ignore(syscall.SIGPIPE) // clean up even if stdout is closed
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

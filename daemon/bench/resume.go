@@ -1,13 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -56,25 +56,39 @@ func (b *bench) finish(t completedRun, results []result) {
 
 // resume loads the completed runs from a -json file.
 func (b *bench) resume(file string) error {
-	data, err := os.ReadFile(file)
+	saved, err := readResults(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	b.results, b.completed = saved.results, saved.completed
+	return err
+}
+
+// savedResults is the content of a -json file, which can hold several invocations.
+type savedResults struct {
+	results   []result
+	completed []completedRun
+	env       environment // of the last invocation, with the tool versions of all
+}
+
+func readResults(file string) (saved savedResults, err error) {
+	data, err := os.ReadFile(file)
 	if err != nil {
-		return err
+		return saved, err
 	}
-	for line := range strings.Lines(string(data)) {
+	for line := range bytes.Lines(data) {
 		var t completedRun
 		var f result
-		if err := errors.Join(json.Unmarshal([]byte(line), &t), json.Unmarshal([]byte(line), &f)); err != nil {
-			return fmt.Errorf("%s: %w", file, err)
+		// Only environment lines have the fields of saved.env.
+		if err := errors.Join(json.Unmarshal(line, &t), json.Unmarshal(line, &f), json.Unmarshal(line, &saved.env)); err != nil {
+			return saved, fmt.Errorf("%s: %w", file, err)
 		}
 		switch {
 		case t.Scenario != "":
-			b.completed = append(b.completed, t)
+			saved.completed = append(saved.completed, t)
 		case f.Run > 0: // summaries have no run number
-			b.results = append(b.results, f)
+			saved.results = append(saved.results, f)
 		}
 	}
-	return nil
+	return saved, nil
 }
