@@ -61,7 +61,7 @@ func (h Dir) BeginRejoin(reason string) (*transport.Identity, error) {
 	return ident, atomicfile.SyncDir(string(h))
 }
 
-// RejoinContactsFile lists further members that a pending rejoin may ask.
+// RejoinContactsFile lists the members that a pending rejoin asks, if it uses an invite.
 func (h Dir) RejoinContactsFile() string { return filepath.Join(h.NextIdentityDir(), "contacts.json") }
 
 // EndRejoin removes the record of a finished or abandoned rejoin.

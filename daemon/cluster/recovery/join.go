@@ -188,7 +188,7 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r control.J
 	return control.JoinResult{Outcome: control.JoinReconnected, ID: self.String()}, cluster.ConfirmAdmission(ctx, a.ident, resp)
 }
 
-// rejoinThrough starts or continues a rejoin that may also ask the token's members.
+// rejoinThrough starts or continues a rejoin that asks the token's members.
 func (j *Joiner) rejoinThrough(token join.Token) (none control.JoinResult, _ error) {
 	next, err := j.home.BeginRejoin("the cluster was recovered without this node")
 	if err != nil {

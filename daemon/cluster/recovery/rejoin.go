@@ -171,10 +171,14 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	return n.home.EndRejoin()
 }
 
-// contacts returns the members to ask for admission.
+// contacts returns the members to ask for admission. After an invite, these are only the members that
+// it names, because the node's former peers may still run as a separate cluster.
 func (n *stoppedNode) contacts() (out []join.Member) {
 	if err := home.ReadJSON(n.home.RejoinContactsFile(), &out); err != nil {
 		n.log.Debug("cannot read the members from the last invite", "error", err)
+	}
+	if len(out) > 0 {
+		return out
 	}
 	for _, r := range n.nodes {
 		if r.ID != n.self {
