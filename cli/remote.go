@@ -126,7 +126,10 @@ func newRemoteRmCommand(a *app) *cobra.Command {
 		Short: "Stop using a bucket, without deleting its objects",
 		Long: `Stop using a bucket, and delete its credentials and recovery key from this node.
 Run this on the remote's writer. The objects stay in the bucket. The command
-fails if the bucket has the only copy of some versions.`,
+fails if the bucket has the only copy of some versions.
+
+If another cluster was recovered from the bucket, --force makes this cluster
+continue separately and stop reporting that. This works on any member.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			svc, err := a.service()
@@ -140,6 +143,10 @@ fails if the bucket has the only copy of some versions.`,
 			}
 			if a.json {
 				return printJSON(a.Out, res)
+			}
+			if res.URL == "" {
+				_, err = fmt.Fprintf(a.Out, "this cluster continues separately from the one that was recovered from remote %s\n", res.Name)
+				return err
 			}
 			_, err = fmt.Fprintf(a.Out, "removed remote %s; the objects in %s were not deleted\n", res.Name, res.URL)
 			return err

@@ -34,6 +34,9 @@ terminal. Credentials are found as for "lockstep remote add".
 If the bucket is damaged or an upload was unfinished, everything else is
 recovered, the lost versions are listed and the exit code is 5.
 
+If a former member returns, run "lockstep invite" on the new node and
+"lockstep join TOKEN" on that member. It keeps its files and edits.
+
 To test a recovery while the cluster still exists, use --read-only.`,
 		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync`,
 		Args:    cobra.ExactArgs(1),

@@ -546,6 +546,8 @@ func (u *upReport) waitForSync(ctx context.Context, svc control.Service) error {
 			case f.Name != u.Name:
 			case f.State == control.StateHalted:
 				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
+			case st.Cluster.Superseded != "":
+				return u.printLine("%s: %s", f.Name, printable(st.Cluster.Notice))
 			case f.State == control.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted):

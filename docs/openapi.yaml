@@ -140,6 +140,8 @@ components:
           type: boolean
         stale:
           type: boolean
+        superseded:
+          type: string
         term:
           format: int64
           minimum: 0

@@ -147,7 +147,7 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 		if err := s.checkVersions(ctx, v); err != nil || b.opts.ReadOnly {
 			return err
 		}
-		return b.takeOver(ctx, v, remote, repo.Owner())
+		return b.takeOver(ctx, v, remote, repo.Owner(), ident.ID())
 	})
 	if err != nil {
 		return err
@@ -251,10 +251,10 @@ func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access b
 }
 
 // takeOver makes the new node the bucket's writer, unless the bucket now has history that v lacks.
-func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.Remote, owner bucket.Owner) error {
+func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.Remote, owner bucket.Owner, self id.Node) error {
 	access := remote.Access()
 	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
-	owner.Writer, owner.Skipped = rand.Text(), b.skipped
+	owner.Writer, owner.Node, owner.Skipped = rand.Text(), self, b.skipped
 	if _, err := bucket.Claim(ctx, access, owner); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,8 @@ type Owner struct {
 	Skipped []string `json:"skipped,omitempty"`
 	// Writer is a random token that the writing node stores.
 	Writer string `json:"writer"`
+	// Node is the member that claimed the repository. It is zero if that is not recorded.
+	Node id.Node `json:"node,omitzero"`
 }
 
 // document is the plaintext of the owner object and of snapshot objects.
@@ -114,6 +117,8 @@ func (c *client) checkOwner(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case o.Writer != c.writer && c.acceptOwner != nil:
+		return cmp.Or(c.acceptOwner(ctx, o), ErrNotOwner)
 	case o.Writer != c.writer:
 		return ErrNotOwner
 	case !intact:

@@ -27,6 +27,9 @@ type Options struct {
 	Key string
 	// Writer must equal Owner.Writer, or writes fail with ErrNotOwner. Reads do not need it.
 	Writer string
+	// CheckOwner, if set, receives the owner in Open, before CheckHeads, and its error stops Open.
+	// It is called again whenever a later operation finds another writer.
+	CheckOwner func(context.Context, Owner) error
 	// CheckHeads, if set, receives the heads in the newest snapshot. Its error stops Open, Claim,
 	// Snapshot and Collect, so that an outdated writer cannot replace newer history.
 	CheckHeads func(context.Context, Heads) error
@@ -76,7 +79,10 @@ func open(ctx context.Context, o Options) (*Repository, error) {
 		return nil, err
 	}
 	r := &Repository{client: c, local: o.Local, writing: semaphore.NewWeighted(1)}
-	if r.owner, _, err = c.readOwner(ctx); err == nil {
+	if r.owner, _, err = c.readOwner(ctx); err == nil && o.CheckOwner != nil {
+		err = o.CheckOwner(ctx, r.owner)
+	}
+	if err == nil {
 		_, err = c.checkHeads(ctx, r.owner)
 	}
 	if err == nil {

@@ -125,6 +125,7 @@ type client struct {
 	key            *age.X25519Identity
 	writer         string
 	accept         func(context.Context, Heads) error
+	acceptOwner    func(context.Context, Owner) error // Options.CheckOwner
 	throttle       func(context.Context, int) error
 }
 
@@ -133,7 +134,7 @@ func newClient(o Options) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{bucket: bucket, prefix: prefix, writer: o.Writer, accept: o.CheckHeads, throttle: o.Throttle}
+	c := &client{bucket: bucket, prefix: prefix, writer: o.Writer, accept: o.CheckHeads, acceptOwner: o.CheckOwner, throttle: o.Throttle}
 	if c.key, err = age.ParseX25519Identity(strings.ToUpper(strings.TrimSpace(o.Key))); err != nil {
 		return nil, fmt.Errorf("%w: it is mistyped or incomplete (a key has 74 characters and starts with AGE-SECRET-KEY-1)", ErrWrongKey)
 	}

@@ -114,6 +114,8 @@ func IsInSync(verdict *reason.Reason) bool {
 // date with a leader.
 func (c ClusterStatus) HeadUnknown() *reason.Reason {
 	switch {
+	case c.Superseded != "":
+		return Superseded(c.Superseded)
 	case !c.HasQuorum || c.Removed:
 		return &reason.Reason{Code: reason.HeadUnknown, Cause: QuorumCause(c)}
 	case c.Stale:

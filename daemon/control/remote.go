@@ -47,14 +47,15 @@ type RemoteAddResult struct {
 // RemoteRemoveRequest names the remote to remove.
 type RemoteRemoveRequest struct {
 	Name string `json:"name"`
-	// Force removes it even if it has the only copy of some versions.
+	// Force removes it even if it has the only copy of some versions. If the remote has superseded the
+	// cluster, Force also ends that report, on any member.
 	Force bool `json:"force,omitempty"`
 }
 
 // RemoteRemoveResult describes a remote that was removed.
 type RemoteRemoveResult struct {
 	Name string `json:"name"`
-	URL  string `json:"url"`
+	URL  string `json:"url"` // empty if this node was not its writer
 }
 
 // RemoteState summarizes the condition of a remote.
@@ -90,6 +91,11 @@ func (r Remote) Problem() *reason.Reason {
 		return nil
 	}
 	return &reason.Reason{Code: reason.RemoteProblem, Detail: r.Name, Nodes: []string{r.Writer}, Cause: r.Cause}
+}
+
+// Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
+func Superseded(remote string) *reason.Reason {
+	return &reason.Reason{Code: reason.ClusterSuperseded, Detail: remote}
 }
 
 // RemoteAdd implements Service.

@@ -79,6 +79,8 @@ type ClusterStatus struct {
 	Tolerance *reason.Reason `json:"tolerance,omitempty"`
 	// Removed is true if this node believes that it was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
+	// Superseded names the remote from which a newer cluster was recovered without this node.
+	Superseded string `json:"superseded,omitempty"`
 	// Halted is true if the node has stopped syncing. Reasons says why.
 	Halted bool `json:"halted,omitempty"`
 	// Reasons describes a halt, a lost quorum or recent changes to the cluster.

@@ -77,6 +77,8 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	case f.State == StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 		out.addCount(reason.Uncommitted, f.Name, changes)
+	case c.Superseded != "":
+		out.add(reason.Reason{Code: reason.FolderSuperseded})
 	case (f.State == StateOffline || c.Removed) && changes <= 0:
 		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
 	case c.Removed:
@@ -223,6 +225,9 @@ func Tolerance(c ClusterStatus) *reason.Reason {
 // quorum, nor a folder paused on another member, which reports that itself.
 func Problems(st Status, now time.Time) []*reason.Reason {
 	out := reasonList{}
+	if remote := st.Cluster.Superseded; remote != "" {
+		out = append(out, Superseded(remote))
+	}
 	switch c := st.Cluster; {
 	case c.HasQuorum:
 	case c.Removed:

@@ -56,6 +56,7 @@ type Node struct {
 	Addresses         []string // all that a running node announces, starting with Advertise
 	LocalIPs          []string // the machine's global unicast addresses
 	Removed           bool
+	Superseded        string // see control.ClusterStatus
 	Leader            string
 	Voter             bool
 	// Voters and VotersOnline include this node if it votes.

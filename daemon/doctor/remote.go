@@ -9,6 +9,10 @@ import (
 )
 
 func checkRemotes(f Facts) (out []control.Finding) {
+	if name := f.Node.Superseded; name != "" {
+		r := control.Superseded(name)
+		out = append(out, about(name, withFix(problem("%s", render.Message(r)), "%s", render.Hint(r))))
+	}
 	for _, r := range f.Remotes {
 		x := ok("its writer, %s, reports no failure", r.Writer)
 		switch {

@@ -452,3 +452,121 @@ func TestRemoteSnapshotDuringBacklog(t *testing.T) {
 	interrupt(3)
 	r.recoverNode(key, 0, nil, "--read-only")
 }
+
+// Former members return after the cluster was recovered from its bucket.
+func TestRemoteSupersedesFormerMembers(t *testing.T) {
+	r := newRemoteTest(t, 3)
+	a, b, c := r.Nodes[0], r.Nodes[1], r.Nodes[2]
+	r.commit(a, "edited", 1, 1000)
+	key := r.add(a, "created")
+	r.await(a, "")
+	waitIdle(t, r.ctx, r.Cluster)
+	checkSuperseded := func(nodes ...*harness.Node) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(r.ctx, 45*time.Second)
+		defer cancel()
+		for _, n := range nodes {
+			must(t, harness.Until(ctx, n.Name+" to report the recovery", func() error {
+				st, err := n.Client().Status(ctx, control.StatusRequest{})
+				if err == nil && (len(st.Folders) != 1 || st.Folders[0].InSync || !strings.Contains(st.Cluster.Notice, "lockstep join TOKEN")) {
+					err = fmt.Errorf("notice %q, folders %+v", st.Cluster.Notice, st.Folders)
+				}
+				return err
+			}))
+			const message = "recovered from remote offsite"
+			if out := lockstep(t, ctx, n, 5, "status", "--check"); !strings.Contains(out.Stderr, message) || strings.Contains(out.Stdout, "in sync") {
+				t.Errorf("status --check on %s: %s%s", n.Name, out.Stdout, out.Stderr)
+			}
+			checkFails(t, ctx, n, 1, []string{message, "lockstep join TOKEN"}, "wait")
+		}
+	}
+	awaitInSync := func(nodes ...*harness.Node) {
+		t.Helper()
+		for _, n := range nodes {
+			must(t, harness.Until(r.ctx, n.Name+" to be in sync", func() error {
+				f, err := n.Folder(r.ctx, folderName)
+				if err == nil && !f.InSync {
+					err = errors.New(f.Summary)
+				}
+				return err
+			}))
+			r.run(n, "wait")
+		}
+	}
+	recoverWhileStopped := func() *harness.Node {
+		must(t, errors.Join(a.Stop(r.ctx), b.Stop(r.ctx), c.Stop(r.ctx)))
+		return r.recoverNode(key, 0, nil)
+	}
+
+	t.Log("taking the bucket back ends the report on all members")
+	recoverWhileStopped()
+	must(t, errors.Join(a.Start(r.ctx), b.Start(r.ctx), c.Start(r.ctx)))
+	checkSuperseded(a, b, c)
+	r.add(a, "updated")
+	awaitInSync(a, b, c)
+	r.await(a, "")
+
+	t.Log("the writer finds out without a quorum, although the bucket has newer history")
+	recovered := recoverWhileStopped()
+	must(t, recovered.Start(r.ctx))
+	want := []string{r.commit(recovered, "new", 2, 1000), r.commit(recovered, "edited", 3, 1000)}
+	r.run(recovered, "wait", folderName, "--copies", "2")
+	must(t, a.Start(r.ctx))
+	checkSuperseded(a)
+	write := func(n *harness.Node, path string) {
+		want = append(want, path+" on "+n.Name)
+		writeFile(t, n, path, []byte(want[len(want)-1]))
+	}
+	write(a, "edited")
+	write(a, "committed")
+	must(t, b.Start(r.ctx))
+	checkSuperseded(b)
+	must(t, harness.Until(r.ctx, "the former cluster to commit", func() error {
+		_, e1 := os.Stat(treePath(b, "committed"))
+		if data, e2 := os.ReadFile(treePath(b, "edited")); string(data) != "edited on a" {
+			return errors.Join(errors.New("the edit has not arrived"), e2)
+		}
+		return e1
+	}))
+
+	other := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(other, "file"), []byte("in a new folder"), 0o600))
+	r.run(a, "folder", "add", other, "--name", "other")
+
+	t.Log("the others remember it and pass it on after the writer has left")
+	rejoin := func(n *harness.Node) {
+		t.Helper()
+		r.run(n, "join", decode[control.Invite](t, r.run(recovered, "invite", "--json")).Token)
+		awaitInSync(n)
+	}
+	rejoin(a)
+	r.run(a, "wait", "other")
+	if got := r.run(recovered, "cat", "other:file@head"); got != "in a new folder" {
+		t.Errorf("the folder that the former cluster added has %q", got)
+	}
+	must(t, b.Stop(r.ctx))
+	write(b, "offline")
+	must(t, errors.Join(b.Start(r.ctx), c.Start(r.ctx)))
+	checkSuperseded(b, c)
+
+	t.Log("any member can choose to continue separately")
+	r.run(c, "remote", "rm", "offsite", "--force")
+	awaitInSync(b, c)
+
+	t.Log("rejoining loses no edits")
+	rejoin(b)
+	write(c, "queued")
+	rejoin(c)
+	r.run(a, "remote", "rm", "offsite")
+	for _, n := range []*harness.Node{a, b, c, recovered} {
+		r.run(n, "wait", "--all")
+	}
+	for _, n := range []*harness.Node{a, b, c, recovered} {
+		found := slices.Concat(slices.Collect(maps.Values(contents(t, n)))...)
+		for i, data := range want {
+			if !slices.Contains(found, data) {
+				t.Errorf("%s lacks version %d (%.20q)", n.Name, i, data)
+			}
+		}
+	}
+}

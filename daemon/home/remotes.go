@@ -43,6 +43,9 @@ func (r Remote) Access() bucket.Options {
 	}
 }
 
+// SupersessionNote is the local note that says whether a recovery from a bucket has superseded the cluster.
+const SupersessionNote = "supersession"
+
 // RemotesFile is remotes.json, which lists the buckets that this node writes.
 func (h Dir) RemotesFile() string { return h.Path("remotes.json") }
 

@@ -83,6 +83,8 @@ func health(st *control.Status) string {
 		return "halted"
 	case st.Cluster.Removed:
 		return "removed"
+	case st.Cluster.Superseded != "":
+		return "superseded"
 	case !st.Cluster.HasQuorum:
 		return "no_quorum"
 	case slices.ContainsFunc(st.Folders, func(f control.FolderStatus) bool { return f.State == control.StateHalted }):

@@ -47,6 +47,8 @@ type Heartbeat struct {
 	Folders      []FolderState `json:"folders"`
 	// Remotes lists the buckets that the sender writes.
 	Remotes remoteStates `json:"remotes,omitempty"`
+	// Supersession is the newest such record that the sender has seen.
+	Supersession Supersession `json:"supersession,omitzero"`
 	// Raft lets the two nodes omit Raft's own heartbeats.
 	Raft raftnode.View `json:"raft,omitzero"`
 	// Sent is the sender's wall-clock time. It is used to report clock skew and to keep a fast

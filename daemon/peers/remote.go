@@ -33,6 +33,15 @@ type RemoteState struct {
 	Problem reason.Code `json:"problem,omitempty"`
 }
 
+// Supersession reports that a bucket of the cluster is written by a node that has never been a member.
+// The record with the highest Version applies. If only Version is set, the report was withdrawn.
+type Supersession struct {
+	Version uint64  `json:"version"`
+	Bucket  id.Node `json:"bucket,omitzero"`
+	Name    string  `json:"name,omitempty"` // the remote's name
+	Writer  id.Node `json:"writer,omitzero"`
+}
+
 // remoteStates enforces MaxRemotes during decoding.
 type remoteStates []RemoteState
 

@@ -101,7 +101,10 @@ func (s *Service) RemoteAdd(ctx context.Context, req control.RemoteAddRequest) (
 		if res.Action == "created" {
 			res.Key = c.Key
 		}
-		return s.replace(run, old, c)
+		if err := s.replace(run, old, c); err != nil {
+			return err
+		}
+		return s.withdrawSupersession(c.ID)
 	})
 	return res, err
 }
@@ -128,7 +131,7 @@ func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (act
 		action, c.ID, c.Writer = "updated", old.ID, old.Writer
 		c.Key, c.Endpoint, c.Region = old.Key, cmp.Or(c.Endpoint, old.Endpoint), cmp.Or(c.Region, old.Region)
 	}
-	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer}
+	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
 	if c.Key == "" {
 		if c.Key, err = bucket.NewKey(); err != nil {
 			return "", err
@@ -169,6 +172,13 @@ func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequ
 	const action = "remove the remote"
 	err = s.administer(ctx, func(ctx, run context.Context) error {
 		r := s.find(func(r *remote) bool { return r.Name == req.Name })
+		if record := s.Supersession(); req.Force && record.Name != "" && record.Name == req.Name {
+			// The user continues with a separate cluster. The former writer may be gone.
+			res.Name = record.Name
+			if err := s.withdrawSupersession(record.Bucket); err != nil || r == nil {
+				return err
+			}
+		}
 		if r == nil {
 			return control.Errorf(control.CodeFailed, "this node has no remote %q", req.Name).
 				WithHint("run the command on the writer that `lockstep remote ls` shows")

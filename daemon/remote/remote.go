@@ -167,14 +167,13 @@ type session struct {
 
 // runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
 func (r *remote) runSession(ctx context.Context) error {
-	repo, err := bucket.Open(ctx, r.s.bucketOptions(r.Remote))
+	opts := r.s.bucketOptions(r.Remote)
+	opts.CheckOwner = r.checkOwner
+	repo, err := bucket.Open(ctx, opts)
 	if err != nil {
 		return err
 	}
 	defer repo.Close() // The index is only a cache.
-	if o := repo.Owner(); o.Writer != r.Writer || o.Cluster != r.s.opts.Cluster {
-		return bucket.ErrNotOwner
-	}
 	x := &session{r: r, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
 	x.target = newTarget(x)
 	x.ctx, x.end = context.WithCancelCause(ctx)

@@ -10,6 +10,7 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -55,11 +56,17 @@ type Service struct {
 
 	mu      sync.Mutex
 	remotes []*remote
+
+	supersessionMu sync.Mutex
+	supersession   peers.Supersession
 }
 
 // New returns a Service for the remotes in the home directory. It does not use the network.
 func New(o Options) (*Service, error) {
 	s := &Service{opts: o, self: o.Members.Self(), admin: make(chan context.Context, 1)}
+	if _, err := home.ReadNote(o.Local, home.SupersessionNote, &s.supersession); err != nil {
+		return nil, fmt.Errorf("load whether the cluster is superseded: %w", err)
+	}
 	configs, err := o.Home.LoadRemotes()
 	for _, c := range configs {
 		s.remotes = append(s.remotes, newRemote(s, c))

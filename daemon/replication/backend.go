@@ -79,6 +79,7 @@ func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, 
 // Heartbeat processes a peer's heartbeat and returns the reply.
 func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Detector.Observe(from, h)
+	b.Remotes.ObserveSupersession(h.Supersession)
 	out := b.State(from)
 	out.Lineage = b.Detector.Reply(from, h.Lineage)
 	return out
@@ -95,6 +96,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Raft:         b.Raft.View(),
 		Folders:      b.Folders.States(),
 		Remotes:      b.Remotes.States(),
+		Supersession: b.Remotes.Supersession(),
 		Lineage:      b.Detector.Report(to),
 	}
 }

@@ -33,6 +33,8 @@ type ClusterReporter struct {
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
 	Notice func() []*reason.Reason
+	// Superseded returns the value of control.ClusterStatus.Superseded.
+	Superseded func() string
 }
 
 // Nodes implements control.Service.
@@ -45,7 +47,7 @@ func (c *ClusterReporter) connectivity() control.ClusterStatus {
 	raft := c.Raft.Status()
 	st := control.ClusterStatus{
 		ID: c.ID.String(), Leader: c.Members.Name(raft.Leader), Term: raft.Term,
-		HasQuorum: raft.HasQuorum, Removed: c.Quorum.Removed(),
+		HasQuorum: raft.HasQuorum, Removed: c.Quorum.Removed(), Superseded: c.Superseded(),
 	}
 	isVoter := make(map[id.Node]bool)
 	for _, s := range raft.Servers {
@@ -93,6 +95,8 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 	c.Interruptions.observeCluster(leaderOnline, voters)
 
 	switch missing := c.Quorum.MissingVoters(); {
+	case st.Superseded != "":
+		st.Reasons = []*reason.Reason{control.Superseded(st.Superseded)}
 	case st.Removed:
 		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
 	case len(missing) > 0:

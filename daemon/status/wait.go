@@ -69,6 +69,9 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 			return res, w.WaitError(f, e, err)
 		}
 	}
+	if err := w.checkSuperseded(); err != nil {
+		return res, err
+	}
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
 		return res, control.NewError(control.CodeFailed, reason.New(reason.NodeRemoved))
 	}
@@ -98,7 +101,14 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 	slices.Sort(res.Dropped)
 	res.Dropped = slices.Compact(res.Dropped)
 	res.ElapsedS = time.Since(start).Seconds()
-	return res, nil
+	return res, w.checkSuperseded() // The node may have found out during the wait.
+}
+
+func (w *Waiter) checkSuperseded() error {
+	if remote := w.cluster.Superseded(); remote != "" {
+		return control.NewError(control.CodeFailed, control.Superseded(remote))
+	}
+	return nil
 }
 
 // waitMerged waits until the named folder, or every folder if name is empty, is no longer pending

@@ -129,6 +129,9 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	if err == nil { // positions in the old log are not comparable
 		err = l.SetNote(peerRunsNote, nil, false)
 	}
+	if err == nil { // it describes the cluster that this node leaves
+		err = l.SetNote(home.SupersessionNote, nil, false)
+	}
 	if err == nil {
 		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: detail})
 	}

@@ -300,6 +300,12 @@ const (
 	RemoteFailed      Code = "remote_failed"
 )
 
+// The cluster was replaced by one that was recovered from a bucket. ClusterSuperseded fails "status --check".
+const (
+	ClusterSuperseded Code = "cluster_superseded" // Detail (the remote's name)
+	FolderSuperseded  Code = "folder_superseded"
+)
+
 // Causes of a command that could not commit. Detail names the attempted action.
 const (
 	CommitNoQuorum Code = "commit_no_quorum" // Detail, Nodes

@@ -58,6 +58,12 @@ var messages = map[reason.Code]message{
 	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
 	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
 
+	reason.ClusterSuperseded: {
+		text: "the cluster was recovered from remote {detail:plain} on another machine, and this node is not part of it",
+		hint: "run `lockstep invite` on that machine and `lockstep join TOKEN` here, which keeps your files and edits",
+	},
+	reason.FolderSuperseded: {text: "not syncing with the recovered cluster"},
+
 	reason.DatabaseBusy:    {text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode"},
 	reason.DatabaseOpen:    {text: "a program has a database open here; close it to receive the change"},
 	reason.AwaitingClose:   {text: "{path} is out of date until you close the program that has its database open"},

@@ -12,7 +12,7 @@ import { InviteButton, MachineRow } from "./machines.js";
 
 export function Overview({ status }) {
   const { folders, elsewhere, cluster, node } = status;
-  const notices = [node.notice, cluster.has_quorum && cluster.notice, ...(status.notices ?? [])].filter(Boolean);
+  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...(status.notices ?? [])].filter(Boolean);
   const online = cluster.nodes.filter((member) => member.online).length;
   return html`<${PageHeader}
       title="Overview"
