@@ -26,7 +26,7 @@ const (
 	colorMuted    = "#59636e"
 	colorFailure  = "#b42318"
 	colorLockstep = "#0969da"
-	colorFloor    = "#d8dee4"
+	colorFloor    = "#c8d1da"
 	colorOther    = "#8c959f"
 )
 

@@ -82,7 +82,7 @@ func (s summary) text() string {
 	}
 	text := formatValue(value)
 	if value < 1 {
-		text = fmt.Sprintf("%.2g", value)
+		text = fmt.Sprintf("%#.2g", value)
 	}
 	if unit != "%" {
 		text += " "
