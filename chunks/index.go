@@ -24,6 +24,8 @@ const maxRecent = 1 << 15
 type index struct {
 	db  *kv.DB
 	log *slog.Logger
+	// filter must learn of every pack and location row.
+	filter *idFilter
 
 	// rowMu serializes row updates, so that a row can be read and then deleted
 	// without losing a concurrent write.
@@ -37,7 +39,7 @@ type index struct {
 }
 
 func newIndex(db *kv.DB, log *slog.Logger) *index {
-	return &index{db: db, log: log, pending: make(map[key]packEntry), recent: make(map[key]packEntry)}
+	return &index{db: db, log: log, filter: newIDFilter(db), pending: make(map[key]packEntry), recent: make(map[key]packEntry)}
 }
 
 // find returns the pack entry of an object without pinning it. Callers that rely on the object
@@ -52,13 +54,13 @@ func (ix *index) find(k key) (packEntry, bool, error) {
 		p, ok = ix.recent[k]
 	}
 	ix.mu.RUnlock()
-	if ok {
-		return p, true, nil
+	if ok || ix.filter.excludes(k.id) {
+		return p, ok, nil
 	}
 	c := scratches.Get().(*scratch)
 	defer scratches.Put(c)
 	c.key = appendPackKey(c.key[:0], k)
-	v, ok, err := ix.db.Probe(c.key, c.value)
+	v, ok, err := ix.db.Read(c.key, c.value)
 	if err != nil || !ok {
 		return packEntry{}, false, err
 	}
@@ -184,6 +186,12 @@ func (ix *index) lockRows() (unlock func()) {
 	return ix.rowMu.Unlock
 }
 
+// set adds a pack row to b.
+func (ix *index) set(b *kv.Batch, k key, p packEntry) {
+	ix.filter.add(k.id)
+	b.Set(packKey(k), p.encode())
+}
+
 // commit commits a batch that contains pack rows.
 func (ix *index) commit(b *kv.Batch, fsync bool) error {
 	defer ix.lockRows()()
@@ -214,7 +222,7 @@ func (ix *index) addIfAbsent(k key, p packEntry) (bool, error) {
 		return false, err
 	}
 	b := ix.db.NewBatch()
-	b.Set(packKey(k), p.encode())
+	ix.set(b, k, p)
 	b.Delete(lostKey(k))
 	return true, b.Commit(false)
 }

@@ -36,6 +36,9 @@ func (li *locationIndex) find(d id.Digest) (out []location, err error) {
 
 // findFrom is like find but considers only files numbered from or higher.
 func (li *locationIndex) findFrom(d id.Digest, from uint64) (out []location, err error) {
+	if li.index.filter.excludes(d) {
+		return nil, nil
+	}
 	c := scratches.Get().(*scratch)
 	defer scratches.Put(c)
 	it, err := c.locations(li.db, d, from)
@@ -56,6 +59,9 @@ func (li *locationIndex) findFrom(d id.Digest, from uint64) (out []location, err
 
 // has reports whether chunk d has any location.
 func (li *locationIndex) has(d id.Digest) bool {
+	if li.index.filter.excludes(d) {
+		return false
+	}
 	c := scratches.Get().(*scratch)
 	defer scratches.Put(c)
 	it, err := c.locations(li.db, d, 0)
@@ -230,6 +236,7 @@ func (l *locationWriter) add(r Row) error {
 	if l.b == nil {
 		l.b = l.locations.db.NewBatch()
 	}
+	l.locations.index.filter.add(r.ID)
 	l.b.Set(fileKey(l.file, r.Offset), fileValue(r))
 	l.b.Set(locationKey(r.ID, l.file, r.Offset), lengthValue(r.Len))
 	if l.b.Len() >= rowBatchBytes {

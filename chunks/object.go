@@ -104,7 +104,7 @@ const minCompress = 64
 // compress appends the zstd encoding of data to dst if that saves at least a sixteenth.
 // Otherwise it returns dst unchanged and false.
 func compress(dst, data []byte) ([]byte, bool) {
-	if len(data) < minCompress {
+	if len(data) < minCompress || len(data) < 2*sampleBytes && LooksIncompressible(data) {
 		return dst, false
 	}
 	out := encoder().EncodeAll(data, dst)
@@ -119,23 +119,26 @@ func compress(dst, data []byte) ([]byte, bool) {
 func Compress(data []byte) ([]byte, bool) { return compress(nil, data) }
 
 const (
-	// LooksIncompressible samples evenly spaced pieces, 2 KiB in total. That is enough to
+	// LooksIncompressible samples evenly spaced pieces, up to 2 KiB in total. That is enough to
 	// estimate the collision rate of random bytes to within 1%.
 	samplePieces = 16
 	samplePiece  = 128
+	sampleBytes  = samplePieces * samplePiece
+	// minSample is the size below which the estimate is too uncertain.
+	minSample = 4 * samplePiece
 )
 
 // LooksIncompressible reports whether a sample of data has the uniform byte distribution of
 // compressed, encrypted or random data. It takes 1-2 µs, compared with about 300 µs to
 // compress a chunk of text. It does not detect repetitions of random data.
 func LooksIncompressible(data []byte) bool {
-	const n = samplePieces * samplePiece
-	if len(data) < 2*n {
+	if len(data) < minSample {
 		return false
 	}
 	var count [256]int
-	step := (len(data) - samplePiece) / (samplePieces - 1)
-	for i := range samplePieces {
+	pieces := min(samplePieces, len(data)/samplePiece)
+	n, step := pieces*samplePiece, (len(data)-samplePiece)/(pieces-1)
+	for i := range pieces {
 		for _, b := range data[i*step : i*step+samplePiece] {
 			count[b]++
 		}

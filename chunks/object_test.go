@@ -46,7 +46,8 @@ func TestCompress(t *testing.T) {
 		{"zeros", make([]byte, 64<<10), false, true},
 		{"machine code", executable[len(executable)/4:][:64<<10], false, true},
 		{"random", random, true, false},
-		{"short random", random[:1000], false, false},
+		{"short random", random[:1000], true, false},
+		{"too short to sample", random[:500], false, false},
 		{"gzip", packed.Bytes()[:64<<10], true, false},
 		{"half random, half zeros", append(random[:32<<10:32<<10], make([]byte, 32<<10)...), false, true},
 	} {

@@ -186,7 +186,7 @@ func (rc *recovery) indexPack(ctx context.Context, f packFile, n uint32, from, s
 			return nil
 		}
 		p := packEntry{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
-		b.Set(packKey(k), p.encode())
+		rc.index.set(b, k, p)
 		rc.damage.clearLost(b, k)
 		if b.Len() < rowBatchBytes {
 			return nil

@@ -177,7 +177,7 @@ func (w *writer) persist(work syncWork) error {
 	}
 	b := w.db.NewBatch()
 	for k, p := range work.entries {
-		b.Set(packKey(k), p.encode())
+		w.index.set(b, k, p)
 		w.damage.clearLost(b, k)
 	}
 	for _, p := range work.packs {

@@ -204,22 +204,11 @@ func (d *DB) Get(key []byte) ([]byte, bool, error) {
 	return get(d.p, key)
 }
 
-// Probe is like Get for keys that are often absent. It consults the Bloom filters of all levels, whereas
-// Get skips those of the last level. It reuses dst if that is large enough.
-func (d *DB) Probe(key, dst []byte) (value []byte, ok bool, err error) {
+// Read is like Get but reuses dst if it is large enough.
+func (d *DB) Read(key, dst []byte) ([]byte, bool, error) {
 	h := d.pin()
 	defer h.release()
-	it, err := d.p.NewIter(&pebble.IterOptions{UseL6Filters: true})
-	if err != nil {
-		return nil, false, wrapCorruption(err)
-	}
-	if ok = it.SeekPrefixGE(key); ok {
-		value = append(dst[:0], it.Value()...)
-	}
-	if err := it.Close(); err != nil {
-		return nil, false, wrapCorruption(err)
-	}
-	return value, ok, nil
+	return read(d.p, key, dst[:0])
 }
 
 // Iter implements Reader.
@@ -403,7 +392,10 @@ func PrefixEnd(prefix []byte) []byte {
 	return nil
 }
 
-func get(r pebble.Reader, key []byte) ([]byte, bool, error) {
+func get(r pebble.Reader, key []byte) ([]byte, bool, error) { return read(r, key, []byte{}) }
+
+// read appends the value to dst.
+func read(r pebble.Reader, key, dst []byte) ([]byte, bool, error) {
 	v, c, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
@@ -411,7 +403,7 @@ func get(r pebble.Reader, key []byte) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, wrapCorruption(err)
 	}
-	return append([]byte{}, v...), true, c.Close()
+	return append(dst, v...), true, c.Close()
 }
 
 // iter returns an iterator that takes ownership of h.
