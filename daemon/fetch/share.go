@@ -21,10 +21,11 @@ const maxShared = 1 << 17
 // A Share is a bounded in-memory cache that evicts the oldest entries. It is safe for
 // concurrent use. A nil Share is empty.
 type Share struct {
-	mu       sync.Mutex // guards the fields below and Source.dropped
+	mu       sync.Mutex // guards the fields below, Source.added and Source.dropped
 	cur, old map[id.Digest]sharedChunk
 	expected map[id.Digest]int
-	sources  int
+	// stale is at least the number of entries whose Source has been dropped.
+	stale int
 }
 
 // sharedChunk is the position of a chunk in a Source.
@@ -38,6 +39,7 @@ type sharedChunk struct {
 type Source struct {
 	share   *Share
 	open    func() (chunks.LocationFile, error)
+	added   int // number of entries
 	dropped bool
 }
 
@@ -52,9 +54,6 @@ func (s *Share) Source(open func() (chunks.LocationFile, error)) *Source {
 	if s == nil {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sources++
 	return &Source{share: s, open: open}
 }
 
@@ -70,9 +69,20 @@ func (src *Source) Drop() {
 		return
 	}
 	src.dropped = true
-	if s.sources--; s.sources == 0 {
-		s.cur, s.old = make(map[id.Digest]sharedChunk), nil
+	if s.stale += src.added; 2*s.stale > len(s.cur)+len(s.old) {
+		s.cur, s.old, s.stale = withoutDropped(s.cur), withoutDropped(s.old), 0
 	}
+}
+
+// withoutDropped returns a new map, because a map does not shrink.
+func withoutDropped(m map[id.Digest]sharedChunk) map[id.Digest]sharedChunk {
+	out := make(map[id.Digest]sharedChunk)
+	for d, at := range m {
+		if !at.src.dropped {
+			out[d] = at
+		}
+	}
+	return out
 }
 
 // add records that the file contains chunk d.
@@ -90,6 +100,7 @@ func (src *Source) add(d id.Digest, offset int64, n int) {
 		s.cur, s.old = make(map[id.Digest]sharedChunk), s.cur
 	}
 	s.cur[d] = sharedChunk{src, offset, n}
+	src.added++
 }
 
 func (s *Share) find(d id.Digest) (sharedChunk, bool) {
