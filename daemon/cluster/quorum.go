@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -65,6 +66,12 @@ const (
 	// pollTimeout limits how long Poll waits for an answer, on top of two round trips.
 	pollTimeout = 3 * time.Second
 )
+
+// CommitContext limits the wait for a command that can take long to apply. The context ends after
+// CommitTimeout, unless this node is then applying what has been committed.
+func (q *Quorum) CommitContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return ctxutil.WithIdleTimeout(ctx, CommitTimeout, q.opts.Raft.Applying)
+}
 
 // WaitLeader waits until a leader is known. It returns ErrNoQuorum if ctx is done or too few
 // voters are online. Call it before proposing a user's command, because a queued proposal

@@ -199,7 +199,7 @@ func flush(ctx context.Context, e *folder.Engine) error {
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
 // describe the request in errors.
 func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op string, t control.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	ctx, cancel := s.quorum.CommitContext(ctx)
 	defer cancel()
 	if err := s.quorum.WaitLeader(ctx); err != nil {
 		return meta.Commit{}, s.quorum.CommitError(op, err, "")

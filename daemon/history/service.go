@@ -19,6 +19,7 @@ import (
 type Quorum interface {
 	Leader() id.Node
 	Unreachable(ctx context.Context) bool
+	CommitContext(ctx context.Context) (context.Context, context.CancelFunc)
 	WaitLeader(ctx context.Context) error
 	CommitError(action string, err error, hint string) error
 	Freshness(ctx context.Context, linearizable bool) (control.Freshness, error)

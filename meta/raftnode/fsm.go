@@ -44,6 +44,8 @@ type fsm struct {
 	durable atomic.Uint64
 	// restored is the index of the most recently restored snapshot.
 	restored atomic.Uint64
+	// applying is true while the state machine executes entries.
+	applying atomic.Bool
 
 	// mu guards the fields below. snapshotErr is the result of the last Snapshot call. It is
 	// saved because Raft does not wrap the error.
@@ -86,6 +88,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	last := logs[len(logs)-1]
 	if len(entries) > 0 {
+		f.applying.Store(true)
+		defer f.applying.Store(false)
 		if err := f.m.ApplyBatch(entries); err != nil {
 			f.stop(fmt.Errorf("apply log entries %d to %d: %w", entries[0].Index, last.Index, err))
 			return f.ApplyBatch(logs)
