@@ -102,9 +102,9 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 		}
 		return nil
 	})
-	for _, d := range g.stillDeleted(disk) {
-		if c.total++; !packs.Has(d.path) {
-			missing = append(missing, fingerprint(d.hash))
+	for p, hash := range g.stillDeleted(disk) {
+		if c.total++; !packs.Has(p) {
+			missing = append(missing, hash)
 		}
 	}
 	slices.SortFunc(c.Files, compareIDs)
@@ -112,12 +112,12 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 	return c, cmp.Or(err, watcher.CheckOpened(f, g.ws.ID))
 }
 
-// stillDeleted returns the recent deletions whose paths have not been used again.
-func (g *Guard) stillDeleted(disk vfs.DirCache) map[id.Path]deletion {
-	out := map[id.Path]deletion{}
+// stillDeleted returns the fingerprints of the recent deletions whose paths have not been used again.
+func (g *Guard) stillDeleted(disk vfs.DirCache) map[id.Path]uint64 {
+	out := map[id.Path]uint64{}
 	for _, d := range g.recent {
 		if _, tracked, _ := g.ws.Local.Get(g.ws.ID, d.path); !tracked && !exists(disk, d.path, entry.File) {
-			out[d.path] = d
+			out[d.path] = d.hash
 		}
 	}
 	return out

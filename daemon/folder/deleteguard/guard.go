@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -42,6 +43,8 @@ type Guard struct {
 	ws      *workspace.Workspace
 	changed func()
 	held    atomic.Pointer[local.Held]
+	// reviewed wakes Run, because an episode may have begun.
+	reviewed chan struct{}
 
 	mu sync.Mutex
 	episode
@@ -63,12 +66,14 @@ type episode struct {
 
 type deletion struct {
 	path id.Path
-	hash id.Digest
+	hash uint64 // fingerprint of the content
 	time time.Time
 }
 
 // New returns a Guard that calls changed when a hold ends or its size changes. changed must not block.
-func New(ws *workspace.Workspace, changed func()) *Guard { return &Guard{ws: ws, changed: changed} }
+func New(ws *workspace.Workspace, changed func()) *Guard {
+	return &Guard{ws: ws, changed: changed, reviewed: make(chan struct{}, 1)}
+}
 
 // Load restores the hold from before a restart.
 func (g *Guard) Load() error {
@@ -89,10 +94,12 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now := time.Now()
-	if now.Sub(g.last) > window {
-		g.episode = episode{}
+	select {
+	case g.reviewed <- struct{}{}:
+	default:
 	}
+	g.expire()
+	now := time.Now()
 	defer func() { g.last = time.Now() }()
 	start := cmp.Or(g.waitingSince, now).Add(-window)
 	g.recent = slices.DeleteFunc(g.recent, func(d deletion) bool { return d.time.Before(start) })
@@ -106,7 +113,7 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 		case g.cleared.has(u.Old.ID) && g.message != "":
 			verdict.Message = g.message
 		default:
-			deleted = append(deleted, deletion{u.Path, u.Old.Hash, now})
+			deleted = append(deleted, deletion{u.Path, fingerprint(u.Old.Hash), now})
 			if !g.cleared.has(u.Old.ID) {
 				uncleared++
 			}
@@ -121,6 +128,14 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 		g.began, g.recent = cmp.Or(g.began, now), append(g.recent, deleted...)
 	}
 	return verdict, nil
+}
+
+// expire ends the episode if there has been no deletion for a window, and reports whether it is over.
+func (e *episode) expire() bool {
+	if time.Since(e.last) > window {
+		*e = episode{}
+	}
+	return e.last.IsZero()
 }
 
 // isTemporary reports whether a file was written after start and while others were being deleted, as
@@ -182,19 +197,30 @@ func (g *Guard) decide(f vfs.FS, plan reconcile.LocalPlan, deleted int, start ti
 	return ingest.Verdict{Held: true}, b.Commit(true)
 }
 
-// Run calls Refresh periodically until ctx is canceled.
+// Run calls Refresh periodically during a hold, and frees the memory of past episodes, until ctx is canceled.
 func (g *Guard) Run(ctx context.Context) error {
 	for {
 		began := time.Now()
 		if err := g.Refresh(); err != nil {
 			g.ws.Log.Warn("failed to count held deletions", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		delay := max(time.Second, 50*time.Since(began))
+		if g.isIdle() {
+			select {
+			case <-ctx.Done():
+			case <-g.reviewed:
+			}
+		}
+		if ctxutil.Sleep(ctx, delay) != nil {
 			return nil
-		case <-time.After(max(time.Second, 50*time.Since(began))):
 		}
 	}
+}
+
+func (g *Guard) isIdle() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.Held() == nil && g.expire()
 }
 
 // Refresh counts the held deletions again. The hold ends if all files are back, or if few are missing
