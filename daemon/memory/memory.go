@@ -32,8 +32,8 @@ const (
 	// the memory-mapped Raft log.
 	softLimit = 176 << 20
 	// targetLimit is exceeded only if the live heap requires it. It aims at a process size
-	// below 256 MiB.
-	targetLimit = 208 << 20
+	// below 256 MB.
+	targetLimit = 196 << 20
 )
 
 // Trimmer returns unused memory to the operating system when the node is idle.
@@ -49,6 +49,7 @@ type Trimmer struct {
 // the program allocates, so an idle node would otherwise stay at its peak size.
 func (t *Trimmer) Run(ctx context.Context) error {
 	limitMemory(ctx)
+	releaseMappedFiles()
 	wait := minInterval
 	next := time.NewTimer(wait)
 	defer next.Stop()
@@ -61,6 +62,9 @@ func (t *Trimmer) Run(ctx context.Context) error {
 		}
 		allocated, reclaimable := heapUse()
 		idle, burst := allocated-before < idleBytes, allocated-flushed >= burstBytes
+		if !idle {
+			releaseMappedFiles()
+		}
 		// Flushing reopens the stores, which would be fatal on a full disk.
 		if idle && burst && t.Home.CheckSpace() == nil {
 			if t.Release != nil {
