@@ -424,7 +424,10 @@ func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
 	s.Path = p
 	b.settled[p] = s
 	reread := b.l.trackWriter(p, st, s.Open)
-	b.changes[p] = Dirty{Path: p, Open: s.Open, Reread: reread, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Blocked: s.Blocked}
+	b.changes[p] = Dirty{
+		Path: p, Stat: st, Seen: s.First, Settled: s.At, Tries: s.Tries, Blocked: s.Blocked,
+		Open: s.Open, Unprobed: s.Unprobed, Reread: reread, Overdue: s.Overdue,
+	}
 }
 
 func (b *builder) finish() *batch {

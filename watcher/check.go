@@ -209,7 +209,7 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 const restPeriod = time.Second
 
 // isAtRest reports whether a new entry that a scan has found would settle at its first check, so that
-// the check can be skipped. n is needed only for a file.
+// the check can be skipped. A file is checked for writers through n, unless n is nil.
 func (w *Watcher) isAtRest(f vfs.FS, n vfs.DirCache, c dirEntry) bool {
 	if c.err != nil || c.st.Kind == vfs.Absent || c.st.Kind == vfs.Other ||
 		vfs.CapabilitiesOf(f).NoCTime || time.Since(time.Unix(0, c.st.CTime)) < restPeriod || w.isBlocked(c.path) {
@@ -220,7 +220,7 @@ func (w *Watcher) isAtRest(f vfs.FS, n vfs.DirCache, c dirEntry) bool {
 			return false
 		}
 	}
-	if c.st.Kind != vfs.File {
+	if c.st.Kind != vfs.File || n == nil {
 		return true
 	}
 	res := checkResult{Observation: settle.Observation{Stat: c.st}}

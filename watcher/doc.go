@@ -37,8 +37,17 @@
 //
 // A directory that appears with the inode of an indexed one is reported together
 // with its old path, and without its contents. After that batch is acknowledged,
-// it is watched and scanned in the background. Until then, deletions wait for a
-// limited time, because the missing entries may have moved into it.
+// it is watched and scanned in the background. Its former watches report edits
+// under the new path in the meantime. Deletions wait for the scan for a limited
+// time, because the missing entries may have moved into the directory.
+//
+// # Imports
+//
+// A new file that a scan finds long unchanged needs no settling.
+// A scan that finds many of them is an import: its paths form batches
+// of their own, which alternate with those of edits, and the scan pauses while
+// the consumer is behind. The consumer checks these files for writers; see
+// Dirty.Unprobed.
 //
 // # Ignore rules
 //

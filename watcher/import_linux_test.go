@@ -42,8 +42,10 @@ func TestImportIsReportedInParts(t *testing.T) {
 		if len(b.Paths) > 300 {
 			t.Errorf("one batch has %d of the 600 paths", len(b.Paths))
 		}
-		if containsPath(b, "tree/d50/f0") {
-			t.Error("a file that is open for writing was reported")
+		for _, d := range b.Paths {
+			if d.Path == "tree/d50/f0" && !d.Unprobed {
+				t.Error("a file that is open for writing was reported as closed")
+			}
 		}
 	}
 	x.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,9 +22,9 @@ var (
 	errNoDir   error = syscall.ENOTDIR
 )
 
-// maxTracked is the number of dirty paths at which scans pause. It limits memory use to about
-// 30 MB.
-const maxTracked = 50000
+// maxTracked is the number of dirty paths at which scans pause. At twice as many, which take about
+// 27 MB, events are dropped in favor of a scan.
+const maxTracked = 25000
 
 // scanBatchSize is the number of directory entries compared at once. Each needs about 300
 // bytes.
@@ -40,6 +41,8 @@ type scan struct {
 	release func()
 	// atRest counts the new paths at rest that the loop has received.
 	atRest int
+	// isImport is set by the loop once there are many of them.
+	isImport atomic.Bool
 
 	// Guarded by pool.mu:
 	remaining int           // directories not yet compared
@@ -69,7 +72,7 @@ type scanResult struct {
 type dirResult struct {
 	scan    *scan
 	dirty   []id.Path
-	atRest  []dirEntry // new, long unchanged and without writers, so that they need no check
+	atRest  []dirEntry // new and long unchanged, so that they need no check
 	deleted []id.Path  // indexed but not on disk
 	blocked []BlockedPath
 	newDirs map[id.Path]bool // subdirectories that are not indexed under their name
@@ -316,7 +319,7 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 	if st.Mode&0o500 == 0o500 && !p.w.isBlocked(j.dir) { // Otherwise its check starts another scan.
 		r.self = st
 	}
-	dirs, err = p.compareNames(f, j.dir, names, &r)
+	dirs, err = p.compareNames(f, j, names, &r)
 	if err == nil && len(r.deleted) > 0 {
 		// If the directory moved during the comparison, its entries only seem to be deleted.
 		if again, err := f.Lstat(j.dir); err != nil || again.Ino != st.Ino {
@@ -328,9 +331,13 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 
 // compareNames compares a sorted listing with the index in batches and returns the
 // subdirectories.
-func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult) (dirs []id.Path, err error) {
-	cache := vfs.NewDirCache(f)
+func (p *pool) compareNames(f vfs.FS, j job, names []string, r *dirResult) (dirs []id.Path, err error) {
+	dir, cache := j.dir, vfs.NewDirCache(f)
 	defer cache.Close()
+	probeWith := cache
+	if j.scan.isImport.Load() {
+		probeWith = nil
+	}
 	for after, more := "", true; more; {
 		known, err := p.w.opts.Index.Children(dir, after, p.batchSize)
 		if err != nil {
@@ -349,7 +356,7 @@ func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult)
 				return nil, err
 			}
 			for _, c := range found {
-				if _, indexed := known[c.path.Base()]; !indexed && c.st.Kind != vfs.Dir && p.w.isAtRest(f, cache, c) {
+				if _, indexed := known[c.path.Base()]; !indexed && c.st.Kind != vfs.Dir && p.w.isAtRest(f, probeWith, c) {
 					r.atRest, r.entries = append(r.atRest, c), r.entries+1
 				} else if p.compareEntry(c, known, r) {
 					dirs = append(dirs, c.path)

@@ -113,10 +113,11 @@ func (l *loop) applyDirResult(r dirResult) {
 		l.machine.Found(p, now)
 	}
 	for _, c := range r.atRest {
-		l.machine.FoundAtRest(c.path, c.st, l.imports[r.scan], now)
+		l.machine.FoundAtRest(c.path, c.st, r.scan.isImport.Load(), now)
 	}
 	if r.scan.atRest += len(r.atRest); r.scan.atRest >= l.machine.ImportBatch() {
 		l.imports[r.scan] = true
+		r.scan.isImport.Store(true)
 		r.scan.release() // An import is too large for one commit anyway.
 	}
 	for _, b := range r.blocked {

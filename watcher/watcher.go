@@ -93,6 +93,9 @@ type Dirty struct {
 	Overdue bool
 	// Open is true if a program has the file open or mapped for writing.
 	Open bool
+	// Unprobed is true if the watcher has not opened the file, which saves much of the cost of an
+	// import. The consumer must requeue it if it cannot be opened or Handle.Lease finds a writer.
+	Unprobed bool
 	// MovedFrom, if not empty, is the former path of the directory with this inode number, which
 	// the filesystem may have reused. The contents are compared with the index only after the
 	// batch is acknowledged, so the consumer should move them in the index first. A consumer

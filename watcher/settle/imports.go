@@ -18,7 +18,8 @@ type imports struct {
 }
 
 // FoundAtRest is like Found for a new path that needs no check, because the scan saw that it had long
-// been unchanged and had no writers. If isImport is true, it does not wait for other paths, nor they for it.
+// been unchanged. If isImport is true, it does not wait for other paths, nor they for it, and the scan
+// need not have checked it for writers.
 func (m *Machine) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Time) {
 	if m.entries[p] != nil {
 		return
@@ -33,7 +34,7 @@ func (m *Machine) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Ti
 		m.settle(e, now)
 		return
 	}
-	e.phase = imported
+	e.phase, e.Unprobed = imported, st.Kind == vfs.File
 	m.imports.queue = append(m.imports.queue, e)
 	m.imports.count++
 }

@@ -45,6 +45,7 @@ type Settled struct {
 	Tries        int       // how often it was requeued
 	Overdue      bool      // see Config.OverdueAfter
 	Open         bool      // open for writing at the last check
+	Unprobed     bool      // imported without a check for writers
 }
 
 // Machine tracks dirty paths. Clean paths use no memory. It is not safe for concurrent use, and
@@ -326,7 +327,7 @@ func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 	} else if e.MissingSince.IsZero() {
 		e.MissingSince = now
 	}
-	e.Open = obs.Probe == Busy
+	e.Open, e.Unprobed = obs.Probe == Busy, false
 	m.setOverdue(e, obs, now)
 	e.immutable = obs.Stat.Kind == vfs.File && obs.Stat.Mode&0o222 == 0 && !obs.Tracked
 	if e.touched && m.cfg.MaxWait > now.Sub(e.First) {

@@ -120,12 +120,15 @@ var errSync = errors.New("failed to flush a file to disk")
 
 func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) error {
 	h, err := dirs.Open(file.Path)
-	if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) {
+	if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) || err != nil && file.Unprobed {
 		return chunks.ErrChanged
 	} else if err != nil {
 		return err
 	}
 	defer h.Close()
+	if file.Unprobed && hasWriter(h) {
+		return chunks.ErrChanged // The watcher checks it again.
+	}
 	if file.stat, err = h.Stat(); err != nil {
 		return err
 	}
@@ -167,6 +170,15 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	}
 	r.ws.Trace.For(len(file.round.files)).Mark(file.Path, trace.Hashed)
 	return err
+}
+
+// hasWriter reports whether a file is known to be open or mapped for writing.
+func hasWriter(h vfs.Handle) bool {
+	lease, err := h.Lease()
+	if err == nil {
+		lease.Release()
+	}
+	return errors.Is(err, vfs.ErrBusy)
 }
 
 // bypassesCache reports whether a file is left for the keepers to fetch. An edit is packed even if
