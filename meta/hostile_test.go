@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -107,7 +106,10 @@ func (h *hostile) command() Command {
 	v := h.w.m.View()
 	defer v.Close()
 	t := v.Entries(f)
-	ids := slices.AppendSeq([]entry.ID{{1}, {2}, {3}, {h.byte(), 1}, {h.byte(), 2}}, t.ChangedSince(0))
+	ids := []entry.ID{{1}, {2}, {3}, {h.byte(), 1}, {h.byte(), 2}}
+	for _, e := range t.ChangedSince(0) {
+		ids = append(ids, e)
+	}
 	for range 1 + h.byte()%3 {
 		i := pick(h, ids)
 		head := t.Head(i).Entry

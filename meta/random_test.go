@@ -231,7 +231,11 @@ func TestPathQueriesProperty(t *testing.T) {
 			w.checkList(v, ListRange{Dir: root.Dir(), Prefix: oneOf(r, "prefix", "", "a", "a-", "a/"), After: oneOf(r, "after", paths...), Recursive: rapid.Bool().Draw(r, "recursive")}, rev)
 		}
 		for r, s := range w.snapshots { // This includes the pruned revisions.
-			changed, head := slices.Collect(v.Entries(w.folder).ChangedSince(id.Revision(r))), v.Entries(w.folder)
+			var changed []entry.ID
+			head := v.Entries(w.folder)
+			for _, e := range head.ChangedSince(id.Revision(r)) {
+				changed = append(changed, e)
+			}
 			for _, x := range s {
 				if head.Head(x.ID) != x && !slices.Contains(changed, x.ID) {
 					w.t.Fatalf("ChangedSince(%d) omits %+v", r, x)

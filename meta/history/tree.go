@@ -306,11 +306,11 @@ func (t *Tree) Get(p Position) Record {
 	return x
 }
 
-// ChangedSince yields the entry of each stored version after r, oldest first. Pruning never hides
-// an entry from it.
-func (t *Tree) ChangedSince(r id.Revision) iter.Seq[entry.ID] {
-	return func(yield func(entry.ID) bool) {
-		t.Between(min(r, t.head)+1, t.head)(func(p Position) bool { return yield(p.ID) })
+// ChangedSince yields the revision and entry of each stored version after r, oldest first. Pruning
+// never hides an entry from it.
+func (t *Tree) ChangedSince(r id.Revision) iter.Seq2[id.Revision, entry.ID] {
+	return func(yield func(id.Revision, entry.ID) bool) {
+		t.Between(min(r, t.head)+1, t.head)(func(p Position) bool { return yield(p.Revision, p.ID) })
 	}
 }
 

@@ -50,16 +50,20 @@ func (r receiver) status() Status {
 	return r.Status(func(id.Path) (Class, *reason.Reason) { return InProgress, nil })
 }
 
-// commit adds a revision with n one-byte files in the root.
-func (r receiver) commit(n int) {
-	var ids []entry.ID
-	for range n {
-		i := len(r.remote)
-		v := entry.Version{ID: entry.ID{1, byte(i >> 8), byte(i)}, State: entry.Live}
-		v.Kind, v.Name, v.Size = entry.File, fmt.Sprint(i), 1
-		r.remote[v.ID], ids = v, append(ids, v.ID)
-	}
-	r.Update(r.state(), r.Head()+1, slices.Values(ids), nil, func(id.Path) {})
+// commit adds revisions with the given numbers of one-byte files in the root. They arrive together.
+func (r receiver) commit(counts ...int) {
+	base := r.Head()
+	r.Update(r.state(), base+id.Revision(len(counts)), func(yield func(id.Revision, entry.ID) bool) {
+		for k, n := range counts {
+			for range n {
+				i := len(r.remote)
+				v := entry.Version{ID: entry.ID{1, byte(i >> 8), byte(i)}, State: entry.Live}
+				v.Kind, v.Name, v.Size = entry.File, fmt.Sprint(i), 1
+				r.remote[v.ID] = v
+				yield(base+id.Revision(k+1), v.ID)
+			}
+		}
+	}, nil, func(id.Path) {})
 }
 
 // runNext plans once and finishes the jobs with the given outcome.
@@ -96,8 +100,7 @@ func TestLargeRevisionNeedsFewItems(t *testing.T) {
 
 func TestEditOvertakesBacklog(t *testing.T) {
 	r := newReceiver()
-	r.commit(2 * maxItems)
-	r.commit(1)
+	r.commit(2*maxItems, 1, maxItems)
 	if jobs, _ := r.runNext(pull.Done); len(jobs) != 1 || jobs[0].Lane != Express || jobs[0].Ops[0].Path != id.Path(fmt.Sprint(2*maxItems)) {
 		t.Error("the first job is not the edit")
 	}

@@ -120,7 +120,7 @@ func (q *Queue) Head() id.Revision { return q.head }
 
 // Update adds the entries that differ from the revision head. changed yields those with versions
 // after q.Head, and decided has the changes that have left the outbox. It calls arrived for each.
-func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[entry.ID], decided []outbox.Change, arrived func(id.Path)) {
+func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id.Revision, entry.ID], decided []outbox.Change, arrived func(id.Path)) {
 	c := newComparer(q, s)
 	c.since, c.arrived = min(q.head+1, head), arrived
 	if q.recheckAll {
@@ -141,7 +141,12 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[ent
 		}
 	}
 	if head > q.head && !q.recheckAll {
-		for e := range changed {
+		var last id.Revision
+		for revision, e := range changed {
+			if last != 0 && revision != last { // An edit must not be mistaken for part of an import.
+				c.assignLanes()
+			}
+			last = revision
 			c.compare(e)
 		}
 	}
@@ -149,18 +154,30 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[ent
 		delete(c.done, e)
 		c.compare(e)
 	}
-	for _, d := range c.first {
-		c.add(c.Synced.Get(d.id), c.head(d.id))
-	}
+	c.assignLanes()
 	q.head, q.recheck, q.recheckAll = head, nil, false
+}
 
+// assignLanes queues the entries that have been found since the last call.
+func (c *comparer) assignLanes() {
+	q := c.q
+	isExpress := c.found+c.express <= expressEntries
+	for _, d := range c.first {
+		if isExpress {
+			c.add(c.Synced.Get(d.id), c.head(d.id))
+		} else {
+			q.backlog.push(c.since, d)
+		}
+	}
 	for _, it := range c.added {
 		// A bulk file is only planned there, and then moves to its own lane.
-		if c.found <= expressEntries && (it.bytes <= expressBytes || it.bytes >= bulkBytes) {
+		if isExpress && (it.bytes <= expressBytes || it.bytes >= bulkBytes) {
 			it.lane = Express
+			c.express++
 		}
 		q.lanes[it.lane] = append(q.lanes[it.lane], it)
 	}
+	c.added, c.first, c.found = nil, nil, 0
 }
 
 // comparer finds the entries that differ between the synced tree and the head.
@@ -177,6 +194,8 @@ type comparer struct {
 	// bound for the backlog, until it is clear that there are too many for the Express lane.
 	found int
 	first []deferred
+	// express counts the items that have been given the Express lane.
+	express int
 }
 
 func newComparer(q *Queue, s reconcile.State) *comparer {
