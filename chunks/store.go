@@ -286,8 +286,10 @@ func (s *Store) EnsureStored(ctx context.Context, d id.Digest, r *Reader) error 
 }
 
 // IsStored reports whether packs or clones have verified copies of the manifest and all chunks of f.
-// It returns false if that cannot be determined.
+// It returns false if that cannot be determined. Like EnsureStored, it moves chunks that are on another
+// folder's disk to the main directory.
 func (s *Store) IsStored(ctx context.Context, f File) bool {
+	defer s.Lease()()
 	for row, err := range s.objects.rows(ctx, f, nil) {
 		if err != nil {
 			return false

@@ -273,16 +273,22 @@ func (j *job) store(ctx context.Context, head id.Revision) (time.Duration, error
 	return 0, j.storeNext(ctx, limit)
 }
 
+// maxSkipped bounds the versions that one call of skipStored examines.
+const maxSkipped = 32 * batchFiles
+
 // skipStored advances over the versions up to limit that live sync has just packed on this node. That
 // takes no I/O now, whereas later each would have to be looked up and verified on disk.
 func (j *job) skipStored(ctx context.Context, limit id.Revision) error {
 	if j.w != j.w.s.node || j.next.Revision > limit {
 		return nil
 	}
+	j.w.storing.Lock()
+	defer j.w.storing.Unlock()
+	left := maxSkipped
 	store, next := j.w.s.opts.Chunks.For(j.folder), meta.Position{Revision: limit + 1}
 	v := j.w.s.opts.Machine.View()
 	err := v.ContentsIn(j.folder, meta.Span{First: j.next, Last: meta.SpanOf(0, limit).Last}, func(c meta.Content) error {
-		if c.Size <= batchBytes && ctx.Err() == nil && store.IsStored(ctx, workspace.FileOf(c.Content)) {
+		if left--; left >= 0 && c.Size <= batchBytes && ctx.Err() == nil && store.IsStored(ctx, workspace.FileOf(c.Content)) {
 			return nil
 		}
 		next = c.Position

@@ -224,7 +224,7 @@ func (p *Puller) indexChunks(tasks []*task) error {
 	for _, t := range tasks {
 		switch {
 		case t.State != Done || t.New.File == 0 || !t.writes():
-		case t.packed: // Its number was only for the journal, in case the pack did not survive a crash.
+		case t.packed: // New.File was only for the journal, in case the pack did not survive a crash.
 			t.New.File, anyPacked = 0, true
 		default:
 			files[t.New.File] = workspace.FileOf(t.New.Content)

@@ -304,7 +304,8 @@ type downloader struct{}
 func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []error {
 	j := files[0].Tag.(*task).job
 	p := j.p
-	requests, packer := make([]fetch.Request, len(files)), p.ws.Chunks.NewPacker()
+	requests := make([]fetch.Request, len(files))
+	var packer *chunks.Packer // It delays garbage collection, so large downloads must not have one.
 	for i, r := range files {
 		t, path := r.Tag.(*task), r.Stage
 		t.source = p.opts.Share.Source(func() (chunks.LocationFile, error) { return p.ws.OpenFile(path) })
@@ -312,12 +313,15 @@ func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []e
 			File: workspace.FileOf(t.New.Content), To: r.Handle, Resume: r.Resume, Source: t.source, Meter: p.files.Begin(t.Path, t.New.Size),
 		}
 		if j.packs && t.New.Size < largeFile && !r.Resume {
+			if packer == nil {
+				packer = p.ws.Chunks.NewPacker()
+			}
 			requests[i].Packer = packer
 		}
 	}
 	filler := fetch.Filler{Folder: p.ws.ID, Store: p.ws.Chunks, Peers: p.opts.Peers, Prefer: p.opts.Prefer, Share: p.opts.Share, Progress: j.count}
 	errs := filler.Fill(ctx, requests)
-	packed := packer.Close(ctx) == nil // Otherwise the files become the locations of their chunks.
+	packed := packer != nil && packer.Close(ctx) == nil // Otherwise the files become the locations of their chunks.
 	for i, err := range errs {
 		files[i].Tag.(*task).packed = packed && err == nil && requests[i].Packer != nil
 		if err != nil {
