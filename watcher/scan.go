@@ -167,8 +167,12 @@ func (p *pool) setTracked(tracked, taken int, importsWait bool) {
 	}
 }
 
-// isPaused reports whether scans wait for the consumer. The caller must hold mu.
-func (p *pool) isPaused() bool { return p.tracked+p.sent > maxTracked || p.importsWait }
+// isPaused reports whether the next job waits for the consumer. Indexed directories do not wait for
+// an import, because they need their watches. The caller must hold mu.
+func (p *pool) isPaused() bool {
+	jobs := *p.runnable()
+	return len(jobs) > 0 && (p.tracked+p.sent > maxTracked || p.importsWait && jobs[len(jobs)-1].isNew)
+}
 
 // stop stops the workers and waits for them to exit.
 func (p *pool) stop() {
@@ -212,7 +216,7 @@ type openResult struct {
 func (p *pool) next() (job, openResult, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.isPaused() && len(*p.runnable()) > 0 && !p.stopped {
+	for p.isPaused() && !p.stopped {
 		p.more.Wait()
 	}
 	jobs := p.runnable()

@@ -211,7 +211,7 @@ func TestCompareNamesInBatches(t *testing.T) {
 		p := newPool(New(Options{Index: index}), nil)
 		p.batchSize = rapid.IntRange(1, 11).Draw(r, "piece")
 		var got dirResult
-		below, err := p.compareNames(disk, "", listed, &got)
+		below, err := p.compareNames(disk, job{scan: &scan{}}, listed, &got)
 		got.dirty = slices.AppendSeq(got.dirty, maps.Keys(got.newDirs)) // Their own jobs report them.
 		slices.Sort(got.dirty)
 		slices.Sort(got.deleted)

@@ -247,7 +247,7 @@ func (l *loop) scheduleAudit(now time.Time) {
 func (l *loop) auditWatches() {
 	l.nextAudit = time.Time{}
 	if !l.hasUnscannedMove(l.scans) { // Otherwise the end of its scan schedules another audit.
-		l.table.removeFormer()
+		l.table.removeStaleWatches()
 		clear(l.renamed)
 	}
 	if l.pollingReason != "" {

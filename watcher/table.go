@@ -103,7 +103,7 @@ func (t *table) add(p id.Path) error {
 func (t *table) drop(p id.Path) bool { return t.detach(p, t.remove) }
 
 // leave is like drop for a path that may have been renamed. The directories below it keep sending events
-// under their old names, until they are added under new ones or removeFormer is called.
+// under their old names, until they are added under new ones or removeStaleWatches is called.
 func (t *table) leave(p id.Path) bool {
 	return t.detach(p, func(q id.Path) {
 		if q == p {
@@ -114,8 +114,8 @@ func (t *table) leave(p id.Path) bool {
 	})
 }
 
-// removeFormer removes the watches that leave has kept.
-func (t *table) removeFormer() {
+// removeStaleWatches removes the watches that leave has kept.
+func (t *table) removeStaleWatches() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.former {

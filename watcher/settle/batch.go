@@ -141,7 +141,7 @@ func (m *Machine) Next(closing bool) (at time.Time, scheduled bool) {
 func (m *Machine) Each(f func(s Settled, isSettled bool)) {
 	for _, e := range m.entries {
 		if !e.busy {
-			f(e.Settled, e.phase >= settled)
+			f(e.Settled, e.phase == settled || e.phase == imported)
 		}
 	}
 }
