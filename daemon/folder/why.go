@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Step is the stage of syncing that a path has reached.
@@ -47,20 +48,34 @@ type Explanation struct {
 	Work progress.Work
 }
 
-// maxBelow limits the paths that Why lists below a directory.
-const maxBelow = 20
+const (
+	// maxBelow limits the paths that Why lists below a directory.
+	maxBelow = 20
+	// maxListed limits the paths from which it chooses those. It only counts the others.
+	maxListed = 20_000
+)
 
 // Why explains a path. It also counts the paths below it that are not in sync, and explains the first few.
 func (e *Engine) Why(p id.Path) (x Explanation, below []Explanation, n int, err error) {
-	pending := e.pendingPaths(p)
+	pending, backlog := e.pendingPaths(p)
+	v := e.ws.Machine.View()
+	defer v.Close()
+	unlisted, remote := 0, v.Entries(e.ws.ID)
+	for _, waiting := range backlog {
+		switch q := remote.Path(waiting); {
+		case !q.Within(p) || pending[q].Step != "":
+		case len(pending) > maxListed && q != p:
+			unlisted++
+		default:
+			pending[q] = Explanation{Step: Receiving}
+		}
+	}
 	var paths []id.Path
 	for _, q := range slices.Sorted(maps.Keys(pending)) {
 		if q.Below(p) {
 			paths = append(paths, q)
 		}
 	}
-	v := e.ws.Machine.View()
-	defer v.Close()
 	var all []Explanation
 	for _, q := range append([]id.Path{p}, paths[:min(len(paths), maxBelow)]...) {
 		x, err := e.explainPath(v, q, pending)
@@ -69,12 +84,12 @@ func (e *Engine) Why(p id.Path) (x Explanation, below []Explanation, n int, err 
 		}
 		all = append(all, x)
 	}
-	return all[0], all[1:], len(paths), nil
+	return all[0], all[1:], len(paths) + unlisted, remote.Err()
 }
 
 // pendingPaths collects what the components know about the paths within dir, and possibly about
-// others. Later sources take precedence.
-func (e *Engine) pendingPaths(dir id.Path) map[id.Path]Explanation {
+// others. Later sources take precedence. backlog has further incoming entries, at any path.
+func (e *Engine) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, backlog []entry.ID) {
 	pending, s := map[id.Path]Explanation{}, e.board.get()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -95,6 +110,7 @@ func (e *Engine) pendingPaths(dir id.Path) map[id.Path]Explanation {
 			}
 			pending[p.Path] = x
 		}
+		backlog = e.pulls.Backlog()
 		for _, p := range e.ingester.ActivePaths() {
 			pending[p] = Explanation{Step: Settling}
 		}
@@ -111,7 +127,7 @@ func (e *Engine) pendingPaths(dir id.Path) map[id.Path]Explanation {
 			pending[b.Path] = Explanation{Step: Stuck, Reason: b.Reason, Since: pending[b.Path].Since}
 		}
 	}
-	return pending
+	return pending, backlog
 }
 
 // queuedPaths returns the paths in the outbox with the times at which they were queued. It runs on the loop.

@@ -306,11 +306,11 @@ func (t *Tree) Get(p Position) Record {
 	return x
 }
 
-// ChangedSince yields the revision and entry of each stored version after r, oldest first. Pruning
-// never hides an entry from it.
+// ChangedSince yields each entry whose newest version is after r, with the revision of that version,
+// oldest first. Pruning never hides an entry from it.
 func (t *Tree) ChangedSince(r id.Revision) iter.Seq2[id.Revision, entry.ID] {
 	return func(yield func(id.Revision, entry.ID) bool) {
-		t.Between(min(r, t.head)+1, t.head)(func(p Position) bool { return yield(p.Revision, p.ID) })
+		t.Between(min(r, t.head)+1, t.head)(func(p Position) bool { return t.Revision(p.ID) > p.Revision || yield(p.Revision, p.ID) })
 	}
 }
 

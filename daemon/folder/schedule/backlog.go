@@ -51,12 +51,23 @@ func (b *backlog) pop() group {
 	return g
 }
 
-// oldest returns the lowest revision that may lack on disk because of the backlog, if there is one.
+// oldest returns the lowest revision that the backlog keeps from being complete on disk, if there is one.
 func (b *backlog) oldest() (since id.Revision, ok bool) {
 	if len(b.groups) == 0 {
 		return 0, false
 	}
 	return b.groups[0].since, true
+}
+
+// Backlog returns the entries that Within omits. Some may be listed twice or be installed already.
+func (q *Queue) Backlog() []entry.ID {
+	ids := make([]entry.ID, 0, q.backlog.count)
+	for _, g := range q.backlog.groups {
+		for _, d := range g.entries {
+			ids = append(ids, d.id)
+		}
+	}
+	return ids
 }
 
 // isFull reports whether further entries belong in the backlog.

@@ -162,7 +162,7 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 func (c *comparer) assignLanes() {
 	q := c.q
 	isExpress := c.found+c.express <= expressEntries
-	for _, d := range c.first {
+	for _, d := range c.undecided {
 		if isExpress {
 			c.add(c.Synced.Get(d.id), c.head(d.id))
 		} else {
@@ -177,7 +177,7 @@ func (c *comparer) assignLanes() {
 		}
 		q.lanes[it.lane] = append(q.lanes[it.lane], it)
 	}
-	c.added, c.first, c.found = nil, nil, 0
+	c.added, c.undecided, c.found = nil, nil, 0
 }
 
 // comparer finds the entries that differ between the synced tree and the head.
@@ -190,10 +190,10 @@ type comparer struct {
 	// done has entries that need no further comparison. Most files are left out, to save memory.
 	done  map[entry.ID]bool
 	added []*item // not in a lane yet
-	// found counts the differing entries that had no item. first has the earliest of those that are
+	// found counts the differing entries that had no item. undecided has the earliest of those that are
 	// bound for the backlog, until it is clear that there are too many for the Express lane.
-	found int
-	first []deferred
+	found     int
+	undecided []deferred
 	// express counts the items that have been given the Express lane.
 	express int
 }
@@ -262,13 +262,13 @@ func (c *comparer) addOrDefer(have reconcile.Record, want entry.Version) {
 	if c.found++; !c.q.isFull() || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
 		c.add(have, want)
 	} else {
-		c.first = append(c.first, deferred{want.ID, size})
+		c.undecided = append(c.undecided, deferred{want.ID, size})
 	}
 	if c.found > expressEntries {
-		for _, d := range c.first {
+		for _, d := range c.undecided {
 			c.q.backlog.push(c.since, d)
 		}
-		c.first = c.first[:0]
+		c.undecided = c.undecided[:0]
 	}
 }
 

@@ -71,7 +71,7 @@ type item struct {
 	phase phase
 	lane  Lane
 	stage stage
-	// since is the oldest revision that may lack on disk because of this entry. changedSince is its
+	// since is the oldest revision that may not be on disk yet because of this entry. changedSince is its
 	// successor if the entry changed while it was running.
 	since, changedSince id.Revision
 
