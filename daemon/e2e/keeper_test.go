@@ -17,8 +17,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// failingKeeper is an environment setting that keeps a node from storing history in the background.
-const failingKeeper = failpoint.Env + "=keeper/store=error"
+// failingKeeper is an environment setting that keeps a node from storing the history that it receives.
+const failingKeeper = failpoint.Env + "=keeper/store=error,keeper/arrival=error"
 
 // waitReplication waits until n's status satisfies ok. Unlike `wait --copies`, it does not hurry the keepers.
 func waitReplication(t *testing.T, ctx context.Context, n *harness.Node, ok func(control.Replication) bool) {

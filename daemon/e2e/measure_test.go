@@ -19,7 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// The tests in this file produce the figures in docs/performance.md. They print a table and
+// The tests in this file measure single cases outside the benchmark. They print a table and
 // JSON lines, and fail if a target is missed. Set LOCKSTEP_MEASURE to append the JSON lines to
 // a file.
 

@@ -227,7 +227,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 }
 
 // slowReplication delays the re-replication of each batch, to simulate a large folder.
-const slowReplication = failpoint.Env + "=keeper/store=slow"
+const slowReplication = failpoint.Env + "=keeper/store=slow,keeper/arrival=error"
 
 // writeTagged writes a few files on n, syncs them and tags the revision "then".
 func writeTagged(t *testing.T, ctx context.Context, n *harness.Node) harness.Tree {

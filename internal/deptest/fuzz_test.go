@@ -28,6 +28,7 @@ var notFuzzed = map[string]string{
 	"daemon/folders.parseOnly":       "it parses a command-line argument",
 	"daemon/folders.ParseRelative":   "it parses a command-line argument",
 	"daemon/doctor.parseMountLine":   "its input comes from the kernel",
+	"daemon/bench.parseSockets":      "it reads the output of ss in the benchmark",
 	"daemon/propose.Decode":          "it only wraps a decoder that package meta fuzzes",
 	"internal/failpoint.parseAction": "a variable that only tests set",
 }

@@ -3,6 +3,7 @@ package workspace
 import (
 	"math"
 
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -78,7 +79,7 @@ func (w *Workspace) Covered(e entry.ID, hash id.Digest) (covered bool) {
 // PacksOnArrival reports whether received files are packed while they are downloaded. A keeper has to
 // pack them anyway, and this saves reading and compressing them again.
 func (w *Workspace) PacksOnArrival() bool {
-	return w.IsKeeper != nil && w.IsKeeper() && !w.Chunks.Space().Low
+	return w.IsKeeper != nil && w.IsKeeper() && !w.Chunks.Space().Low && failpoint.Hit("keeper/arrival") == nil
 }
 
 // PackBudget returns how many bytes of new files to pack. It is limited only if this node is not a
