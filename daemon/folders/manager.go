@@ -241,7 +241,8 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 			v := m.opts.Machine.View()
 			defer v.Close()
 			r, err := v.Replication(f)
-			return err == nil && r.Keeper(m.opts.Self).Active
+			k := r.Keeper(m.opts.Self)
+			return err == nil && k.Active && k.Willing()
 		},
 		Upload: func() content.Upload {
 			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
