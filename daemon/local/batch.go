@@ -16,15 +16,19 @@ type Batch struct {
 	d         *DB
 	b         *kv.Batch
 	maxFile   uint64
-	written   map[string]struct{} // keys of the synced tree that this batch has set
 	dirty     dirtyFolders
 	movedDirs bool
 	needsSync bool
+	// Commit writes the new keys of the synced tree last, so that one entry can take over a key that
+	// another has left. It writes them by kind, because the store inserts adjacent keys faster.
+	rows, locations, inodes []pair
 }
+
+type pair struct{ key, value []byte }
 
 // NewBatch starts a batch; end it with Commit or Discard.
 func (d *DB) NewBatch() *Batch {
-	return &Batch{d: d, b: d.kv.NewBatch(), written: map[string]struct{}{}, dirty: dirtyFolders{}}
+	return &Batch{d: d, b: d.kv.NewBatch(), dirty: dirtyFolders{}}
 }
 
 // SetDisplaced records that a numbered file was replaced or removed, and is now at p.
@@ -104,10 +108,15 @@ func (b *Batch) DropFolder(f id.Folder) {
 }
 
 // Empty reports whether nothing was written.
-func (b *Batch) Empty() bool { return b.b.Empty() }
+func (b *Batch) Empty() bool { return b.b.Empty() && len(b.rows) == 0 }
 
 // Commit makes the batch visible, and optionally durable.
 func (b *Batch) Commit(durable bool) error {
+	for _, kind := range [][]pair{b.rows, b.locations, b.inodes} {
+		for _, p := range kind {
+			b.b.Set(p.key, p.value)
+		}
+	}
 	if b.maxFile != 0 {
 		b.b.Set(miscKey("last-file"), binary.BigEndian.AppendUint64(nil, max(b.maxFile, b.d.nextFile.Load())))
 	}

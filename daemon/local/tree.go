@@ -204,37 +204,26 @@ func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 	moved := old.ID != r.ID || old.Location != r.Location
 	newInode := old.ID != r.ID || old.Stat.Ino != r.Stat.Ino
 	if old.Exists() && moved {
-		b.deleteUnlessSet(rowKey(f, old.Location))
-		b.deleteUnlessSet(locationKey(f, old.ID))
+		b.b.Delete(rowKey(f, old.Location))
+		b.b.Delete(locationKey(f, old.ID))
 		b.movedDirs = b.movedDirs || old.Kind == entry.Dir
 	}
 	// A stale inode row is harmless, so a failed read can be ignored.
 	if old.Exists() && newInode && slices.Equal(b.d.Tree(f).read(inodeKey(f, old.Stat.Ino)), old.ID[:]) {
-		b.deleteUnlessSet(inodeKey(f, old.Stat.Ino))
+		b.b.Delete(inodeKey(f, old.Stat.Ino))
 	}
 	if !r.Exists() {
 		return
 	}
-	b.set(rowKey(f, r.Location), AppendRow(make([]byte, 0, 192), r))
+	b.rows = append(b.rows, pair{rowKey(f, r.Location), AppendRow(make([]byte, 0, 192), r)})
 	if moved {
-		b.set(locationKey(f, r.ID), append(r.Parent[:], r.Name...))
+		b.locations = append(b.locations, pair{locationKey(f, r.ID), slices.Concat(r.Parent[:], []byte(r.Name))})
 	}
 	if newInode && r.Stat.Ino != 0 {
-		b.set(inodeKey(f, r.Stat.Ino), r.ID[:])
+		b.inodes = append(b.inodes, pair{inodeKey(f, r.Stat.Ino), slices.Concat(r.ID[:])})
 	}
 	if r.File != 0 && (moved || r.File != old.File) {
 		b.setFile(f, r.Parent, id.Path(r.Name), r.File)
-	}
-}
-
-func (b *Batch) set(key, value []byte) {
-	b.written[string(key)] = struct{}{}
-	b.b.Set(key, value)
-}
-
-func (b *Batch) deleteUnlessSet(key []byte) {
-	if _, ok := b.written[string(key)]; !ok {
-		b.b.Delete(key)
 	}
 }
 

@@ -273,17 +273,24 @@ func (i *Iter) Next() bool {
 	return i.it.Next()
 }
 
-// Seek makes the following Next return the first key >= key. It skips the lookup if the
-// previous Seek already found that position, which makes runs of missing keys cheap.
+// Seek makes the following Next return the first key >= key. It skips the lookup if that is the
+// key that the previous Seek found, or the one after it, so reading keys in order is cheap.
 func (i *Iter) Seek(key []byte) {
 	if i.Err() != nil {
 		return
 	}
 	i.started, i.seeked = true, true
-	if i.atSeek && bytes.Compare(i.seekKey, key) <= 0 && (!i.it.Valid() || bytes.Compare(key, i.it.Key()) <= 0) {
+	reached := func() bool { return !i.it.Valid() || bytes.Compare(key, i.it.Key()) <= 0 }
+	forward := i.atSeek && bytes.Compare(i.seekKey, key) <= 0
+	if forward && reached() {
 		return
 	}
 	i.seekKey, i.atSeek = append(i.seekKey[:0], key...), true
+	if forward {
+		if i.it.Next(); reached() {
+			return
+		}
+	}
 	i.it.SeekGE(key)
 }
 

@@ -129,9 +129,13 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 		}
 		c.compareTree(entry.Root)
 	}
-	for i := len(decided) - 1; i >= 0; i-- {
-		switch own := decided[i]; {
-		case c.done[own.ID]:
+	newest := make(map[entry.ID]int, len(decided))
+	for i, own := range decided {
+		newest[own.ID] = i
+	}
+	for i, own := range decided { // The stores read ascending IDs much faster than descending ones.
+		switch {
+		case newest[own.ID] != i || c.done[own.ID]:
 		case s.Includes == nil && own.Became(s.Remote.Head(own.ID)):
 			c.done[own.ID] = true
 			q.wake(own.ID)
