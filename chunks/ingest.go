@@ -104,8 +104,8 @@ func (in *ingester) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, 
 	_, _ = h.Write(data)
 	h.Sum(f.Content[:0])
 
-	var rows []Row
-	for off := 0; off < len(data); off += n {
+	rows := []Row{{Len: n}}
+	for off := n; off < len(data); off += n {
 		n = class.Cut(data[off:])
 		rows = append(rows, Row{Offset: int64(off), Len: n})
 	}

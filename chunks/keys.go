@@ -115,7 +115,6 @@ func appendLocationPrefix(b []byte, d id.Digest) []byte {
 // scratch has reusable buffers that keep lookups from allocating.
 type scratch struct {
 	key, end, value []byte
-	header          [pack.RecordHeaderLen]byte
 }
 
 var scratches = sync.Pool{New: func() any {

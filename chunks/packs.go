@@ -110,21 +110,15 @@ func (s *packSet) readPayload(k key, p packEntry, buf []byte) ([]byte, error) {
 		return nil, fmt.Errorf("open pack %q: %w", packName(p.pack), err)
 	}
 	defer s.handles.release(h)
-	f := h.f
-	c := scratches.Get().(*scratch)
-	defer scratches.Put(c)
-	hdr := &c.header
-	if err := pack.ReadFull(f, hdr[:], int64(p.off)); err != nil {
+	record := grow(buf, pack.RecordHeaderLen+int(p.stored))
+	if err := pack.ReadFull(h.f, record, int64(p.off)); err != nil {
 		return nil, s.readError(p.pack, err)
 	}
-	rec, err := pack.ParseRecord(hdr[:], maxLen)
+	rec, err := pack.ParseRecord(record[:pack.RecordHeaderLen], maxLen)
 	if err != nil || rec.ID != k.id || Kind(rec.Kind) != k.kind || rec.Stored != p.stored || rec.Raw != p.raw || rec.Flags != p.flags {
 		return nil, fmt.Errorf("pack %q at %d: %w: record does not match the index", packName(p.pack), p.off, ErrCorrupt)
 	}
-	data := grow(buf, int(p.stored))
-	if err := pack.ReadFull(f, data, int64(p.off)+pack.RecordHeaderLen); err != nil {
-		return nil, s.readError(p.pack, err)
-	}
+	data := record[:copy(record, record[pack.RecordHeaderLen:])] // Callers reuse the buffer from its start.
 	if err := rec.CheckPayload(data); err != nil {
 		return nil, fmt.Errorf("pack %q at %d: %w: %w", packName(p.pack), p.off, ErrCorrupt, err)
 	}
