@@ -78,7 +78,7 @@ func checkDaemon(f Facts) []control.Finding {
 
 // minFiles is the lowest acceptable file descriptor limit. The stores use a few hundred
 // descriptors, and each connection and file transfer uses another.
-const minFiles = 1024
+const minFiles = 2048
 
 func checkFiles(f Facts) []control.Finding {
 	l := f.Limits.Files

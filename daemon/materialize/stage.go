@@ -41,7 +41,7 @@ const (
 	bigFile = 4 << 20
 	// fillFiles and fillBytes limit one call to Fill. They batch small files while bounding the
 	// number of open descriptors.
-	fillFiles = 64
+	fillFiles = 128
 	fillBytes = 8 << 20
 	// syncfsMinFiles is the number of files at which one syncfs becomes cheaper than one fsync
 	// per file.

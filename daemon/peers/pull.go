@@ -13,7 +13,7 @@ import (
 const (
 	// batchObjects and batchBytes limit one request. They are large enough to amortize the
 	// round trip and small enough to spread a pull over several peers.
-	batchObjects = 64
+	batchObjects = 128
 	batchBytes   = 4 << 20
 	// maxRequests limits the concurrent requests of one pull.
 	maxRequests = 8
