@@ -74,15 +74,19 @@ func (e *Engine) serveWhilePaused(ctx context.Context) error {
 // End makes current and later waits and commands fail with why. Call it before replacing the engine.
 func (e *Engine) End(why error) { e.board.update(func(s *snapshot) { s.ended = why }) }
 
-// until waits for a snapshot for which done returns true or fails.
+// until waits for a snapshot for which done returns true or fails. It calls done once more when ctx
+// ends, because the loop may have delivered a result and be too busy to publish a snapshot.
 func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) error {
 	for {
-		s := e.board.get()
+		expired, s := context.Cause(ctx), e.board.get()
 		if err := cmp.Or(s.err, s.ended); err != nil {
 			return err
 		}
 		if ok, err := done(s); ok || err != nil {
 			return err
+		}
+		if expired != nil {
+			return expired
 		}
 		select {
 		case <-s.changed:
@@ -90,7 +94,6 @@ func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) e
 			s = e.board.get()
 			return cmp.Or(s.err, s.ended, errStopped)
 		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
 }
