@@ -32,18 +32,19 @@ func (remoteTree) Children(entry.ID) iter.Seq[entry.ID]  { return func(func(entr
 
 type receiver struct {
 	*Queue
-	synced syncedTree
-	remote remoteTree
+	synced   syncedTree
+	remote   remoteTree
+	includes func(id.Path, bool) bool
 }
 
 func newReceiver() receiver {
-	r := receiver{New(), syncedTree{}, remoteTree{}}
+	r := receiver{New(), syncedTree{}, remoteTree{}, nil}
 	r.StartAt(0)
 	return r
 }
 
 func (r receiver) state() reconcile.State {
-	return reconcile.State{Synced: r.synced, Remote: r.remote, Queued: func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }}
+	return reconcile.State{Synced: r.synced, Remote: r.remote, Policy: reconcile.Policy{Includes: r.includes}, Queued: func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }}
 }
 
 func (r receiver) status() Status {
@@ -118,5 +119,20 @@ func TestFailuresDoNotHoldUpBacklog(t *testing.T) {
 	}
 	if s := r.status(); s.Counts[Missing] != files || s.Attempted != 1 || s.Applied != 0 {
 		t.Errorf("counts %v, attempted %d, applied %d", s.Counts, s.Attempted, s.Applied)
+	}
+}
+
+// With a filter, every change to a directory compares everything below it again.
+func TestFilteredEntriesAreCountedOnce(t *testing.T) {
+	const files = 2 * maxItems
+	r := newReceiver()
+	r.includes = func(id.Path, bool) bool { return true }
+	r.commit(files)
+	for e := range r.remote {
+		r.Recheck(e)
+	}
+	r.commit()
+	if s := r.status(); s.Counts[InProgress] != files {
+		t.Errorf("%d files are in progress, want %d", s.Counts[InProgress], files)
 	}
 }

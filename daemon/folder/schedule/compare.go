@@ -259,11 +259,12 @@ func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
 }
 
 // addOrDefer takes a differing entry that has no item. Entries of a stage always get one, because
-// others may have to wait for them.
+// others may have to wait for them. So do all entries if there is a filter, because subtrees are then
+// compared repeatedly, and the backlog cannot tell which entries it already has.
 func (c *comparer) addOrDefer(have reconcile.Record, want entry.Version) {
 	p, size := c.pathOf(have, want), downloadSize(have, want)
 	c.arrived(p)
-	if c.found++; !c.q.isFull() || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
+	if c.found++; !c.q.isFull() || c.Includes != nil || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
 		c.add(have, want)
 	} else {
 		c.undecided = append(c.undecided, deferred{want.ID, size})
