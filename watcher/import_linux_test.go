@@ -110,3 +110,33 @@ func TestDirectoryMovedOutLosesItsWatches(t *testing.T) {
 		t.Errorf("watching %q, want only the root", watched)
 	}
 }
+
+func TestFlatDirectoryIsImportedInParts(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	x.o.Settle.ImportBatch = 10
+	dir := t.TempDir()
+	for f := range 200 {
+		x.must(os.WriteFile(filepath.Join(dir, fmt.Sprint("f", f)), []byte("x"), 0o644))
+	}
+	time.Sleep(restPeriod)
+	x.start()
+	x.must(os.Rename(dir, x.path("flat")))
+	x.flush()
+	x.checkIndex()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, b := range x.batches {
+		if len(b.Paths) > 100 {
+			t.Errorf("one batch has %d of the 200 files", len(b.Paths))
+		}
+	}
+}
+
+func TestMovedDirectoryIsScannedWhileImportWaits(t *testing.T) {
+	t.Parallel()
+	p := &pool{stack: []job{{dir: "imported", isNew: true}}, background: []job{{dir: "moved"}}, importsWait: true}
+	if next := (*p.runnable())[0]; next.dir != "moved" || p.isPaused() {
+		t.Errorf("the next job is %q; paused: %v", next.dir, p.isPaused())
+	}
+}

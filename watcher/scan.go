@@ -107,7 +107,7 @@ type pool struct {
 	mu           sync.Mutex // guards the fields below
 	more         *sync.Cond // signaled when the backlog shrinks or the pool stops
 	stack        []job
-	background   []job // run one at a time, and only while stack is empty
+	background   []job // run one at a time, and only while stack is empty or waits for an import
 	inBackground bool  // one of them is running
 	active       int   // workers
 	fs           vfs.FS
@@ -149,11 +149,15 @@ func (p *pool) push(jobs ...job) {
 
 // runnable returns the stack that supplies the next job. The caller must hold mu.
 func (p *pool) runnable() *[]job {
-	if len(p.stack) > 0 || p.inBackground {
-		return &p.stack
+	if len(p.background) > 0 && !p.inBackground && (len(p.stack) == 0 || p.awaitsImport(p.stack)) {
+		return &p.background
 	}
-	return &p.background
+	return &p.stack
 }
+
+// awaitsImport reports whether the top job waits for a batch of imported paths. Indexed directories
+// do not, because they need their watches. The caller must hold mu.
+func (p *pool) awaitsImport(jobs []job) bool { return p.importsWait && jobs[len(jobs)-1].isNew }
 
 // setTracked records the loop's number of dirty paths, how many it has received from scans since
 // the last call, and whether a batch of imported paths is waiting.
@@ -167,11 +171,10 @@ func (p *pool) setTracked(tracked, taken int, importsWait bool) {
 	}
 }
 
-// isPaused reports whether the next job waits for the consumer. Indexed directories do not wait for
-// an import, because they need their watches. The caller must hold mu.
+// isPaused reports whether the next job waits for the consumer. The caller must hold mu.
 func (p *pool) isPaused() bool {
 	jobs := *p.runnable()
-	return len(jobs) > 0 && (p.tracked+p.sent > maxTracked || p.importsWait && jobs[len(jobs)-1].isNew)
+	return len(jobs) > 0 && (p.tracked+p.sent > maxTracked || p.awaitsImport(jobs))
 }
 
 // stop stops the workers and waits for them to exit.

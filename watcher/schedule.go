@@ -112,13 +112,13 @@ func (l *loop) applyDirResult(r dirResult) {
 	for _, p := range r.dirty {
 		l.machine.Found(p, now)
 	}
-	for _, c := range r.atRest {
-		l.machine.FoundAtRest(c.path, c.st, r.scan.isImport.Load(), now)
-	}
 	if r.scan.atRest += len(r.atRest); r.scan.atRest >= l.machine.ImportBatch() {
 		l.imports[r.scan] = true
 		r.scan.isImport.Store(true)
 		r.scan.release() // An import is too large for one commit anyway.
+	}
+	for _, c := range r.atRest {
+		l.machine.FoundAtRest(c.path, c.st, r.scan.isImport.Load(), now)
 	}
 	for _, b := range r.blocked {
 		if l.w.block(b.Path, b.Reason, r.scan.number) {
@@ -341,7 +341,7 @@ func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 		}
 		return
 	}
-	if l.machine.Len() >= 2*maxTracked {
+	if l.machine.Len()-l.machine.Imports() >= 2*maxTracked {
 		l.w.inbox.overflow() // Limit memory use. A scan will find the change.
 		return
 	}
