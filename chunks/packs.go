@@ -103,7 +103,7 @@ func (s *packSet) readObject(k key, p packEntry, buf []byte) ([]byte, error) {
 }
 
 // readPayload returns the stored form of object k after checking the record's header and
-// checksum. It uses buf if that is large enough.
+// checksum. It uses buf if that has room for the whole record.
 func (s *packSet) readPayload(k key, p packEntry, buf []byte) ([]byte, error) {
 	h, err := s.handles.acquire(p.pack)
 	if err != nil {

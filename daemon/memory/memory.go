@@ -33,7 +33,7 @@ const (
 	softLimit = 176 << 20
 	// targetLimit is exceeded only if the live heap requires it. It aims at a process size
 	// below 256 MB.
-	targetLimit = 196 << 20
+	targetLimit = 188 << 20
 )
 
 // Trimmer returns unused memory to the operating system when the node is idle.

@@ -65,6 +65,9 @@ type Ingester struct {
 	ack   func()
 	// planned is the value of batch at the last plan.
 	planned uint64
+	// deleting is true if the last plan had room for only part of a deletion. The rest is then split
+	// like an import, to save memory.
+	deleting bool
 	// installs counts the calls of Installed.
 	installs uint64
 

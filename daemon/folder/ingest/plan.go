@@ -65,6 +65,9 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	if !in.opts.ReceiveOnly {
 		s.Observe = in.ws.Observer(f)
 	}
+	if in.deleting {
+		s.Limit = min(s.Limit, importRound)
+	}
 	paths := p.choosePaths()
 	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
 	if len(installing) > 0 && p.interferes(installing) {
@@ -239,8 +242,11 @@ func (in *Ingester) isInBatch(it *item) bool {
 // advance gives each item of the pass its next state, and schedules the next pass.
 func (p *pass) advance() {
 	in := p.in
-	in.planned, in.planAt = in.batch, time.Time{}
+	in.planned, in.planAt, in.deleting = in.batch, time.Time{}, false
 	for _, it := range p.items {
+		if len(p.plan.Changes) > 0 && it.Stat.Kind == vfs.Absent && p.plan.Waiting[it.Path] == reconcile.PlanFull {
+			in.deleting = true
+		}
 		p.advanceItem(it)
 	}
 	cost := time.Since(p.start)
