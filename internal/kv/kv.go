@@ -273,8 +273,12 @@ func (i *Iter) Next() bool {
 	return i.it.Next()
 }
 
+// maxSeekSteps is the number of keys that Seek steps over before it looks one up. A lookup visits every
+// level of the store, whereas a step usually advances only one.
+const maxSeekSteps = 8
+
 // Seek makes the following Next return the first key >= key. It skips the lookup if that is the
-// key that the previous Seek found, or the one after it, so reading keys in order is cheap.
+// key that the previous Seek found, or one shortly after it, so reading keys in order is cheap.
 func (i *Iter) Seek(key []byte) {
 	if i.Err() != nil {
 		return
@@ -286,7 +290,7 @@ func (i *Iter) Seek(key []byte) {
 		return
 	}
 	i.seekKey, i.atSeek = append(i.seekKey[:0], key...), true
-	if forward {
+	for n := 0; forward && n < maxSeekSteps; n++ {
 		if i.it.Next(); reached() {
 			return
 		}

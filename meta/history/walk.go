@@ -208,7 +208,7 @@ func (c *comparison) visit(p id.Path, at [2]span, below *descents) bool {
 		c.readChanges(c.visited)
 	}
 	items := [2]Item{{Path: p}, {Path: p}}
-	for side, r := range c.revisions {
+	for side, r := range slices.Backward(c.revisions[:]) { // Newer rows are stored first.
 		if at[side].state == entry.Live && at[side].last == r {
 			items[side] = c.t.item(p, at[side], r)
 		}
@@ -229,7 +229,7 @@ func (c *comparison) walk(p id.Path, dirs [2]span) bool {
 	var below descents
 	for name := range c.names(dirs) {
 		var at [2]span
-		for side, dir := range dirs {
+		for side, dir := range slices.Backward(dirs[:]) { // Newer rows are stored first.
 			if dir.last != 0 {
 				b := c.t.binding(entry.Location{Parent: dir.id, Name: name}, dir.last)
 				at[side] = span{b, max(b.revision, dir.first), dir.last}
