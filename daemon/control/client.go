@@ -20,8 +20,8 @@ const requestTimeout = 30 * time.Second
 // scanTimeout limits requests that may scan a whole folder, such as FolderAdd.
 const scanTimeout = 10 * time.Minute
 
-// storeTimeout limits requests that may copy a whole folder into a chunk store, such as
-// NodeRemove.
+// storeTimeout limits requests that may copy or rewrite a whole folder, such as NodeRemove and
+// Rollback.
 const storeTimeout = 24 * time.Hour
 
 // Client implements Service by calling a daemon. It is safe for concurrent use.

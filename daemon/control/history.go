@@ -405,7 +405,7 @@ func (c *Client) Cat(ctx context.Context, r CatRequest, start func(CatInfo) io.W
 
 // Rollback implements Service.
 func (c *Client) Rollback(ctx context.Context, r RollbackRequest, emit func(RollbackChange) error) (v RollbackResult, err error) {
-	return v, list(ctx, c, "/v1/rollback", r, emit, &v, scanTimeout)
+	return v, list(ctx, c, "/v1/rollback", r, emit, &v, storeTimeout)
 }
 
 func (s *Server) historyRoutes() {
