@@ -46,7 +46,7 @@ func (s *svg) text(x, y, size int, color string, bold bool, text string) {
 func drawChart(rows []comparison, env environment) []byte {
 	var body svg
 	body.text(chartMargin, 34, 18, colorText, true, "Lockstep compared with other tools")
-	body.text(chartMargin, 54, 12, colorMuted, false, "Shorter is better. Bars show medians, and each workload has its own linear scale.")
+	body.text(chartMargin, 54, 12, colorMuted, false, "Shorter is better. Each workload has its own linear scale.")
 	y := chartHeader
 	for line := range slices.Chunk(rows, chartColumns) {
 		bars := 0
