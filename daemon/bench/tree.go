@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/zeebo/blake3"
+	"golang.org/x/sync/errgroup"
 )
 
 // entry holds the attributes of a path that must match between roots.
@@ -49,11 +51,38 @@ func statEntry(p string) (entry, fs.FileInfo, error) {
 	return e, st, err
 }
 
+// snapshotReaders is the number of files that snapshot reads at once. A large tree is not in the page cache.
+const snapshotReaders = 32
+
 // snapshot reads and hashes a tree. It also returns the newest ctime of its files and symlinks
 // (latest) and of its directories (dirs), or zero times if unsupported.
 func snapshot(root string) (t tree, latest, dirs time.Time, err error) {
 	t = tree{}
-	buf := make([]byte, 256<<10)
+	var (
+		mu      sync.Mutex // guards the results
+		readers errgroup.Group
+	)
+	readers.SetLimit(snapshotReaders)
+	read := func(p, rel string) error {
+		e, st, err := statEntry(p)
+		if err == nil && e.kind == 0 {
+			e.sum, err = sumFile(p, make([]byte, min(st.Size()+1, 256<<10)))
+		}
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		newest := &latest
+		if e.kind == fs.ModeDir {
+			newest = &dirs
+		}
+		if c := ctime(st); c.After(*newest) {
+			*newest = c
+		}
+		t[filepath.ToSlash(rel)] = e
+		return nil
+	}
 	err = filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil || p == root {
 			return err
@@ -68,24 +97,10 @@ func snapshot(root string) (t tree, latest, dirs time.Time, err error) {
 			}
 			return nil
 		}
-		e, st, err := statEntry(p)
-		if err == nil && e.kind == 0 {
-			e.sum, err = sumFile(p, buf)
-		}
-		if err != nil {
-			return err
-		}
-		c := ctime(st)
-		if e.kind == fs.ModeDir {
-			if c.After(dirs) {
-				dirs = c
-			}
-		} else if c.After(latest) {
-			latest = c
-		}
-		t[filepath.ToSlash(rel)] = e
+		readers.Go(func() error { return read(p, rel) })
 		return nil
 	})
+	err = errors.Join(err, readers.Wait())
 	return t, latest, dirs, err
 }
 
