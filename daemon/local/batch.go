@@ -1,6 +1,7 @@
 package local
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ type Batch struct {
 	dirty     dirtyFolders
 	movedDirs bool
 	needsSync bool
+	err       error // a failed read, which Commit returns
 	// Commit writes the new keys of the synced tree last, so that one entry can take over a key that
 	// another has left. It writes them by kind, because the store inserts adjacent keys faster.
 	rows, locations, inodes []pair
@@ -73,8 +75,16 @@ func (b *Batch) DropFile(file uint64) { b.b.Delete(fileKey(file)) }
 func (b *Batch) SetFilePath(f id.Folder, p id.Path, file uint64) { b.setFile(f, entry.Root, p, file) }
 
 // SetCommitted records a committed log index that a folder's rows depend on. See DB.Committed.
+// It never lowers the index, because other rows may depend on the stored one. Only one open batch per
+// folder may call it.
 func (b *Batch) SetCommitted(f id.Folder, n uint64) {
-	b.b.Set(committedKey(f), binary.BigEndian.AppendUint64(nil, n))
+	index := binary.BigEndian.AppendUint64(nil, n)
+	stored, _, err := b.d.kv.Get(committedKey(f))
+	if err != nil {
+		b.err = err
+	} else if bytes.Compare(stored, index) < 0 {
+		b.b.Set(committedKey(f), index)
+	}
 }
 
 // Enqueue adds a proposal to the queue. Its sequence number is never used again.
@@ -112,6 +122,10 @@ func (b *Batch) Empty() bool { return b.b.Empty() && len(b.rows) == 0 }
 
 // Commit makes the batch visible, and optionally durable.
 func (b *Batch) Commit(durable bool) error {
+	if b.err != nil {
+		b.Discard()
+		return b.err
+	}
 	for _, kind := range [][]pair{b.rows, b.locations, b.inodes} {
 		for _, p := range kind {
 			b.b.Set(p.key, p.value)

@@ -178,3 +178,17 @@ func TestFileNumbersAreNotReused(t *testing.T) {
 		t.Errorf("file %d: %v %q %v %v", n, f, p, ok, err)
 	}
 }
+
+// A pull that was planned before a local commit can be recorded after it. If that lowered the index,
+// a restarted node would replace its own edits with older versions.
+func TestCommittedIndexNeverDecreases(t *testing.T) {
+	d := open(t)
+	for _, step := range []struct{ set, want uint64 }{{7, 7}, {5, 7}, {0, 7}, {8, 8}} {
+		b := d.NewBatch()
+		b.SetCommitted(id.Folder{1}, step.set)
+		commit(t, b)
+		if got, err := d.Committed(); err != nil || got != step.want {
+			t.Errorf("after SetCommitted(%d): Committed() = %d, %v; want %d", step.set, got, err, step.want)
+		}
+	}
+}

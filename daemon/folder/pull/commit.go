@@ -35,7 +35,6 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
 		}
 	}
 	j.failDependents()
-	j.p.logIndex = max(j.p.logIndex, j.logIndex)
 	j.p.installing.Store(changing)
 	defer j.p.installing.Store(nil)
 
@@ -44,7 +43,7 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
 	case len(pending) == 0:
 		err = j.resolveFailures()
 	case pending[0].Kind == reconcile.Move:
-		err = errors.Join(j.p.move(pending), j.resolveFailures())
+		err = errors.Join(j.move(pending), j.resolveFailures())
 	default:
 		err = j.install(pending)
 	}
@@ -77,7 +76,7 @@ func (j *Job) install(pending []*task) error {
 	// Once the journal may exist, the inodes that it names must stay allocated until it is dropped.
 	staged := j.staged
 	j.staged = nil
-	if err := j.p.writeJournal(pending); err != nil {
+	if err := j.writeJournal(pending); err != nil {
 		return err
 	}
 	j.p.trace(pending, trace.Staged)
@@ -124,9 +123,10 @@ func (t *task) accept(r materialize.Result) {
 
 // move renames entries. On a filesystem that folds names, a name cannot be changed to an equivalent
 // one directly, so such an entry first gets a temporary name, as in a cycle of moves.
-func (p *Puller) move(tasks []*task) error {
+func (j *Job) move(tasks []*task) error {
+	p := j.p
 	if !p.ws.FoldsNames() {
-		return p.rename(tasks)
+		return j.rename(tasks)
 	}
 	f, err := p.ws.Open()
 	if err != nil {
@@ -146,30 +146,30 @@ func (p *Puller) move(tasks []*task) error {
 	for _, d := range detours {
 		t, tree := d.partner, p.ws.Local.Tree(p.ws.ID)
 		i := slices.Index(tasks, t)
-		if err := p.rename(append(tasks[:i:i], d)); err != nil {
+		if err := j.rename(append(tasks[:i:i], d)); err != nil {
 			return err
 		}
 		if t.From, t.Old, tasks = d.Path, tree.Get(t.Old.ID), tasks[i:]; tree.Err() != nil {
 			return tree.Err()
 		}
 	}
-	return p.rename(tasks)
+	return j.rename(tasks)
 }
 
-func (p *Puller) rename(tasks []*task) error {
+func (j *Job) rename(tasks []*task) error {
 	tasks = filter(tasks, (*task).pending)
-	if err := p.writeJournal(tasks); err != nil {
+	if err := j.writeJournal(tasks); err != nil {
 		return err
 	}
 	moves := make([]materialize.Move, len(tasks))
 	for i, t := range tasks {
 		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat, InUse: t.inUse()}
 	}
-	return p.exec.Move(moves, func(results []materialize.Result) error {
+	return j.p.exec.Move(moves, func(results []materialize.Result) error {
 		for i, r := range results {
 			tasks[i].accept(r)
 		}
-		return p.record(tasks)
+		return j.p.record(tasks)
 	})
 }
 

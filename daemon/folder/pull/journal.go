@@ -25,7 +25,7 @@ var errJournal = errors.New("corrupt pull journal in the local index")
 
 // writeJournal durably records what is about to happen. It also records that the log is committed up
 // to the job's index, so that the head is never older than the disk after a restart.
-func (p *Puller) writeJournal(tasks []*task) error {
+func (j *Job) writeJournal(tasks []*task) error {
 	record := append(make([]byte, 0, 256*len(tasks)), journalVersion)
 	var row []byte
 	for _, t := range tasks {
@@ -36,9 +36,10 @@ func (p *Puller) writeJournal(tasks []*task) error {
 		row = local.AppendRow(row[:0], t.New)
 		record = append(binary.AppendUvarint(record, uint64(len(row))), row...)
 	}
-	b := p.ws.Local.NewBatch()
-	b.SetCommitted(p.ws.ID, p.logIndex)
-	b.SetJournal(p.ws.ID, record)
+	ws := j.p.ws
+	b := ws.Local.NewBatch()
+	b.SetCommitted(ws.ID, j.logIndex)
+	b.SetJournal(ws.ID, record)
 	if err := b.Commit(true); err != nil {
 		return fmt.Errorf("write pull journal: %w", err)
 	}

@@ -75,8 +75,6 @@ type Puller struct {
 	opts Options
 	ws   *workspace.Workspace
 	exec *materialize.Executor
-	// logIndex is the highest log index of any job that was committed. Only Commit uses it.
-	logIndex uint64
 
 	files       progress.Files
 	rate        progress.Rate
