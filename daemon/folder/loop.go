@@ -136,7 +136,7 @@ func (l *loop) step(ctx context.Context, t trees) error {
 		t.Reserved = l.reserved
 	}
 	l.ingester.StartReading(ctx)
-	if l.installing != nil {
+	if l.installing != nil { // The job writes rows and the committed log index, as the steps below do.
 		return nil
 	}
 	if err := l.follow(t); err != nil {

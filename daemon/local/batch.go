@@ -1,7 +1,7 @@
 package local
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -76,15 +76,9 @@ func (b *Batch) SetFilePath(f id.Folder, p id.Path, file uint64) { b.setFile(f, 
 
 // SetCommitted records a committed log index that a folder's rows depend on. See DB.Committed.
 // It never lowers the index, because other rows may depend on the stored one. Only one open batch per
-// folder may call it.
+// folder may call it, and only once.
 func (b *Batch) SetCommitted(f id.Folder, n uint64) {
-	index := binary.BigEndian.AppendUint64(nil, n)
-	stored, _, err := b.d.kv.Get(committedKey(f))
-	if err != nil {
-		b.err = err
-	} else if bytes.Compare(stored, index) < 0 {
-		b.b.Set(committedKey(f), index)
-	}
+	b.err = cmp.Or(b.err, b.d.raiseIndex(b.b, committedKey(f), n))
 }
 
 // Enqueue adds a proposal to the queue. Its sequence number is never used again.

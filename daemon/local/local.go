@@ -246,9 +246,21 @@ func (d *DB) Committed() (last uint64, err error) {
 }
 
 // SetCommitted records a committed log index, which is durable after the next Sync. Calls must not be
-// concurrent, and n must not decrease.
+// concurrent. It never lowers the index; only NewHistory and ShorterHistory do.
 func (d *DB) SetCommitted(n uint64) error {
 	b := d.kv.NewBatch()
-	b.Set(miscKey(committedName), binary.BigEndian.AppendUint64(nil, n))
+	if err := d.raiseIndex(b, miscKey(committedName), n); err != nil {
+		b.Discard()
+		return err
+	}
 	return b.Commit(false)
+}
+
+// raiseIndex makes b store the log index n under key, unless the stored one is at least as high.
+func (d *DB) raiseIndex(b *kv.Batch, key []byte, n uint64) error {
+	stored, _, err := d.kv.Get(key)
+	if err == nil && (len(stored) != 8 || binary.BigEndian.Uint64(stored) < n) {
+		b.Set(key, binary.BigEndian.AppendUint64(nil, n))
+	}
+	return err
 }

@@ -192,3 +192,12 @@ func TestCommittedIndexNeverDecreases(t *testing.T) {
 		}
 	}
 }
+
+// A node that rejoins must catch up with the new history, even if it restarts on the way.
+func TestCatchingUpKeepsIndexOfNewHistory(t *testing.T) {
+	d := open(t)
+	check(t, errors.Join(d.SetCommitted(500), d.NewHistory(100), d.SetCommitted(3)))
+	if got, err := d.Committed(); err != nil || got != 100 {
+		t.Errorf("Committed() = %d, %v; want 100", got, err)
+	}
+}
