@@ -16,8 +16,8 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/testutil"
-	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
+	"github.com/lockstep-sync/lockstep/internal/test/lossydisk"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // checkRows checks that every pack row points to an intact record.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 func TestCompress(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // noise returns n reproducible random bytes.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/bisect"
 	"github.com/lockstep-sync/lockstep/cli/restore"
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/procgroup"
 )
 

@@ -1,6 +1,6 @@
 // Package cli implements the lockstep command line.
 //
-// Most commands parse their arguments, call the daemon through daemon/control and print
+// Most commands parse their arguments, call the daemon through daemon/api and print
 // the result. Those that create or run a node call daemon/node instead. Main takes both as
 // Deps, so that tests can substitute fakes.
 //

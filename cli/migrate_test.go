@@ -19,16 +19,16 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/cli"
-	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node"
-	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
-const migrateData = "../daemon/migrate/testdata/"
+const migrateData = "../daemon/node/migrate/testdata/"
 
 // oldCluster is a copy of the stopped nodes a, b and c that generate.sh in migrateData made.
 type oldCluster struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/kardianos/service"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 func TestMain(m *testing.M) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
 var commitTime = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
 func TestSyncActivity(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"syscall"
 
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // terminalOutput runs cmd at a pseudo-terminal of 80 columns and returns what it shows.

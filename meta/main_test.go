@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // TestMain lowers the number of rapid checks in the default suite. RAPID_CHECKS and the

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
 // stepPaths holds the paths that the steps operate on.

@@ -1,7 +1,7 @@
 package restore
 
 import (
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
 // Result summarizes a restore. It is also the output of `restore --json`.

@@ -7,12 +7,12 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/addrbook"
-	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/join"
-	"github.com/lockstep-sync/lockstep/daemon/peers"
-	"github.com/lockstep-sync/lockstep/daemon/propose"
-	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )

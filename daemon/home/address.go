@@ -6,7 +6,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/lockstep-sync/lockstep/daemon/discovery"
+	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 )
 
 // defaultPort is the TCP port of a new node, unless it is in use or the user chooses another.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
 )
 
 func TestListenOnBusyPort(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/lockstep-sync/lockstep/daemon/addrbook"
-	"github.com/lockstep-sync/lockstep/daemon/config"
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/private"
 )

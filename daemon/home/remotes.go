@@ -3,8 +3,8 @@ package home
 import (
 	"strings"
 
-	"github.com/lockstep-sync/lockstep/daemon/bucket"
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 

@@ -6,11 +6,11 @@ import (
 	"net"
 	"sync"
 
-	"github.com/lockstep-sync/lockstep/daemon/config"
-	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/metrics"
-	"github.com/lockstep-sync/lockstep/daemon/notify"
-	"github.com/lockstep-sync/lockstep/daemon/webui"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/server/metrics"
+	"github.com/lockstep-sync/lockstep/daemon/server/notify"
+	"github.com/lockstep-sync/lockstep/daemon/server/webui"
 )
 
 // monitor calls run while serving the web UI and metrics and sending notifications, as configured. All

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/lockstep-sync/lockstep/daemon/backup"
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/migrate"
+	"github.com/lockstep-sync/lockstep/daemon/node/migrate"
 	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 )
 
 type (

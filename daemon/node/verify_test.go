@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/scrub"
+	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
 )
 
 // Verifying a single folder reads the content of old versions, including single-chunk files.

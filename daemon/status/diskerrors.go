@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
 // DiskErrors remembers the most recent I/O error (EIO) that was logged. Such errors

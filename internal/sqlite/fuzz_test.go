@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
+	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 )
 
 func words(values ...uint32) (b []byte) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
-	"github.com/lockstep-sync/lockstep/internal/testutil/sqlitetest"
+	"github.com/lockstep-sync/lockstep/internal/test/sqlitetest"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 

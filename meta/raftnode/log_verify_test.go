@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockstep-sync/lockstep/internal/testutil"
-	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
+	"github.com/lockstep-sync/lockstep/internal/test/lossydisk"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 var quiet = slog.New(slog.DiscardHandler)

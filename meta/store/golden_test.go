@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
+	"github.com/lockstep-sync/lockstep/internal/test/golden"
 )
 
 // TestGoldenCurrent pins the format of CURRENT and of generation names.

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // gitSets is the number of pattern sets per git invocation. Each has its own directory.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
-	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"

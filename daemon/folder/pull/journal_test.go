@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
-	"github.com/lockstep-sync/lockstep/daemon/local"
-	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 

@@ -1,0 +1,109 @@
+package control
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// RemoteService manages the buckets that store the cluster's history. Status.Remotes lists them.
+// Its messages hold secrets, so the web API does not expose it.
+type RemoteService interface {
+	// RemoteAdd checks access to a bucket and makes this node its writer. If the node already has
+	// this remote, it replaces the credentials.
+	RemoteAdd(ctx context.Context, r RemoteAddRequest) (RemoteAddResult, error)
+	// RemoteRemove stops using a bucket that this node writes. Its objects stay in place.
+	RemoteRemove(ctx context.Context, r RemoteRemoveRequest) (RemoteRemoveResult, error)
+}
+
+// RemoteAddRequest describes a bucket.
+type RemoteAddRequest struct {
+	Name     string `json:"name"`
+	URL      string `json:"url"` // s3://BUCKET/PREFIX
+	Endpoint string `json:"endpoint,omitempty"`
+	Region   string `json:"region,omitempty"`
+	Profile  string `json:"profile,omitempty"`
+	// Key is the recovery key of a bucket that already holds this cluster's history.
+	Key string `json:"recovery_key,omitempty"`
+	// Without an access key, the daemon uses its own AWS credential sources.
+	AccessKey    string `json:"access_key,omitempty"`
+	SecretKey    string `json:"secret_key,omitempty"`
+	SessionToken string `json:"session_token,omitempty"`
+}
+
+// RemoteAddResult describes a remote that was added.
+type RemoteAddResult struct {
+	Name string `json:"name"`
+	URL  string `json:"url"`
+	// Action is "created", "attached" or "updated".
+	Action string `json:"action"`
+	// Versioned is true if the server is known to keep deleted objects.
+	Versioned bool `json:"versioned,omitempty"`
+	// Key is set only if the request generated it.
+	Key string `json:"recovery_key,omitempty"`
+}
+
+// RemoteRemoveRequest names the remote to remove.
+type RemoteRemoveRequest struct {
+	Name string `json:"name"`
+	// Force removes it even if it has the only copy of some versions. If the remote has superseded the
+	// cluster, Force also ends that report, on any member.
+	Force bool `json:"force,omitempty"`
+}
+
+// RemoteRemoveResult describes a remote that was removed.
+type RemoteRemoveResult struct {
+	Name string `json:"name"`
+	URL  string `json:"url"` // empty if this node was not its writer
+}
+
+// RemoteState summarizes the condition of a remote.
+type RemoteState string
+
+// Remote states.
+const (
+	RemoteCurrent RemoteState = "current" // it holds all history and tags
+	RemoteBehind  RemoteState = "behind"  // an upload or a collection is waiting or running
+	RemoteFailed  RemoteState = "failed"  // see Remote.Cause
+	RemoteOffline RemoteState = "offline" // its writer is offline
+)
+
+// Remote describes a bucket that stores the cluster's history.
+type Remote struct {
+	Name   string `json:"name"`
+	Writer string `json:"writer"` // the node that has its credentials
+	// URL is reported only by the writer.
+	URL   string         `json:"url,omitempty"`
+	State RemoteState    `json:"state"`
+	Cause *reason.Reason `json:"cause,omitempty"`
+	// Behind is the number of revisions, over all folders, since the last that it holds completely.
+	Behind uint64 `json:"revisions_behind"`
+	// Bytes is the size of the stored content, and Saved is when metadata was last uploaded. They
+	// are zero if unknown.
+	Bytes int64     `json:"stored_bytes,omitempty"`
+	Saved time.Time `json:"saved,omitzero"`
+}
+
+// Problem returns the reason why r needs attention, or nil.
+func (r Remote) Problem() *reason.Reason {
+	if r.Cause == nil {
+		return nil
+	}
+	return &reason.Reason{Code: reason.RemoteProblem, Detail: r.Name, Nodes: []string{r.Writer}, Cause: r.Cause}
+}
+
+// Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
+func Superseded(remote string) *reason.Reason {
+	return &reason.Reason{Code: reason.ClusterSuperseded, Detail: remote}
+}
+
+// RemoteAdd implements Service.
+func (c *Client) RemoteAdd(ctx context.Context, r RemoteAddRequest) (v RemoteAddResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/remote/add", r, &v, scanTimeout)
+}
+
+// RemoteRemove implements Service.
+func (c *Client) RemoteRemove(ctx context.Context, r RemoteRemoveRequest) (v RemoteRemoveResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/remote/rm", r, &v, scanTimeout)
+}

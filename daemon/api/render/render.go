@@ -1,0 +1,165 @@
+// Package render turns reason codes into English for clients of the control API.
+//
+// Each code has one complete message in a table. The functions do no I/O and
+// return plain text, which the caller escapes for a terminal or for HTML. Like
+// Go errors, messages start in lower case and have no final period.
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// Text returns the message and hint of each reason, separated by semicolons. It
+// skips nil reasons.
+func Text(reasons ...*reason.Reason) string {
+	var clauses []string
+	for _, r := range reasons {
+		for _, s := range []string{Message(r), Hint(r)} {
+			if s != "" {
+				clauses = append(clauses, s)
+			}
+		}
+	}
+	return strings.Join(clauses, "; ")
+}
+
+// Message describes r without suggesting what to do. It returns "" for nil, and
+// the bare code for a reason that only a newer daemon knows.
+func Message(r *reason.Reason) string {
+	if r == nil {
+		return ""
+	}
+	m, ok := messages[r.Code]
+	switch {
+	case !ok:
+		return string(r.Code)
+	case m.one != "" && cmp.Or(r.Count, len(r.Nodes)) == 1:
+		return expand(m.one, r)
+	}
+	return expand(m.text, r)
+}
+
+// Hint returns the advice for r, or else for its cause. It returns "" if there
+// is none.
+func Hint(r *reason.Reason) string {
+	for ; r != nil; r = r.Cause {
+		if hint := messages[r.Code].hint; hint != "" {
+			return expand(hint, r)
+		}
+	}
+	return ""
+}
+
+// Known reports whether there is at least one reason, and all the reasons and
+// their causes have a message.
+func Known(reasons ...*reason.Reason) bool {
+	for _, r := range reasons {
+		if r == nil || messages[r.Code].text == "" || r.Cause != nil && !Known(r.Cause) {
+			return false
+		}
+	}
+	return len(reasons) > 0
+}
+
+var placeholder = regexp.MustCompile(`\{[\w:]+\}`)
+
+func expand(template string, r *reason.Reason) string {
+	return placeholder.ReplaceAllStringFunc(template, func(name string) string {
+		switch name {
+		case "{folder}":
+			return cmp.Or(r.Folder, "FOLDER")
+		case "{folder:quoted}":
+			return strconv.Quote(r.Folder)
+		case "{path}":
+			return strconv.Quote(r.Path)
+		case "{path:plain}":
+			return r.Path
+		case "{nodes}":
+			return Nodes(r.Nodes)
+		case "{nodes:all}":
+			return listNodes(r.Nodes, len(r.Nodes))
+		case "{nodes:plain}":
+			return strings.Join(r.Nodes, ", ")
+		case "{nodes:or}":
+			return strings.Join(r.Nodes, " or ")
+		case "{count}":
+			return humanize.Comma(int64(r.Count))
+		case "{count:plain}":
+			return strconv.Itoa(r.Count)
+		case "{total}":
+			return humanize.Comma(int64(r.Total))
+		case "{total:rest}":
+			return strconv.Itoa(r.Total - r.Count)
+		case "{revision}":
+			return strconv.FormatUint(r.Revision, 10)
+		case "{bytes}":
+			return humanize.IBytes(uint64(r.Bytes))
+		case "{total_bytes}":
+			return humanize.IBytes(uint64(r.TotalBytes))
+		case "{rate}":
+			return humanize.IBytes(uint64(r.Rate)) + "/s"
+		case "{seconds}":
+			return Duration(time.Duration(r.Seconds) * time.Second)
+		case "{time}":
+			return r.Time.Local().Format(time.TimeOnly)
+		case "{time:date}":
+			return r.Time.Local().Format("2006-01-02 15:04")
+		case "{detail}":
+			return strings.ReplaceAll(r.Detail, "\n", "; ")
+		case "{detail:plain}":
+			return r.Detail
+		case "{cause}":
+			return Message(r.Cause)
+		}
+		return name
+	})
+}
+
+// Nodes formats a list of node names, such as `"a", "b" and "c"`. It abbreviates
+// lists of more than three.
+func Nodes(names []string) string { return listNodes(names, 3) }
+
+func listNodes(names []string, limit int) string {
+	var items []string
+	for _, name := range names[:min(len(names), limit)] {
+		items = append(items, strconv.Quote(name))
+	}
+	if len(names) > limit {
+		items = append(items, fmt.Sprintf("%d more", len(names)-limit))
+	}
+	if last := len(items) - 1; last > 0 {
+		return strings.Join(items[:last], ", ") + " and " + items[last]
+	}
+	return strings.Join(items, "")
+}
+
+// RoundTrip formats a round-trip time that is given in seconds, such as "0.4ms" or "82ms".
+func RoundTrip(seconds float64) string {
+	if ms := seconds * 1000; ms < 10 {
+		return fmt.Sprintf("%.1fms", max(ms, 0.1))
+	}
+	return fmt.Sprintf("%.0fms", seconds*1000)
+}
+
+// Duration formats d, rounded down to its largest unit, such as "3 min". The
+// minimum is "1 s".
+func Duration(d time.Duration) string {
+	switch d = max(d, time.Second); {
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d days", int(d.Hours()/24))
+}

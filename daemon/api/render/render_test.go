@@ -1,0 +1,67 @@
+package render
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// The codes are read from the source so that a new one cannot be overlooked.
+func TestEveryCodeRenders(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "../reason/codes.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	codes := 0
+	for node := range ast.Preorder(file) {
+		lit, ok := node.(*ast.BasicLit)
+		if !ok {
+			continue
+		}
+		codes++
+		for _, count := range []int{1, 2} {
+			r := &reason.Reason{Code: reason.Code(strings.Trim(lit.Value, `"`)), Count: count, Detail: "detail"}
+			if got := Text(r); !Known(r) || got == "" || strings.ContainsAny(got, "{}\n") {
+				t.Errorf("code %s with count %d renders as %q", r.Code, count, got)
+			}
+		}
+	}
+	if codes != len(messages) {
+		t.Errorf("found %d codes but %d messages", codes, len(messages))
+	}
+}
+
+func TestText(t *testing.T) {
+	queued := func(n int, nodes ...string) *reason.Reason {
+		return &reason.Reason{Code: reason.ChangesQueued, Count: n, Cause: &reason.Reason{Code: reason.NodesOffline, Nodes: nodes}}
+	}
+	paused := &reason.Reason{Code: reason.FolderProblem, Cause: reason.New(reason.Paused)}
+	for _, tt := range []struct {
+		reason *reason.Reason
+		want   string
+	}{
+		{nil, ""},
+		{queued(2, "desktop"), `2 local changes are queued because "desktop" is offline`},
+		{queued(1, "a", "b"), `1 local change is queued because "a" and "b" are offline`},
+		{queued(1200, "a", "b", "c", "d", "e"), `1,200 local changes are queued because "a", "b", "c" and 2 more are offline`},
+		{paused.InFolder("docs"), "docs: syncing is paused on this node; resume it with `lockstep folder resume docs`"},
+		{&reason.Reason{Code: reason.Other, Detail: "{count}\nsecond line"}, "{count}; second line"},
+		{&reason.Reason{Code: reason.CommitNoQuorum, Detail: "tag", Nodes: []string{"a", "b"}}, "tag: no quorum; a or b must be online to commit"},
+		{&reason.Reason{Code: reason.FolderRemoved, Folder: "docs", Path: "/docs"}, `folder "docs" was removed from the cluster; its files remain at /docs`},
+		{&reason.Reason{Code: reason.SnapshotCorrupt, Time: time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)}, "2026-03-04 05:06: a Raft snapshot was corrupt and is being replaced"},
+		{
+			&reason.Reason{Code: reason.VersionsAffected, Detail: "a, b", Cause: &reason.Reason{Code: reason.ChunksMissing, Count: 1200, Total: 1203}},
+			"corrupt packs were found: 3 chunks were recovered and 1200 are not on any online member; they will be fetched when a member that has them comes online; affected versions include a, b",
+		},
+		{reason.New("future_code"), "future_code"},
+	} {
+		if got := Text(tt.reason); got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}

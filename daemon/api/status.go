@@ -1,0 +1,396 @@
+package control
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// StatusRequest asks for the node's state.
+type StatusRequest struct {
+	Linearizable bool `json:"linearizable,omitempty"`
+	// After is the Change value of an earlier response. If it is set, the request waits for the
+	// state to change. It waits at most 20 seconds, or 1 second while a folder is busy, so that
+	// ages and progress stay current.
+	After uint64 `json:"after,omitempty"`
+}
+
+// Status describes a node, its cluster and its folders.
+type Status struct {
+	Node    NodeStatus     `json:"node"`
+	Cluster ClusterStatus  `json:"cluster"`
+	Folders []FolderStatus `json:"folders"`
+	Remotes []Remote       `json:"remotes,omitempty"`
+	// Elsewhere names the cluster's folders that this node does not sync.
+	Elsewhere []string  `json:"elsewhere"`
+	Freshness Freshness `json:"freshness"`
+	// NoticeReasons describes recent damage to this node's data and its repair.
+	NoticeReasons []*reason.Reason `json:"notice_reasons,omitempty"`
+	// Notices holds the text of each of NoticeReasons.
+	Notices []string    `json:"notices,omitempty"`
+	Scrub   ScrubStatus `json:"scrub"`
+	// Problems lists the conditions that need action. See the Problems function.
+	Problems []*reason.Reason `json:"problems"`
+	// Change is a counter of state changes, for use in StatusRequest.After.
+	Change uint64 `json:"change"`
+}
+
+// Freshness indicates how up to date a response is.
+type Freshness struct {
+	// Linearizable is true if the node caught up with the leader before responding.
+	Linearizable bool `json:"linearizable"`
+	// LeaderContactS is the number of seconds since the last contact with the leader. It is 0
+	// on the leader, and -1 if there has been no contact since startup.
+	LeaderContactS float64 `json:"leader_contact_s"`
+}
+
+// NodeStatus describes the node that serves the request.
+type NodeStatus struct {
+	ID      string  `json:"id"`
+	Name    string  `json:"name"`
+	Version string  `json:"version"`
+	Address string  `json:"address"` // advertised address
+	Listen  string  `json:"listen"`  // bound address
+	UptimeS float64 `json:"uptime_s"`
+	PID     int     `json:"pid"`
+	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a
+	// loss of connectivity.
+	Reasons []*reason.Reason `json:"reasons,omitempty"`
+	// Notice is the text of Reasons.
+	Notice string `json:"notice,omitempty"`
+}
+
+// ClusterStatus is the cluster as this node sees it.
+type ClusterStatus struct {
+	ID        string          `json:"id"`
+	Leader    string          `json:"leader"` // name; "" if none is known
+	Term      uint64          `json:"term"`
+	HasQuorum bool            `json:"has_quorum"`
+	Nodes     []ClusterMember `json:"nodes"`
+	// Stale is true if a leader is known, but this node is behind it or cannot tell.
+	Stale bool `json:"stale,omitempty"`
+	// Unreported names the members that have been unreachable since this daemon started. It is not
+	// known which folders they sync.
+	Unreported []string `json:"unreported,omitempty"`
+	// Tolerance reports how many more voters can fail.
+	Tolerance *reason.Reason `json:"tolerance,omitempty"`
+	// Removed is true if this node believes that it was removed from the cluster.
+	Removed bool `json:"removed,omitempty"`
+	// Superseded names the remote from which a newer cluster was recovered without this node.
+	Superseded string `json:"superseded,omitempty"`
+	// Halted is true if the node has stopped syncing. Reasons says why.
+	Halted bool `json:"halted,omitempty"`
+	// Reasons describes a halt, a lost quorum or recent changes to the cluster.
+	Reasons []*reason.Reason `json:"reasons,omitempty"`
+	// Notice is the text of Reasons.
+	Notice string `json:"notice,omitempty"`
+}
+
+// ClusterMember describes one member of the cluster.
+type ClusterMember struct {
+	ID       string     `json:"id"`
+	Name     string     `json:"name"`
+	Role     string     `json:"role"` // "voter" or "learner"
+	Online   bool       `json:"online"`
+	Address  string     `json:"address"`
+	Vote     string     `json:"vote"` // "always", "auto" or "never"
+	Version  string     `json:"version,omitempty"`
+	LastSeen *time.Time `json:"last_seen,omitempty"`
+	// Addresses lists all known addresses. Address is the one in use, or else the most reliable.
+	Addresses []string `json:"addresses,omitempty"`
+	// Connection is nil for this node.
+	Connection *Connection `json:"connection,omitempty"`
+}
+
+// Route is the way in which a member is connected.
+type Route string
+
+// Routes.
+const (
+	RouteDirect      Route = "direct"
+	RouteRelayed     Route = "relayed"
+	RouteUnreachable Route = "unreachable"
+)
+
+// Connection describes this node's connection to another member.
+type Connection struct {
+	Route Route `json:"route"`
+	// Via names the relay of a relayed connection.
+	Via string `json:"via,omitempty"`
+	// RTTS is the latest round-trip time in seconds, or 0 if there is none.
+	RTTS float64 `json:"rtt_s,omitempty"`
+	// Cause is why there is no direct connection. Error is its text.
+	Cause *reason.Reason `json:"cause,omitempty"`
+	Error string         `json:"error,omitempty"`
+}
+
+// FolderState is the current activity of a folder.
+type FolderState string
+
+// Folder states.
+const (
+	StateScanning FolderState = "scanning"
+	StateSyncing  FolderState = "syncing"
+	StateIdle     FolderState = "idle"
+	StatePaused   FolderState = "paused"
+	StateOffline  FolderState = "offline" // no quorum: local changes are queued
+	StateHalted   FolderState = "halted"  // see FolderStatus.Cause
+)
+
+// FolderStatus describes a folder that this node syncs.
+type FolderStatus struct {
+	Name  string      `json:"name"`
+	ID    string      `json:"id"`
+	Path  string      `json:"path"`
+	State FolderState `json:"state"`
+	// Cause is set if the folder is halted. Error is its text.
+	Cause *reason.Reason `json:"cause,omitempty"`
+	Error string         `json:"error,omitempty"`
+	// InSync is true if this node has no work left, and every online, unpaused node holds the part
+	// of the head revision that it receives.
+	InSync bool `json:"in_sync"`
+	// Summary is the text of Reasons.
+	Summary string `json:"summary"`
+	// HeadRevision is the newest revision known to this node. AppliedRevision is the one on its
+	// disk.
+	HeadRevision    uint64 `json:"head_revision"`
+	AppliedRevision uint64 `json:"applied_revision"`
+	HistoryHash     string `json:"history_hash"`
+	Files           uint64 `json:"files"`
+	Bytes           uint64 `json:"bytes"`
+	Directories     uint64 `json:"directories"`
+	Symlinks        uint64 `json:"symlinks"`
+	// QueuedSaves counts the revisions and commands that wait to be committed.
+	QueuedSaves int `json:"queued_saves,omitempty"`
+	// LocalChanges counts uncommitted paths. PendingFiles and PendingBytes measure what remains
+	// to be pulled.
+	LocalChanges  int           `json:"local_changes"`
+	PendingFiles  int           `json:"pending_files"`
+	PendingBytes  int64         `json:"pending_bytes"`
+	ConflictsOpen int           `json:"conflicts_open"`
+	Blocked       []BlockedPath `json:"blocked"`
+	Held          []Held        `json:"held"`
+	// Mode is the sync direction on this node: "both", "send" or "receive".
+	Mode string `json:"mode"`
+	// Only holds the patterns of the paths that this node syncs. Empty means all paths.
+	Only string `json:"only,omitempty"`
+	// LocalOnly lists changes that are not committed, either because the node is receive-only
+	// or because a power loss may have damaged the files.
+	LocalOnly []BlockedPath `json:"kept"`
+	// Skipped counts remote changes that are not applied because the node is send-only.
+	Skipped int `json:"not_brought"`
+	// Transactions lists the paths of the open transactions for display. Each counts as a local change.
+	Transactions []string `json:"transactions,omitempty"`
+	// AwaitingClose lists for display up to 100 of the pending paths that wait for a database to be closed.
+	AwaitingClose []string `json:"awaiting_close,omitempty"`
+	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
+	// instead.
+	Unwatched int `json:"unwatched,omitempty"`
+	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
+	// until the resulting full scan completes.
+	EventsLost time.Time `json:"events_lost,omitzero"`
+	Rescanning bool      `json:"unseen,omitempty"`
+	// Storing counts the versions that no keeper holds, while this node fails to store them.
+	Storing int `json:"storing,omitempty"`
+	// UnprotectedBytes is the size of committed content that exists only in this node's working
+	// files.
+	UnprotectedBytes  int64        `json:"unprotected_bytes"`
+	WireBytesSent     int64        `json:"wire_bytes_sent"`
+	WireBytesReceived int64        `json:"wire_bytes_received"`
+	Nodes             []FolderNode `json:"nodes"`
+	// ReceiveRate is the recent download rate in bytes per second, or 0 if unknown. Sources
+	// names the members that supplied the data.
+	ReceiveRate int64    `json:"receive_rate"`
+	Sources     []string `json:"sources"`
+	// Replication is nil while the node is halted.
+	Replication *Replication `json:"replication,omitempty"`
+	// Reasons describes the state. See Summarize.
+	Reasons []*reason.Reason `json:"reasons"`
+}
+
+// BlockedPath is a path that cannot be synced on this node, with the reason.
+type BlockedPath struct {
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	Reason  string `json:"reason"` // text of Cause, or free text if there is none
+	// Folder is set in lists that mix folders.
+	Folder string         `json:"folder,omitempty"`
+	Cause  *reason.Reason `json:"cause,omitempty"`
+}
+
+// NewBlockedPath returns a BlockedPath with a free-text reason. path may contain any bytes.
+func NewBlockedPath(path, message string) BlockedPath {
+	text, b64 := EncodePath(path)
+	return BlockedPath{Path: text, PathB64: b64, Reason: message}
+}
+
+// Held is a mass deletion that awaits the user's approval.
+type Held struct {
+	Reason  string         `json:"reason"` // text of Cause
+	Deletes int            `json:"deletes"`
+	Since   time.Time      `json:"since"`
+	Cause   *reason.Reason `json:"cause,omitempty"`
+}
+
+// FolderNode is one member's progress in syncing a folder.
+type FolderNode struct {
+	Name            string `json:"name"`
+	AppliedRevision uint64 `json:"applied_revision"`
+	Online          bool   `json:"online"`
+	// Paused is true if the member last reported the folder as paused.
+	Paused bool `json:"paused"`
+	// BehindSince is when this node first saw the member lagging at AppliedRevision. It is nil
+	// if the member is up to date, offline or paused.
+	BehindSince *time.Time `json:"behind_since,omitempty"`
+	// State is the result of StateAt for the folder's revision.
+	State SyncState `json:"state"`
+	// Self is true for the node that serves the request.
+	Self bool `json:"self,omitempty"`
+	// Unknown is true if the member is connected but has not reported its state.
+	Unknown bool `json:"unknown,omitempty"`
+	// Partial is true if the member syncs only some paths.
+	Partial bool `json:"partial,omitempty"`
+	// Halted is true if an error has stopped the folder. Error describes it, unless Self is set.
+	Halted bool   `json:"halted,omitempty"`
+	Error  string `json:"error,omitempty"`
+	// Blocked counts the paths that cannot be sent or received. It excludes the NeverSynced
+	// paths, which are special files and mount points.
+	Blocked     int `json:"blocked,omitempty"`
+	NeverSynced int `json:"never_synced,omitempty"`
+	// LocalOnly, Held and Skipped count paths. See the fields of FolderStatus.
+	LocalOnly int `json:"local_only,omitempty"`
+	Held      int `json:"held,omitempty"`
+	Skipped   int `json:"skipped,omitempty"`
+	// Paths is a sample of another member's blocked, never synced and local-only paths. It is for
+	// display only, because long or unprintable names are altered.
+	Paths []BlockedPath `json:"paths,omitempty"`
+}
+
+// WaitRequest waits until all local changes made before the call are committed and the
+// resulting revision is applied on this node. With All, it also waits for the members that are
+// online at the time of the call.
+type WaitRequest struct {
+	Folder       string        `json:"folder,omitempty"` // empty for all folders on this node
+	Timeout      time.Duration `json:"timeout_ns"`
+	All          bool          `json:"all,omitempty"`
+	Linearizable bool          `json:"linearizable,omitempty"`
+	// Copies, if positive, also waits until that many keepers hold all history up to the revision.
+	Copies int `json:"copies,omitempty"`
+	// Attempted only waits until this node has written the files whose content is available. The
+	// result then lists no folders.
+	Attempted bool `json:"attempted,omitempty"`
+}
+
+// WaitResult describes a successful wait.
+type WaitResult struct {
+	Folders []WaitFolder `json:"folders"`
+	// Dropped names the members that went offline during a wait with All.
+	Dropped []string `json:"dropped"`
+	// Warnings lists paths that are never synced: FIFOs, sockets, devices and mount points.
+	Warnings []BlockedPath `json:"warnings"`
+	ElapsedS float64       `json:"elapsed_s"`
+}
+
+// WaitFolder reports the revision that a folder reached.
+type WaitFolder struct {
+	Name     string       `json:"name"`
+	Revision uint64       `json:"revision"`
+	Nodes    []FolderNode `json:"nodes"`
+	// Skipped counts remote changes that are not applied because the node is send-only.
+	Skipped int `json:"not_brought"`
+	// InSync is true if every online, unpaused node holds the part of Revision that it receives,
+	// and Caveat is nil.
+	InSync bool `json:"in_sync"`
+	// Caveat is set if this node cannot tell whether there is a newer revision.
+	Caveat *reason.Reason `json:"caveat,omitempty"`
+	// Replication describes the history up to Revision. It is set if the request had Copies.
+	Replication *Replication `json:"replication,omitempty"`
+}
+
+// TraceRequest asks for the timing of a path's most recent sync.
+type TraceRequest struct {
+	Target Target `json:"target"`
+}
+
+// Step records when a path reached one stage of syncing.
+type Step struct {
+	// Name is event, settled, hashed, queued or outcome on the sending node, and arrived,
+	// staged, on-disk or recorded on a receiving node.
+	Name string    `json:"name"`
+	Time time.Time `json:"time"`
+	// Detail is optional context, such as a revision or peer.
+	Detail string `json:"detail,omitempty"`
+}
+
+// Status implements Service.
+func (c *Client) Status(ctx context.Context, r StatusRequest) (v Status, err error) {
+	return v, c.call(ctx, "POST", "/v1/status", r, &v, c.Timeout)
+}
+
+// Wait implements Service.
+func (c *Client) Wait(ctx context.Context, r WaitRequest) (v WaitResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/wait", r, &v, r.Timeout+2*waitGrace)
+}
+
+// Trace implements Service.
+func (c *Client) Trace(ctx context.Context, r TraceRequest) (v []Step, err error) {
+	q := url.Values{}
+	if r.Target.Folder != "" {
+		q.Set("folder", r.Target.Folder)
+		q.Set("path", string(r.Target.Rel))
+	} else {
+		q.Set("path", string(r.Target.Local))
+	}
+	return v, c.call(ctx, "GET", "/v1/debug/trace?"+q.Encode(), nil, &v, c.Timeout)
+}
+
+// completeStatus fills in the derived fields of st and replaces nil slices, so that lists are
+// never encoded as null.
+func completeStatus(st Status) Status {
+	now := time.Now()
+	st.Cluster.Nodes = nonNil(st.Cluster.Nodes)
+	st.Folders, st.Elsewhere, st.Scrub.Found = nonNil(st.Folders), nonNil(st.Elsewhere), nonNil(st.Scrub.Found)
+	for i := range st.Folders {
+		f := &st.Folders[i]
+		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
+		f.LocalOnly = nonNil(f.LocalOnly)
+		f.Reasons = Summarize(*f, st.Cluster, now)
+		f.InSync = IsInSync(f.Reasons[0])
+		completeNodes(f.Nodes, f.HeadRevision)
+	}
+	st.Cluster.Tolerance, st.Problems = Tolerance(st.Cluster), Problems(st, now)
+	st.renderText()
+	return st
+}
+
+func (s *Server) wait(ctx context.Context, r WaitRequest) (WaitResult, error) {
+	if r.Timeout <= 0 {
+		return WaitResult{}, Errorf(CodeUsage, "wait: the timeout must be positive, got %s", r.Timeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout+waitGrace)
+	defer cancel()
+	v, err := s.svc.Wait(ctx, r)
+	v.Folders, v.Dropped, v.Warnings = nonNil(v.Folders), nonNil(v.Dropped), nonNil(v.Warnings)
+	for i := range v.Folders {
+		f := &v.Folders[i]
+		f.InSync = f.Caveat == nil && IsInSync(SyncVerdict(f.Revision, f.Nodes))
+		completeNodes(f.Nodes, f.Revision)
+	}
+	v.renderText()
+	return v, err
+}
+
+func (s *Server) trace(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	t := Target{Folder: q.Get("folder")}
+	if t.Folder != "" {
+		t.Rel = RawPath(q.Get("path"))
+	} else {
+		t.Local = RawPath(q.Get("path"))
+	}
+	v, err := s.svc.Trace(r.Context(), TraceRequest{Target: t})
+	s.reply(w, nonNil(v), err)
+}

@@ -1,0 +1,355 @@
+package control
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+// BehindTime is how long an online member may stay behind before that counts as
+// a problem. It is long because a large initial sync advances the member's
+// applied revision only when it completes.
+const BehindTime = time.Hour
+
+// Summarize derives the reasons for a folder's state. The first is the folder's
+// main activity. The rest give progress and conditions that need attention.
+func Summarize(f FolderStatus, c ClusterStatus, now time.Time) []*reason.Reason {
+	if f.State == StateHalted {
+		return append(reasonList{f.halted()}, peerProblems(f.Nodes)...)
+	}
+	return slices.Concat(activity(f, c, now), conditions(f), peerProblems(f.Nodes))
+}
+
+// StableSummary is like Summarize but omits ages and transfer progress, so its
+// result changes only when the folder's state does.
+func StableSummary(f FolderStatus, c ClusterStatus) []*reason.Reason {
+	c.Nodes = slices.Clone(c.Nodes)
+	for i := range c.Nodes {
+		c.Nodes[i].LastSeen = nil
+	}
+	f.Nodes = slices.Clone(f.Nodes)
+	for i := range f.Nodes {
+		f.Nodes[i].BehindSince = nil
+	}
+	f.PendingBytes, f.ReceiveRate, f.Sources = 0, 0, nil
+	return Summarize(f, c, time.Time{})
+}
+
+// reasonList collects reasons and skips those that do not apply.
+type reasonList []*reason.Reason
+
+func (l *reasonList) add(r reason.Reason) { *l = append(*l, &r) }
+
+// addCount adds a reason about n items of a folder, unless there are none.
+func (l *reasonList) addCount(code reason.Code, folder string, n int) {
+	if n > 0 {
+		l.add(reason.Reason{Code: code, Folder: folder, Count: n})
+	}
+}
+
+// addNodes adds a reason about some nodes, unless there are none.
+func (l *reasonList) addNodes(code reason.Code, nodes []string) {
+	if len(nodes) > 0 {
+		l.add(reason.Reason{Code: code, Nodes: nodes})
+	}
+}
+
+// addOnNode adds a reason about n paths on a node, unless there are none.
+func (l *reasonList) addOnNode(code reason.Code, node string, n int) {
+	if n > 0 {
+		l.add(reason.Reason{Code: code, Nodes: []string{node}, Count: n})
+	}
+}
+
+// addTimeLeft adds an estimate if the rate, in bytes per second, is known.
+func (l *reasonList) addTimeLeft(bytes, rate int64) {
+	if rate > 0 {
+		l.add(reason.Reason{Code: reason.TimeLeft, Seconds: bytes / rate, Rate: rate})
+	}
+}
+
+func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
+	// Changes that wait for the user are reported by conditions.
+	changes := f.LocalChanges - f.heldDeletions() - len(f.LocalOnly) - len(f.Transactions)
+	switch {
+	case f.State == StatePaused:
+		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+		out.addCount(reason.Uncommitted, f.Name, changes)
+	case c.Superseded != "":
+		out.add(reason.Reason{Code: reason.FolderSuperseded})
+	case (f.State == StateOffline || c.Removed) && changes <= 0:
+		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
+	case c.Removed:
+		out.add(reason.Reason{Code: reason.ChangesStranded, Count: changes, Cause: QuorumCause(c)})
+	case f.State == StateOffline:
+		out.add(reason.Reason{Code: reason.ChangesQueued, Count: changes, Cause: QuorumCause(c)})
+	case f.State == StateScanning:
+		out.add(reason.Reason{Code: reason.Scanning})
+		if f.PendingFiles > len(f.Blocked) {
+			out = append(out, receiving(f, c)...)
+		}
+	case f.PendingFiles > len(f.Blocked):
+		out = receiving(f, c)
+		out.addCount(reason.Ingesting, f.Name, changes)
+	case changes > 0:
+		out.addCount(reason.Ingesting, f.Name, changes)
+	case len(f.Transactions) > 0: // See conditions.
+	case f.AppliedRevision < f.HeadRevision:
+		out.add(reason.Reason{Code: reason.Applying, Revision: f.HeadRevision})
+	case c.Stale:
+		out.add(reason.Reason{Code: reason.AwaitingLog})
+	default:
+		out = append(reasonList{SyncVerdict(f.HeadRevision, f.Nodes)}, peerProgress(f.HeadRevision, f.Nodes, c, now)...)
+	}
+	return out
+}
+
+func receiving(f FolderStatus, c ClusterStatus) (out reasonList) {
+	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
+	if len(f.AwaitingClose) > 0 {
+		out.add(reason.Reason{Code: reason.AwaitingClose, Path: f.AwaitingClose[0]})
+		if len(f.AwaitingClose) >= f.PendingFiles-len(f.Blocked) {
+			return out // Nothing is being downloaded.
+		}
+	}
+	if f.PendingBytes > 0 {
+		out.add(reason.Reason{Code: reason.BytesLeft, Bytes: f.PendingBytes})
+		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)
+	}
+	out.addNodes(reason.Sources, f.Sources)
+	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n FolderNode) bool { return n.Online && !n.Self }) {
+		var offline []string
+		for _, m := range c.Nodes {
+			if !m.Online {
+				offline = append(offline, m.Name)
+			}
+		}
+		out.addNodes(reason.NoSources, offline)
+	}
+	return out
+}
+
+func offlineNode(name string, lastSeen *time.Time, now time.Time) reason.Reason {
+	if lastSeen == nil {
+		return reason.Reason{Code: reason.NodesOffline, Nodes: []string{name}}
+	}
+	return reason.Reason{Code: reason.NodeLastSeen, Nodes: []string{name}, Seconds: int64(now.Sub(*lastSeen).Seconds())}
+}
+
+// conditions returns what the user should know regardless of the folder's activity.
+func conditions(f FolderStatus) (out reasonList) {
+	for _, p := range f.Transactions {
+		out.add(reason.Reason{Code: reason.TransactionOpen, Path: p})
+	}
+	out.addCount(reason.DeletionsHeld, f.Name, f.heldDeletions())
+	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
+	out.addCount(reason.RemoteChangesSkipped, f.Name, f.Skipped)
+	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked)-f.neverSynced())
+	out.addCount(reason.PathsNeverSynced, f.Name, f.neverSynced())
+	if slices.ContainsFunc(f.Blocked, func(b BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
+		out.add(reason.Reason{Code: reason.SpaceNeeded})
+	}
+	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
+	if !f.EventsLost.IsZero() {
+		code := reason.Rescanned
+		if f.Rescanning {
+			code = reason.Rescanning
+		}
+		out.add(reason.Reason{Code: code, Time: f.EventsLost})
+	}
+	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	return out
+}
+
+// QuorumCause explains why a cluster without a quorum cannot commit.
+func QuorumCause(c ClusterStatus) *reason.Reason {
+	if c.Removed {
+		return reason.New(reason.NodeRemoved)
+	}
+	if _, offline := c.voters(); len(offline) > 0 {
+		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+	}
+	return reason.New(reason.NoLeader)
+}
+
+// QuorumAdvice says how many of which voters must come online to form a quorum. It returns nil if
+// there is one, or if no voter is missing.
+func QuorumAdvice(c ClusterStatus) *reason.Reason {
+	if c.HasQuorum || c.Removed {
+		return nil
+	}
+	online, offline := c.voters()
+	return VotersNeeded(len(online), offline)
+}
+
+// VotersNeeded is like QuorumAdvice, given the number of online voters and the names of the others.
+func VotersNeeded(online int, offline []string) *reason.Reason {
+	need := (online+len(offline))/2 + 1 - online
+	switch {
+	case need <= 0 || len(offline) == 0:
+		return nil
+	case need == len(offline):
+		return &reason.Reason{Code: reason.StartVoters, Nodes: offline, Count: need}
+	}
+	return &reason.Reason{Code: reason.StartSomeVoters, Nodes: offline, Count: need}
+}
+
+// Tolerance reports how many more voters can fail before commits stop. It
+// returns nil if no voters are known.
+func Tolerance(c ClusterStatus) *reason.Reason {
+	online, offline := c.voters()
+	voters := len(online) + len(offline)
+	margin := (voters-1)/2 - len(offline)
+	switch {
+	case c.Removed:
+		return reason.New(reason.NodeRemoved)
+	case c.Halted:
+		return reason.New(reason.NodeHalted)
+	case voters == 0:
+		return nil
+	case !c.HasQuorum:
+		return reason.New(reason.NoQuorum)
+	case margin < 0:
+		// Raft has not yet noticed that these voters are gone.
+		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+	case margin == 0:
+		return &reason.Reason{Code: reason.VotersRequired, Nodes: online}
+	}
+	return &reason.Reason{Code: reason.FaultTolerant, Count: margin, Total: len(online)}
+}
+
+// Problems returns the conditions that need action from the user on any online node. Work
+// in progress is not a problem. Neither is an offline member while there is a
+// quorum, nor a folder paused on another member, which reports that itself.
+func Problems(st Status, now time.Time) []*reason.Reason {
+	out := reasonList{}
+	if remote := st.Cluster.Superseded; remote != "" {
+		out = append(out, Superseded(remote))
+	}
+	switch c := st.Cluster; {
+	case c.HasQuorum:
+	case c.Removed:
+		out.add(reason.Reason{Code: reason.NodeRemoved})
+	case c.Halted && render.Known(c.Reasons...):
+		out.add(reason.Reason{Code: reason.Halted, Cause: c.Reasons[0]})
+	case c.Halted:
+		out.add(reason.Reason{Code: reason.Halted, Cause: &reason.Reason{Code: reason.Other, Detail: c.Notice}})
+	default:
+		out.add(reason.Reason{Code: reason.NoQuorum})
+	}
+	out.addCount(reason.Corruption, "", st.Scrub.Problems)
+	for _, r := range st.Remotes {
+		if p := r.Problem(); p != nil {
+			out = append(out, p)
+		}
+	}
+	for _, r := range st.Cluster.Reasons {
+		if r != nil && r.Code == reason.FolderPendingFailed {
+			out.add(*r)
+		}
+	}
+	for _, f := range st.Folders {
+		for _, cause := range folderProblems(f, now) {
+			out.add(reason.Reason{Code: reason.FolderProblem, Folder: f.Name, Cause: cause})
+		}
+	}
+	return out
+}
+
+func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
+	switch f.State {
+	case StateHalted:
+		out = append(out, f.halted())
+	case StatePaused:
+		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+	}
+	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
+	for _, b := range f.Blocked {
+		if b.Cause.Is(reason.TransactionFailed) { // The user's edits are at risk, so a count is not enough.
+			out = append(out, b.Cause)
+		}
+	}
+	for _, h := range f.Held {
+		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
+	}
+	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
+	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	if f.Replication != nil {
+		for _, r := range f.Replication.Reasons {
+			if r.Is(reason.KeepersFull) || r.Is(reason.KeepersGone) || r.Is(reason.KeeperFailed) {
+				out = append(out, r)
+			}
+		}
+	}
+	for _, n := range f.Nodes {
+		out = append(out, n.problems()...)
+		if !n.Paused && n.lag(now) >= BehindTime {
+			out.add(n.stalled(now))
+		}
+	}
+	return out
+}
+
+func (f FolderStatus) halted() *reason.Reason {
+	return &reason.Reason{Code: reason.Halted, Cause: causeOrText(f.Cause, f.Error)}
+}
+
+// causeOrText returns cause if it is set. Otherwise it wraps text, which is all
+// that an older daemon sends. It returns nil if there is neither.
+func causeOrText(cause *reason.Reason, text string) *reason.Reason {
+	if cause != nil || text == "" {
+		return cause
+	}
+	return &reason.Reason{Code: reason.Other, Detail: text}
+}
+
+func (f FolderStatus) heldDeletions() (n int) {
+	for _, h := range f.Held {
+		n += h.Deletes
+	}
+	return n
+}
+
+// localOnlyCode returns the reason that the folder's local-only changes are not committed.
+func (f FolderStatus) localOnlyCode() reason.Code {
+	if f.Mode == "receive" {
+		return reason.LocalOnlyChanges
+	}
+	return reason.SuspectFiles
+}
+
+// lag returns how long the member has been behind without making progress.
+func (n FolderNode) lag(now time.Time) time.Duration {
+	if n.BehindSince == nil {
+		return 0
+	}
+	return now.Sub(*n.BehindSince)
+}
+
+func (n FolderNode) stalled(now time.Time) reason.Reason {
+	return reason.Reason{Code: reason.NodeStalled, Nodes: []string{n.Name}, Seconds: int64(n.lag(now).Seconds())}
+}
+
+func (c ClusterStatus) voters() (online, offline []string) {
+	for _, n := range c.Nodes {
+		switch {
+		case n.Role != "voter":
+		case n.Online:
+			online = append(online, n.Name)
+		default:
+			offline = append(offline, n.Name)
+		}
+	}
+	return online, offline
+}
+
+func (c ClusterStatus) lastSeen(name string) *time.Time {
+	for _, n := range c.Nodes {
+		if n.Name == name {
+			return n.LastSeen
+		}
+	}
+	return nil
+}

@@ -1,0 +1,284 @@
+package join
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// MaxRequest is the maximum size of a request in bytes. No other application data from a
+	// non-member is ever parsed.
+	MaxRequest = 4 << 10
+	// MaxResponse is the maximum size of a response in bytes. Each member takes about 400.
+	MaxResponse = 4 << 20
+	// MaxNodes is the maximum number of members in a response.
+	MaxNodes = 4096
+
+	maxMessage = 512
+)
+
+// Reasons for refusing a request. An Admitter returns them, possibly wrapped. Each has a wire
+// code, so the client's error matches the same value.
+var (
+	// ErrUnknownToken means that the invite never existed, was revoked, or was deleted after it
+	// expired.
+	ErrUnknownToken = errors.New("the cluster does not know this token")
+	// ErrUsedToken means that another node has joined with the token.
+	ErrUsedToken = errors.New("this token has already been used")
+	// ErrExpiredToken means that the invite has expired.
+	ErrExpiredToken = errors.New("this token has expired")
+	// ErrWrongCluster means that the inviter is not in the token's cluster.
+	ErrWrongCluster = errors.New("the node that created this token now belongs to a different cluster")
+	// ErrUnavailable means that the cluster has no quorum or no leader. Nothing was proposed,
+	// and the token is still valid.
+	ErrUnavailable = errors.New("the cluster has no quorum, so it cannot admit nodes now")
+	// ErrUndecided means that the admission was proposed but not committed in time. It may
+	// still commit and consume the token. The same identity may retry.
+	ErrUndecided = errors.New("the cluster did not commit the admission in time")
+	// ErrBusy means that there are too many requests. The token is still valid.
+	ErrBusy = errors.New("too many join requests at once; try again")
+	// ErrBehind means that the member has not applied the log up to the invite. The token is
+	// still valid.
+	ErrBehind = errors.New("the member that answered has not received this invite yet")
+	// ErrBadRequest means that a message is malformed or has an invalid name or address.
+	ErrBadRequest = errors.New("bad join request")
+	// ErrRemoved means that the identity belongs to a removed member and cannot be reused.
+	ErrRemoved = errors.New("this node was removed from the cluster")
+	// ErrInviterRemoved means that the inviter is no longer a member.
+	ErrInviterRemoved = errors.New("the node that created this token was removed from its cluster")
+	// ErrFailed covers all other errors. The details are only in the inviter's log.
+	ErrFailed = errors.New("the inviter failed to admit this node; see its log")
+)
+
+// codes maps wire codes to errors. The codes are part of the protocol.
+var codes = []struct {
+	code string
+	err  error
+}{
+	{"unknown_token", ErrUnknownToken},
+	{"used_token", ErrUsedToken},
+	{"expired_token", ErrExpiredToken},
+	{"wrong_cluster", ErrWrongCluster},
+	{"unavailable", ErrUnavailable},
+	{"undecided", ErrUndecided},
+	{"busy", ErrBusy},
+	{"behind", ErrBehind},
+	{"bad_request", ErrBadRequest},
+	{"removed", ErrRemoved},
+	{"inviter_removed", ErrInviterRemoved},
+	{"failed", ErrFailed},
+}
+
+const codeOK = "ok"
+
+func codeOf(err error) string {
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return c.code
+		}
+	}
+	return "failed"
+}
+
+func errorOf(code string) error {
+	for _, c := range codes {
+		if c.code == code {
+			return c.err
+		}
+	}
+	return fmt.Errorf("%w (code %.40q)", ErrFailed, code)
+}
+
+// AdmitRequest is a decoded join request. The server has checked the syntax of the name and
+// address and the signature of Old. Everything else is untrusted.
+type AdmitRequest struct {
+	// Secret proves possession of the invite, which is stored under Secret.Hash().
+	Secret Secret
+	// Name is the requested node name. If it is empty, the cluster chooses one.
+	Name string
+	// Advertise is the host:port at which peers should dial the node.
+	Advertise string
+	// Old is the member that the caller replaces, or zero for an ordinary join. A replacement
+	// has no Secret.
+	Old id.Node
+	// Confirm is true if the caller confirms an earlier admission. It then sends nothing else.
+	Confirm bool
+}
+
+// Response contains what a new member needs in order to start.
+type Response struct {
+	Cluster id.Cluster
+	// Name is the assigned name. It differs from the requested name if that was taken.
+	Name string
+	// Nodes lists all members, including the new node and the inviter.
+	Nodes []meta.NodeRecord
+	// Index is the Raft log index that the response reflects. Older versions leave it zero.
+	Index uint64
+	// Addresses holds the members' addresses as the responding member knows them.
+	Addresses map[id.Node][]string
+	// From is the responding member, with the address that worked. The client sets it.
+	From Member
+}
+
+// SaveAddresses stores the addresses of the members other than self in book.
+func (r Response) SaveAddresses(book *addrbook.Book, self id.Node) (err error) {
+	for _, n := range r.Nodes {
+		if addrs := r.Addresses[n.ID]; n.ID != self && len(addrs) > 0 {
+			err = cmp.Or(err, book.Set(n.ID, addrbook.Referred, addrs...))
+		}
+	}
+	return cmp.Or(err, book.Set(r.From.ID, addrbook.Verified, r.From.Addresses...))
+}
+
+// wireRequest is the JSON form of a request. See the package comment.
+type wireRequest struct {
+	Cluster   id.Cluster `json:"cluster"`
+	Secret    id.Digest  `json:"secret"` // id.Digest is used only for its hex encoding
+	Name      string     `json:"name"`
+	Advertise string     `json:"advertise"`
+	// Old and Proof are set in a key replacement. Ask is set in a status query.
+	Old   id.Node `json:"old,omitzero"`
+	Proof string  `json:"proof,omitempty"`
+	Ask   bool    `json:"ask,omitempty"`
+
+	Confirm bool   `json:"confirm,omitempty"`
+	Index   uint64 `json:"index,omitempty"` // the member must have applied this log index
+}
+
+type wireResponse struct {
+	Code    string     `json:"code"`
+	Message string     `json:"message,omitempty"` // human-readable error detail
+	Cluster id.Cluster `json:"cluster"`
+	Name    string     `json:"name,omitempty"`
+	Nodes   []wireNode `json:"nodes,omitempty"`
+	Index   uint64     `json:"index,omitempty"`
+
+	Status    *MemberStatus        `json:"standing,omitempty"`
+	Addresses map[id.Node][]string `json:"addresses,omitempty"`
+
+	from Member // set by roundTrip
+}
+
+func writeFrame(w io.Writer, v any, limit int) error {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	if len(data) > limit {
+		return fmt.Errorf("message is too large (%d bytes, limit %d)", len(data), limit)
+	}
+	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...))
+	return err
+}
+
+func readFrame(r io.Reader, v any, limit int) error {
+	var head [4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return err
+	}
+	n := binary.BigEndian.Uint32(head[:])
+	if n == 0 || int64(n) > int64(limit) {
+		return fmt.Errorf("%w: invalid message size (%d bytes, limit %d)", ErrBadRequest, n, limit)
+	}
+	data, err := io.ReadAll(io.LimitReader(r, int64(n))) // allocate only as data arrives
+	if err != nil {
+		return err
+	}
+	if len(data) != int(n) {
+		return io.ErrUnexpectedEOF
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return fmt.Errorf("%w: %w", ErrBadRequest, err)
+	}
+	return nil
+}
+
+// decode validates w and converts it to an AdmitRequest.
+func (w wireRequest) decode() (AdmitRequest, error) {
+	if w.Ask || w.Confirm {
+		return AdmitRequest{Confirm: w.Confirm}, nil
+	}
+	if w.Name != "" {
+		if err := id.CheckName(w.Name); err != nil {
+			return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
+		}
+	}
+	if err := addrbook.Check(w.Advertise); err != nil {
+		return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
+	}
+	return AdmitRequest{Secret: Secret(w.Secret), Name: w.Name, Advertise: w.Advertise, Old: w.Old}, nil
+}
+
+// wireNode is a member's record on the wire.
+type wireNode struct {
+	ID         id.Node   `json:"id"`
+	Name       string    `json:"name"`
+	Address    string    `json:"address"`
+	Role       meta.Role `json:"role"`
+	AdmittedBy id.Node   `json:"admitted_by"`
+	Signature  []byte    `json:"signature"` // base64
+	Added      time.Time `json:"added"`
+}
+
+func encodeNodes(nodes []meta.NodeRecord) []wireNode {
+	out := make([]wireNode, len(nodes))
+	for i, n := range nodes {
+		out[i] = wireNode(n)
+	}
+	return out
+}
+
+// decodeNodes validates the inviter's member list. The inviter is trusted, but records that the
+// state machine would reject are rejected here too.
+func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
+	if len(in) > MaxNodes {
+		return nil, fmt.Errorf("%w: %d nodes", ErrBadRequest, len(in))
+	}
+	out := make([]meta.NodeRecord, len(in))
+	for i, n := range in {
+		if n.ID.IsZero() || n.Role > meta.RoleLearner || len(n.Signature) > ed25519.SignatureSize {
+			return nil, fmt.Errorf("%w: invalid record for node %s", ErrBadRequest, n.ID.Short())
+		}
+		if err := id.CheckName(n.Name); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
+		}
+		if n.Address != "" {
+			if err := addrbook.Check(n.Address); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
+			}
+		}
+		out[i] = meta.NodeRecord(n)
+	}
+	return out, nil
+}
+
+// admissionDomain separates admission signatures from all others.
+const admissionDomain = "lockstep 2026 node admission v1\x00"
+
+func admissionMessage(cluster id.Cluster, node id.Node) []byte {
+	b := append([]byte(admissionDomain), cluster[:]...)
+	return append(b, node[:]...)
+}
+
+// SignAdmission returns the Signature for a node record. It attests that by admitted node to
+// cluster.
+func SignAdmission(by *transport.Identity, cluster id.Cluster, node id.Node) []byte {
+	return by.Sign(admissionMessage(cluster, node))
+}
+
+// VerifyAdmission reports whether r was signed by r.AdmittedBy. It does not check that the
+// signer was a member.
+func VerifyAdmission(cluster id.Cluster, r meta.NodeRecord) bool {
+	return transport.Verify(r.AdmittedBy, admissionMessage(cluster, r.ID), r.Signature)
+}

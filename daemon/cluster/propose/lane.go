@@ -1,0 +1,317 @@
+package propose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Lane is the ordered stream of this node's proposals for one folder.
+type Lane struct {
+	p      *Proposer
+	folder id.Folder
+	kick   chan struct{} // wakes run; capacity 1
+
+	unsynced chan struct{} // wakes syncLoop; capacity 1
+	durable  atomic.Uint64 // the highest sequence number that may be sent
+
+	owned   atomic.Bool // a folder engine dequeues applied proposals
+	flowing atomic.Bool // the last proposal was accepted at once, so the next ones may overlap
+	rewind  atomic.Bool // makes run restart from the oldest queued proposal
+
+	mu          sync.Mutex // locked from Begin to Commit or Abort; guards the fields below
+	last        id.Sequence
+	invalidUpTo id.Sequence // proposals up to this number are invalid; see InvalidateQueued
+	refused     bool        // a commit was refused, so all commits are invalid until it is queued again
+}
+
+// Tx reserves a lane's next sequence number until Commit or Abort is called.
+type Tx struct {
+	l    *Lane
+	seq  id.Sequence
+	hash id.Digest
+	done bool
+}
+
+// Begin reserves the next sequence number. It blocks while another Tx on the lane is open.
+func (l *Lane) Begin() *Tx {
+	l.mu.Lock()
+	// If the home directory was restored from a backup, the cluster may know higher sequence
+	// numbers than the local store. A read error can be ignored here because it is about to
+	// stop the node anyway.
+	v := l.p.opts.Machine.View()
+	if lane, err := v.Lane(l.p.opts.Self, l.folder); err == nil {
+		l.last = max(l.last, lane.Last)
+	}
+	_ = v.Close()
+	return &Tx{l: l, seq: l.last + 1}
+}
+
+// Sequence returns the reserved sequence number.
+func (t *Tx) Sequence() id.Sequence { return t.seq }
+
+// Hash returns the hash of the queued body, for comparison with meta.Outcome.Entry. It is zero
+// until Commit succeeds.
+func (t *Tx) Hash() id.Digest { return t.hash }
+
+// Commit adds cmd to the queue as part of b, commits b and schedules the proposal for sending.
+// The lane makes it durable in the background, before sending it. Commit always consumes b and ends the Tx. After an error the sequence number remains
+// unused.
+func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
+	defer t.Abort()
+	body, err := meta.EncodeCommand(cmd)
+	if err != nil {
+		b.Discard()
+		return err
+	}
+	b.Enqueue(local.Item{Lane: t.l.folder, Sequence: t.seq, Body: body.Marshal()})
+	if err := b.Commit(false); err != nil {
+		return err
+	}
+	t.l.last, t.hash = t.seq, body.Hash
+	select {
+	case t.l.unsynced <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+func (l *Lane) wake() {
+	select {
+	case l.kick <- struct{}{}:
+	default:
+	}
+}
+
+// Abort releases the reservation. It does nothing after Commit.
+func (t *Tx) Abort() {
+	if !t.done {
+		t.done = true
+		t.l.mu.Unlock()
+	}
+}
+
+// errNext stops a queue iteration at the first item.
+var errNext = errors.New("next")
+
+// run makes queued proposals durable and sends them until ctx is done.
+func (l *Lane) run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(2 + maxInFlight)
+	g.Go(func() error { return l.syncLoop(ctx) })
+	g.Go(func() error { return l.sendLoop(ctx, g) })
+	return g.Wait()
+}
+
+// syncLoop makes the queue durable, with one fsync for all proposals that arrived during the last.
+func (l *Lane) syncLoop(ctx context.Context) error {
+	for {
+		l.mu.Lock()
+		last := l.last
+		l.mu.Unlock()
+		if uint64(last) > l.durable.Load() {
+			if err := l.p.opts.Local.Sync(); err != nil {
+				return fmt.Errorf("sync the queue: %w", err)
+			}
+			l.durable.Store(uint64(last))
+			l.wake()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-l.unsynced:
+		}
+	}
+}
+
+const (
+	// maxInFlight is the number of proposals of up to pipelineBytes that may await a response.
+	maxInFlight, pipelineBytes = 8, 16 << 10
+	// headStart makes it unlikely that a proposal overtakes its predecessor. If it does, the state
+	// machine refuses it, and it is sent again.
+	headStart = 2 * time.Millisecond
+)
+
+// sendLoop sends the durable proposals in order, each from a goroutine of g.
+func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-l.p.ready:
+	}
+	next := id.Sequence(1)
+	answered := make(chan struct{}) // closed when all earlier proposals have a response
+	close(answered)
+	for {
+		if l.rewind.Swap(false) {
+			next = 1
+		}
+		var it local.Item
+		err := l.p.opts.Local.Queue(l.folder, next, func(i local.Item) error { it = i; return errNext })
+		switch {
+		case err == nil, errors.Is(err, errNext) && uint64(it.Sequence) > l.durable.Load(): // nothing to send
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-l.kick:
+			}
+			continue
+		case !errors.Is(err, errNext):
+			return fmt.Errorf("read the queue: %w", err)
+		}
+		if answered = l.start(ctx, g, it, answered); ctx.Err() != nil {
+			return nil
+		}
+		next = it.Sequence + 1
+		if l.owned.Load() {
+			continue
+		}
+		if err := l.p.waitForApplied(ctx, l.folder, it.Sequence); err != nil {
+			if ctx.Err() != nil {
+				return nil
+			}
+			return err
+		}
+		// An engine that takes over the lane concurrently can still read the outcome from the
+		// state machine.
+		b := l.p.opts.Local.NewBatch()
+		b.Dequeue(l.folder, it.Sequence)
+		if err := b.Commit(false); err != nil {
+			return err
+		}
+	}
+}
+
+// start begins to send a proposal, and returns when the next may follow. The result is closed when
+// the proposal has a response and earlier is closed.
+func (l *Lane) start(ctx context.Context, g *errgroup.Group, it local.Item, earlier <-chan struct{}) chan struct{} {
+	var overlap <-chan time.Time
+	if l.flowing.Load() && len(it.Body) <= pipelineBytes {
+		overlap = time.After(headStart)
+	} else {
+		await(ctx, earlier, nil)
+	}
+	answered := make(chan struct{})
+	g.Go(func() error {
+		err := l.send(ctx, it, earlier)
+		if err != nil && (ctx.Err() == nil || errors.Is(err, ErrFenced)) {
+			return laneError(l.folder, it.Sequence, err)
+		}
+		await(ctx, earlier, nil)
+		close(answered)
+		return nil
+	})
+	await(ctx, answered, overlap)
+	return answered
+}
+
+func await(ctx context.Context, done <-chan struct{}, timeout <-chan time.Time) {
+	select {
+	case <-ctx.Done():
+	case <-done:
+	case <-timeout:
+	}
+}
+
+// errRetry marks a refusal that may succeed if the proposal is sent again.
+var errRetry = errors.New("proposal not accepted")
+
+// refusalError returns ErrFenced if out shows that a newer session exists, and errRetry for a
+// sequence gap or unknown member, both of which can be temporary. It returns nil for all other
+// outcomes, which are final.
+func refusalError(out meta.Outcome) error {
+	if out.Kind != meta.Refused {
+		return nil
+	}
+	switch out.Reason {
+	case meta.ReasonFenced:
+		return ErrFenced
+	case meta.ReasonGap, meta.ReasonNotMember:
+		return fmt.Errorf("%w: %s", errRetry, out.Reason)
+	}
+	return nil
+}
+
+// send retries one proposal until the leader responds or the local state machine has its
+// outcome. Retries wait until earlier is closed.
+func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{}) error {
+	body, err := meta.UnmarshalBody(it.Body)
+	if err != nil {
+		return err
+	}
+	env := meta.Envelope{Node: l.p.opts.Self, Session: l.p.session, Lane: l.folder, Sequence: it.Sequence}
+	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+		if l.isInvalid(it.Sequence, body) {
+			// A commit without a folder uses up the sequence number and is always refused.
+			if body, err = meta.EncodeCommand(meta.CommitCmd{}); err != nil {
+				return err
+			}
+		}
+		out, err := l.p.attempt(ctx, env, body)
+		if err == nil {
+			err = refusalError(out)
+		}
+		l.flowing.Store(err == nil && out.Kind != meta.Refused && pause == minBackoff)
+		if err == nil && out.Kind == meta.Refused {
+			l.noteRefusal(it.Sequence, body, out.Reason)
+		}
+		if err == nil || errors.Is(err, ErrFenced) {
+			return err
+		}
+		l.p.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
+		l.p.checkMembership(out)
+		if await(ctx, earlier, nil); !sleep(ctx, pause) {
+			return ctx.Err()
+		}
+		v := l.p.opts.Machine.View()
+		_, known, verr := v.Outcome(l.p.opts.Self, l.folder, it.Sequence)
+		if cerr := v.Close(); verr == nil {
+			verr = cerr
+		}
+		if known || verr != nil {
+			return verr
+		}
+	}
+}
+
+// noteRefusal keeps later proposals from overtaking one that will be queued again.
+func (l *Lane) noteRefusal(s id.Sequence, body meta.Body, reason string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s <= l.invalidUpTo {
+		return
+	}
+	l.refused = l.refused || l.owned.Load() && hasChanges(body)
+	if reason == meta.ReasonReused || reason == meta.ReasonForgotten { // The home directory is an old copy.
+		l.invalidUpTo = l.last
+	}
+}
+
+// InvalidateQueued replaces the proposals that have not been sent with commands that are always
+// refused. The lane's owner must call it after a commit is refused, and then queue that commit and
+// the later ones again. Until then, the lane treats new commits in the same way.
+func (l *Lane) InvalidateQueued() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.invalidUpTo, l.refused = l.last, false
+}
+
+func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return s <= l.invalidUpTo || l.refused && l.owned.Load() && hasChanges(body)
+}
+
+func hasChanges(body meta.Body) bool {
+	cmd, _ := body.Command() // What cannot be decoded is not a commit.
+	return len(meta.Edits(cmd)) > 0
+}

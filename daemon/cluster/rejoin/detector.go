@@ -1,0 +1,374 @@
+package recovery
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+const (
+	peerRunsNote = "past" // key of Detector.seen in the local store
+	// maxRuns is the number of runs remembered per member. Heartbeats of several runs
+	// interleave when two daemons share a key.
+	maxRuns = 4
+	// saveInterval is how often changes to the remembered runs are saved.
+	saveInterval = time.Second
+	// greetTimeout limits how long GreetPeers delays a sole voter's first commit.
+	greetTimeout = time.Second
+	// standingInterval is how often a member that refuses connections is asked for the reason.
+	standingInterval = 5 * time.Second
+)
+
+// DetectorOptions holds the dependencies of a Detector.
+type DetectorOptions struct {
+	Cluster  id.Cluster
+	Identity *transport.Identity
+	// Session identifies this run of the node.
+	Session   id.Session
+	Members   *cluster.Members
+	Addresses *addrbook.Book
+	Machine   *meta.Machine
+	Local     *local.DB
+	Peers     *peers.Peers
+	Log       *slog.Logger
+	// Fail stops the node with an error.
+	Fail func(error)
+}
+
+// Detector detects stale or diverged Raft state. Members remember how far each other's logs
+// have advanced, so they recognize a node whose home directory was restored from an old copy
+// and exclude it from Raft. It is safe for concurrent use.
+type Detector struct {
+	opts      DetectorOptions
+	started   chan struct{} // closed by Start, which sets the next four fields
+	raft      *raftnode.Node
+	quorum    *cluster.Quorum
+	proposer  *propose.Proposer
+	startMark raftnode.Mark
+
+	mu    sync.Mutex // guards the fields below
+	seen  map[id.Node][]peerRun
+	dirty bool
+	// accepted holds the members that have checked and accepted this run. forked holds those
+	// whose log has diverged.
+	accepted     map[id.Node]bool
+	forked       map[id.Node]bool
+	matching     map[peerFolder]id.Digest // peers' heads already known to match
+	changed      chan struct{}            // closed and replaced when accepted grows
+	supersededAt time.Time                // when a peer first reported this session as superseded
+}
+
+// peerRun describes one run of a member. Before is the furthest log position of its earlier
+// runs, and Now is that of this run. A run that started behind Before is stale (Old). Its
+// progress is not recorded, so restarting it does not make it valid.
+type peerRun struct {
+	Session id.Session    `json:"session"`
+	Before  raftnode.Mark `json:"before"`
+	Now     raftnode.Mark `json:"now"`
+	Old     bool          `json:"old,omitempty"`
+}
+
+// NewDetector returns a Detector with the log positions saved by earlier runs.
+func NewDetector(opts DetectorOptions) (*Detector, error) {
+	d := &Detector{
+		opts: opts, started: make(chan struct{}), seen: make(map[id.Node][]peerRun),
+		accepted: make(map[id.Node]bool), forked: make(map[id.Node]bool), matching: make(map[peerFolder]id.Digest), changed: make(chan struct{}),
+	}
+	var seen map[id.Node][]peerRun
+	if _, err := home.ReadNote(d.opts.Local, peerRunsNote, &seen); err != nil {
+		return nil, fmt.Errorf("load peers' log positions: %w", err)
+	}
+	maps.Copy(d.seen, seen)
+	return d, nil
+}
+
+// Start activates the Detector once Raft is open. Until then it reports nothing, ignores
+// heartbeats and keeps the gate closed.
+func (d *Detector) Start(r *raftnode.Node, q *cluster.Quorum, p *propose.Proposer) {
+	d.quorum, d.proposer = q, p
+	d.raft, d.startMark = r, r.LogEnd()
+	close(d.started)
+}
+
+// findRun returns the record of a member's run, or nil. The caller must hold d.mu.
+func (d *Detector) findRun(node id.Node, s id.Session) *peerRun {
+	i := slices.IndexFunc(d.seen[node], func(r peerRun) bool { return r.Session == s })
+	if i < 0 {
+		return nil
+	}
+	return &d.seen[node][i]
+}
+
+// recordRun records the log position that a member reports. The caller must hold d.mu.
+func (d *Detector) recordRun(node id.Node, h *peers.Lineage) *peerRun {
+	r := d.findRun(node, h.Session)
+	if r == nil {
+		next := peerRun{Session: h.Session}
+		for _, old := range d.seen[node] {
+			for _, m := range []raftnode.Mark{old.Before, old.Now} {
+				if next.Before.Less(m) {
+					next.Before = m
+				}
+			}
+		}
+		next.Old = h.StartMark.Less(next.Before)
+		all := append(d.seen[node], next)
+		d.seen[node] = all[max(0, len(all)-maxRuns):]
+		r, d.dirty = &d.seen[node][len(d.seen[node])-1], true
+	}
+	if !r.Old && r.Now.Less(h.Mark) {
+		r.Now, d.dirty = h.Mark, true
+	}
+	return r
+}
+
+// Report returns, for a heartbeat, this node's log position and its verdict on the recipient's
+// latest run.
+func (d *Detector) Report(to id.Node) *peers.Lineage {
+	select {
+	case <-d.started:
+	default:
+		return nil
+	}
+	out := &peers.Lineage{Session: d.opts.Session, StartMark: d.startMark, Mark: d.raft.Mark(), Entry: d.raft.Committed()}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if all := d.seen[to]; len(all) > 0 {
+		r := all[len(all)-1]
+		out.Of, out.Old = r.Session, r.Old
+	}
+	out.Forked = d.forked[to]
+	return out
+}
+
+// Reply is like Report, but the verdict is about the run that sent h.
+func (d *Detector) Reply(to id.Node, h *peers.Lineage) *peers.Lineage {
+	out := d.Report(to)
+	if h == nil || out == nil {
+		return out
+	}
+	d.mu.Lock()
+	if r := d.findRun(to, h.Session); r != nil {
+		out.Of, out.Old = r.Session, r.Old
+	}
+	d.mu.Unlock()
+	v := d.opts.Machine.View()
+	defer v.Close()
+	ended, err := v.SessionEnded(to, h.Session)
+	out.Ended = err == nil && ended
+	return out
+}
+
+// Observe processes a heartbeat. It stops the node if the heartbeat shows that this node is
+// stale, has diverged or has been superseded.
+func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
+	h := beat.Lineage
+	select {
+	case <-d.started:
+	default:
+		return
+	}
+	if h == nil { // the peer predates this check
+		d.markAccepted(from)
+		return
+	}
+	forked := h.Forked || d.raft.Forked(h.Entry) || d.historyDiverged(from, beat.Folders)
+	d.mu.Lock()
+	old := d.recordRun(from, h).Old
+	d.forked[from] = forked
+	d.mu.Unlock()
+	switch {
+	case old || h.Of != d.opts.Session:
+	case h.Ended:
+		if d.graceExpired() {
+			d.opts.Fail(propose.ErrFenced)
+		}
+	case h.Old:
+		d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its home directory was restored from an old copy"})
+	case forked:
+		if d.outvoted() {
+			d.opts.Fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its history diverged from that of most voters"})
+		}
+	default:
+		d.markAccepted(from)
+	}
+}
+
+// historyDiverged reports whether a peer's head of any folder differs from this node's commit
+// at the same revision.
+func (d *Detector) historyDiverged(from id.Node, folders []peers.FolderState) bool {
+	v := d.opts.Machine.View()
+	defer v.Close()
+	for _, f := range folders {
+		key := peerFolder{from, f.Folder}
+		d.mu.Lock()
+		same := d.matching[key] == f.Hash
+		d.mu.Unlock()
+		if same || f.Revision == 0 {
+			continue
+		}
+		c, ok, err := v.Commit(f.Folder, f.Revision)
+		if err != nil || !ok {
+			continue // this node does not have the revision
+		}
+		if c.Hash != f.Hash {
+			d.opts.Log.Error("folder history differs from a peer's", "node", from, "folder", f.Folder, "revision", uint64(f.Revision), "peer_hash", f.Hash, "local_hash", c.Hash)
+			return true
+		}
+		d.mu.Lock()
+		d.matching[key] = f.Hash
+		d.mu.Unlock()
+	}
+	return false
+}
+
+type peerFolder struct {
+	node   id.Node
+	folder id.Folder
+}
+
+// outvoted reports whether this node's log has diverged from a majority of the voters.
+func (d *Detector) outvoted() bool {
+	voters := d.quorum.Voters()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	others := 0
+	for _, v := range voters {
+		if d.forked[v] {
+			others++
+		}
+	}
+	return 2*others > len(voters)
+}
+
+func (d *Detector) markAccepted(node id.Node) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.accepted[node] {
+		d.accepted[node] = true
+		close(d.changed)
+		d.changed = make(chan struct{})
+	}
+}
+
+// allowed reports whether Raft may talk to a member: it has accepted this run, and is neither
+// stale nor diverged. The channel is closed when the answer may have changed.
+func (d *Detector) allowed(node id.Node) (bool, <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := d.seen[node]
+	old := len(all) > 0 && all[len(all)-1].Old
+	return d.accepted[node] && !old && !d.forked[node], d.changed
+}
+
+// GreetPeers exchanges heartbeats with all reachable members if this node is the only voter.
+// Call it before committing, because nothing else stops a sole voter with stale state.
+func (d *Detector) GreetPeers(ctx context.Context) {
+	voters := d.quorum.Voters()
+	if len(voters) != 1 || voters[0] != d.opts.Members.Self() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, m := range d.opts.Members.Nodes() {
+		wg.Go(func() { _ = d.opts.Peers.Refresh(ctx, m) }) // offline members are expected
+	}
+	wg.Wait()
+}
+
+// Run saves the peers' log positions and investigates refused connections until ctx is done.
+func (d *Detector) Run(ctx context.Context) error {
+	tick := time.NewTicker(saveInterval)
+	defer tick.Stop()
+	asked := make(map[id.Node]time.Time)
+	for {
+		select {
+		case <-ctx.Done():
+			return d.save()
+		case <-tick.C:
+		}
+		if err := d.save(); err != nil {
+			return err
+		}
+		for _, m := range d.opts.Members.Nodes() {
+			if !errors.Is(d.opts.Peers.LastError(m), transport.ErrRefused) || time.Since(asked[m]) < standingInterval {
+				continue
+			}
+			asked[m] = time.Now()
+			if err := d.checkStanding(ctx, m); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (d *Detector) save() error {
+	d.mu.Lock()
+	if !d.dirty {
+		d.mu.Unlock()
+		return nil
+	}
+	d.dirty = false
+	data, err := json.Marshal(d.seen)
+	d.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("encode peers' log positions: %w", err)
+	}
+	return d.opts.Local.SetNote(peerRunsNote, data, false)
+}
+
+// supersededGrace is how long the node keeps running after a peer reports a newer session with
+// its key. The log is the more reliable source, but may no longer reach this node.
+const supersededGrace = 10 * time.Second
+
+func (d *Detector) graceExpired() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.supersededAt.IsZero() {
+		d.supersededAt = time.Now()
+	}
+	return time.Since(d.supersededAt) >= supersededGrace
+}
+
+// checkStanding asks a member about this node's membership. It returns an error if this node
+// was replaced, or dropped by a recovery.
+func (d *Detector) checkStanding(ctx context.Context, m id.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, standingInterval)
+	defer cancel()
+	st, err := join.QueryStatus(ctx, d.opts.Identity, d.opts.Cluster, join.Member{ID: m, Addresses: d.opts.Addresses.Lookup(m)})
+	if err != nil {
+		return nil // retried later
+	}
+	d.quorum.NoteRemoval(m, st.Former)
+	v := d.opts.Machine.View()
+	defer v.Close()
+	c, err := v.Cluster()
+	switch {
+	case err != nil:
+		return err
+	case st.Replaced:
+		return d.proposer.FenceCause(ctx)
+	case st.Lost && st.Recoveries > c.Recoveries:
+		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this node", d.opts.Members.Name(m))}
+	}
+	return nil
+}

@@ -1,0 +1,275 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Joiner applies join tokens to an existing node. It only talks to the cluster and records the
+// result in the home directory, so it works whether or not the node is running. It is safe for
+// concurrent use.
+type Joiner struct {
+	home      home.Dir
+	addresses *addrbook.Book
+	state     func() (clusterState, error)
+	restart   func(*cluster.FatalError)
+
+	mu       sync.Mutex // serializes requests and guards switched
+	switched bool       // a new node is waiting to replace this one
+}
+
+// clusterState is what a node knows about its current cluster.
+type clusterState struct {
+	nodes       []meta.NodeRecord
+	folderNames map[id.Folder]string
+	invites     []meta.Invite
+	former      map[id.Node]bool
+}
+
+// read fills in everything but nodes, which the local store has earlier than the state machine.
+func (s *clusterState) read(m *meta.Machine) error {
+	v := m.View()
+	defer v.Close()
+	all, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	s.folderNames = make(map[id.Folder]string)
+	for _, f := range all {
+		s.folderNames[f.ID] = f.Name
+	}
+	if s.invites, err = v.Invites(); err != nil {
+		return err
+	}
+	s.former, err = v.FormerNodes()
+	return err
+}
+
+// spent reports whether token is known to be no longer valid.
+func (s *clusterState) spent(token join.Token) bool {
+	return s.former[token.Inviter] || slices.ContainsFunc(s.invites, func(inv meta.Invite) bool {
+		return inv.Hash == token.Secret.Hash() && (inv.Revoked || !inv.UsedBy.IsZero())
+	})
+}
+
+// peerNames returns the sorted names of the members other than self.
+func (s *clusterState) peerNames(self id.Node) (out []string) {
+	for _, r := range s.nodes {
+		if r.ID != self {
+			out = append(out, r.Name)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// NewJoiner returns the Joiner of a running node, which fail stops.
+func NewJoiner(h home.Dir, book *addrbook.Book, members *cluster.Members, m *meta.Machine, fail func(error)) *Joiner {
+	return &Joiner{
+		home: h, addresses: book,
+		restart: func(c *cluster.FatalError) { fail(c) },
+		state: func() (clusterState, error) {
+			s := clusterState{nodes: members.Records()}
+			err := s.read(m)
+			return s, err
+		},
+	}
+}
+
+// JoinStopped applies a token to a node whose daemon is not running. It locks the home directory.
+func JoinStopped(ctx context.Context, h home.Dir, r control.JoinRequest) (res control.JoinResult, err error) {
+	release, err := h.LockExisting()
+	if err != nil {
+		return res, err
+	}
+	defer release()
+	if err := h.FinishSwitch(); err != nil {
+		return res, err
+	}
+	var n *stoppedNode
+	err = h.Guard(func(fatal func(error)) (err error) {
+		n, err = newStoppedNode(h, Options{Log: slog.New(slog.DiscardHandler), Fatal: fatal}, &cluster.FatalError{})
+		return err
+	})
+	if err != nil {
+		return res, err
+	}
+	if res, err = n.Join(ctx, r); err != nil {
+		return res, err
+	}
+	return res, h.FinishSwitch()
+}
+
+// joinAttempt holds the inputs of one request.
+type joinAttempt struct {
+	clusterState
+	token join.Token
+	ident *transport.Identity
+	cfg   home.Config // with config.toml applied
+}
+
+// Join implements control.Service. If the cluster refuses the token, nothing changes.
+func (j *Joiner) Join(ctx context.Context, r control.JoinRequest) (none control.JoinResult, err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.switched {
+		return none, control.Errorf(control.CodeFailed, "join: this node is already joining a cluster").WithHint("see `lockstep status`")
+	}
+	var a joinAttempt
+	if a.token, err = join.ParseToken(r.Token); err != nil {
+		return none, cluster.JoinError(string(j.home), err)
+	}
+	if a.cfg, err = effectiveConfig(j.home); err != nil {
+		return none, err
+	}
+	if a.ident, err = transport.LoadIdentity(j.home.IdentityDir()); err != nil {
+		return none, err
+	}
+	if a.clusterState, err = j.state(); err != nil {
+		return none, err
+	}
+	if a.token.Cluster == a.cfg.Cluster {
+		if r.DryRun {
+			return none, control.Errorf(control.CodeUsage, "join: a dry run requires a token for another cluster")
+		}
+		return j.returnToCluster(ctx, a, r)
+	}
+	if others := a.peerNames(a.ident.ID()); len(others) > 0 {
+		return none, control.Errorf(control.CodeFailed, "join: this node is in another cluster, with %s; nothing was changed", strings.Join(others, ", ")).
+			WithHint("to add the other machine to this cluster, run `lockstep invite` here and join there; to move this machine, first remove the other members with `lockstep node rm`, or with `lockstep recover` if they are gone; to be in both clusters, use a different --home")
+	}
+	return j.joinAsNew(ctx, a, r)
+}
+
+// returnToCluster handles a token for the node's own cluster.
+func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r control.JoinRequest) (none control.JoinResult, _ error) {
+	self := a.ident.ID()
+	// Users repeat old join commands. The members in those may have been removed since, and must
+	// not be trusted again.
+	if a.token.Inviter == self || a.spent(a.token) {
+		return control.JoinResult{Outcome: control.JoinUnchanged, ID: self.String()}, nil
+	}
+	a.token.Others = slices.DeleteFunc(a.token.Others, func(m join.Member) bool { return m.ID == self || a.former[m.ID] })
+	st, err := a.token.QueryStatus(ctx, a.ident)
+	switch _, rejoining := j.home.PendingRejoin(); {
+	case err != nil:
+		return none, cluster.JoinError(string(j.home), err)
+	case st.Lost, st.Member && rejoining:
+		return j.rejoinThrough(a.token)
+	case !st.Member:
+		return j.joinAsNew(ctx, a, r)
+	}
+	resp, err := join.Request(ctx, a.ident, a.token, a.cfg.Name, a.cfg.Advertise)
+	if err != nil {
+		return none, cluster.JoinError(string(j.home), err)
+	}
+	if err := errors.Join(resp.SaveAddresses(j.addresses, self), cluster.SaveIntroduction(j.home, resp)); err != nil {
+		return none, err
+	}
+	return control.JoinResult{Outcome: control.JoinReconnected, ID: self.String()}, cluster.ConfirmAdmission(ctx, a.ident, resp)
+}
+
+// rejoinThrough starts or continues a rejoin that asks the token's members.
+func (j *Joiner) rejoinThrough(token join.Token) (none control.JoinResult, _ error) {
+	next, err := j.home.BeginRejoin("the cluster was recovered without this node")
+	if err != nil {
+		return none, err
+	}
+	if err := home.WriteJSON(j.home.RejoinContactsFile(), token.Members()); err != nil {
+		return none, err
+	}
+	j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it is rejoining with an invite"})
+	return control.JoinResult{Outcome: control.JoinReconnected, ID: next.ID().String()}, nil
+}
+
+// joinAsNew stages a new member that replaces this node at the next start.
+func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r control.JoinRequest) (res control.JoinResult, err error) {
+	pending, err := j.home.FoldersToKeep(a.folderNames)
+	if err != nil {
+		return res, err
+	}
+	if err := selectFolder(pending, r.Folder); err != nil {
+		return res, err
+	}
+	if r.DryRun {
+		res.Paths = make(map[string]string)
+		for _, p := range pending {
+			res.Folders, res.Paths[p.Name] = append(res.Folders, p.Name), p.Root
+		}
+		return res, nil
+	}
+	cfg, err := j.home.LoadConfig()
+	if err != nil {
+		return res, err
+	}
+	staged := j.home.Staged()
+	if err := os.MkdirAll(string(staged), 0o700); err != nil {
+		return res, fmt.Errorf("join: %w", err)
+	}
+	a.cfg.Name = cmp.Or(r.Name, a.cfg.Name)
+	next, resp, err := cluster.RequestAdmission(ctx, staged, a.cfg, a.token)
+	if err != nil {
+		_ = os.Remove(string(staged)) // fails if it holds a key that a retry needs
+		return res, cluster.JoinError(string(j.home), err)
+	}
+	if err := errors.Join(home.WriteJSON(staged.PendingFoldersFile(), pending), atomicfile.SyncDir(string(j.home))); err != nil {
+		return res, err
+	}
+	if err := staged.Addresses().Set(next.ID(), addrbook.Manual, j.addresses.Get(a.ident.ID(), addrbook.Manual)...); err != nil {
+		return res, err
+	}
+	cfg.Cluster, cfg.Name, cfg.Members, cfg.First = resp.Cluster, resp.Name, resp.Nodes, false
+	if err := staged.SaveConfig(cfg); err != nil {
+		return res, err
+	}
+	j.switched = true
+	defer j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has joined a cluster"})
+	res = control.JoinResult{Outcome: control.JoinNewMember, ID: next.ID().String(), PreviousHome: string(j.home.Previous(next.ID()))}
+	for _, p := range pending {
+		res.Folders = append(res.Folders, p.Name)
+	}
+	return res, cluster.ConfirmAdmission(ctx, next, resp)
+}
+
+// selectFolder applies the name and preference in r to the folder at r.Path.
+func selectFolder(pending []home.PendingFolder, r control.FolderAddRequest) error {
+	root, _ := filepath.EvalSymlinks(string(r.Path)) // a missing directory matches no folder
+	for i, p := range pending {
+		if p.Root == root {
+			pending[i].Name, pending[i].Prefer = cmp.Or(r.Name, p.Name), r.Prefer
+		} else if p.Name == r.Name {
+			return control.Errorf(control.CodeFailed, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
+				WithHint("to merge it, run the command again with that path; otherwise run `lockstep folder rm %s` first", p.Name)
+		}
+	}
+	return nil
+}
+
+// effectiveConfig returns node.json with config.toml applied.
+func effectiveConfig(h home.Dir) (home.Config, error) {
+	cfg, err := h.LoadConfig()
+	if err != nil {
+		return cfg, err
+	}
+	settings, err := config.Load(string(h))
+	return cfg.WithSettings(settings), err
+}

@@ -1,0 +1,347 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// Options configures Run.
+type Options struct {
+	Log *slog.Logger
+	// Fatal is called when a store can be neither written nor closed.
+	Fatal func(error)
+	// Listen returns a listener for the control socket.
+	Listen func() (net.Listener, error)
+	// Ready is called with the node's listen address once the socket is served.
+	Ready func(addr string)
+	// Stop, if set, is called when a client asks the daemon to exit.
+	Stop func()
+	// UILogin gives access to the web UI. It is nil if that is off.
+	UILogin control.UILoginFunc
+}
+
+// Pending returns the rejoin or recovery that a crash interrupted, or nil.
+func Pending(h home.Dir) *cluster.FatalError {
+	if detail, ok := h.PendingRejoin(); ok {
+		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(detail, "an earlier rejoin was interrupted")}
+	}
+	if detail, ok := h.PendingRecover(); ok {
+		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(detail, "`lockstep recover` was run")}
+	}
+	return nil
+}
+
+// Resume carries out a pending rejoin or recovery without serving the control
+// socket. If ctx is done first, it returns nil and the work stays pending.
+func Resume(ctx context.Context, h home.Dir) error {
+	c := Pending(h)
+	if c == nil {
+		return nil
+	}
+	return h.Guard(func(fatal func(error)) error {
+		n, err := newStoppedNode(h, Options{Log: slog.New(slog.DiscardHandler), Fatal: fatal}, c)
+		if err != nil {
+			return err
+		}
+		return n.apply(ctx, c)
+	})
+}
+
+// Run applies the remedy of c to a stopped node and returns when that is finished or ctx is
+// done. Meanwhile it serves status and recover requests on the control socket. The caller must
+// hold the home directory's lock.
+func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) error {
+	n, err := newStoppedNode(h, o, c)
+	if err != nil {
+		return errors.Join(c, err)
+	}
+	ctl, err := o.Listen()
+	if err != nil {
+		return errors.Join(c, err)
+	}
+	serving, stop := context.WithCancel(ctx)
+	served := make(chan error, 1)
+	go func() { served <- control.NewHalted(n, o.Log).WithStop(o.Stop).WithUI(o.UILogin).Run(serving, ctl) }()
+	o.Ready(n.cfg.Listen)
+	err = n.run(ctx, c)
+	stop()
+	return errors.Join(err, <-served)
+}
+
+// stoppedNode applies remedies while the node is not running. It implements control.Halted.
+type stoppedNode struct {
+	clusterState
+	home      home.Dir
+	cfg       home.Config
+	self      id.Node
+	log       *slog.Logger
+	fatal     func(error)    // see Options.Fatal
+	remedy    cluster.Remedy // the initial remedy
+	started   time.Time
+	addresses *addrbook.Book
+	joiner    *Joiner
+	folders   []control.FolderStatus
+	requested chan *cluster.FatalError // a remedy requested by the user; capacity 1
+
+	mu     sync.Mutex
+	status *reason.Reason // guarded by mu
+}
+
+// newStoppedNode reads the node's configuration and as much as possible from its stores.
+func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode, error) {
+	cfg, err := effectiveConfig(h)
+	if err != nil {
+		return nil, err
+	}
+	ident, err := transport.LoadIdentity(h.IdentityDir())
+	if err != nil {
+		return nil, err
+	}
+	n := &stoppedNode{
+		remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), clusterState: clusterState{nodes: cfg.Members}, addresses: h.Addresses(),
+		log: o.Log, fatal: o.Fatal, started: time.Now(), requested: make(chan *cluster.FatalError, 1),
+	}
+	n.status = &reason.Reason{Code: reason.StoppedPreparing, Detail: c.Reason}
+	if err = n.load(); err != nil {
+		o.Log.Warn("cannot read the stores of the stopped node", "error", err)
+	}
+	n.joiner = &Joiner{home: h, addresses: n.addresses, restart: n.request, state: func() (clusterState, error) { return n.clusterState, err }}
+	return n, nil
+}
+
+// load reads the members and folders. If the metadata store is unreadable, folders are named by
+// their IDs.
+func (n *stoppedNode) load() (err error) {
+	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, l.Close()) }()
+	data, err := l.Members()
+	if err != nil {
+		return err
+	}
+	if len(data) > 0 {
+		var k cluster.SavedMembers
+		if err := home.DecodeNote(data, &k); err != nil {
+			return err
+		}
+		n.nodes = k.Nodes
+	}
+	maps, err := l.Folders()
+	if err != nil {
+		return err
+	}
+	err = n.readMetadata()
+	for _, f := range maps {
+		st := control.FolderStatus{Name: n.folderNames[f.ID], ID: f.ID.String(), Path: f.Root, State: control.StateHalted}
+		if st.Name == "" {
+			st.Name = st.ID
+		}
+		n.folders = append(n.folders, st)
+	}
+	slices.SortFunc(n.folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
+	return err
+}
+
+// readMetadata fills in n.clusterState from the metadata store.
+func (n *stoppedNode) readMetadata() (err error) {
+	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	machine, err := meta.NewMachine(st, n.log)
+	if err != nil {
+		return err
+	}
+	return n.read(machine)
+}
+
+// run applies a remedy, switching to another if the user requests one.
+func (n *stoppedNode) run(ctx context.Context, c *cluster.FatalError) error {
+	for {
+		attemptCtx, cancel := context.WithCancel(ctx)
+		done := make(chan error, 1)
+		go func() { done <- n.apply(attemptCtx, c) }()
+		select {
+		case err := <-done:
+			cancel()
+			return err
+		case next := <-n.requested:
+			cancel()
+			<-done //nolint:errcheck // Only waits for the goroutine to exit.
+			c = next
+		}
+	}
+}
+
+func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
+	switch c.Remedy {
+	case cluster.Rejoin:
+		return n.rejoin(ctx, c)
+	case cluster.Restart:
+		return nil
+	case cluster.Recover:
+		return n.recoverAlone(c)
+	}
+	n.setStatus(&reason.Reason{Code: reason.StoppedDuplicate, Detail: c.Reason})
+	<-ctx.Done()
+	return nil
+}
+
+// setStatus records why the node stopped and what happens next.
+func (n *stoppedNode) setStatus(status *reason.Reason) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if text := render.Text(status); text != render.Text(n.status) {
+		n.log.Info("the node is not running", "status", text)
+	}
+	n.status = status
+}
+
+func (n *stoppedNode) notice() *reason.Reason {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.status
+}
+
+// Status implements control.Halted.
+func (n *stoppedNode) Status() control.Status {
+	st := control.Status{
+		Node: control.NodeStatus{
+			ID: n.self.String(), Name: n.cfg.Name, Version: version.Version, Address: n.cfg.Advertise, Listen: n.cfg.Listen,
+			UptimeS: time.Since(n.started).Seconds(), PID: os.Getpid(),
+		},
+		Cluster:   control.ClusterStatus{ID: n.cfg.Cluster.String(), Halted: true, Reasons: []*reason.Reason{n.notice()}},
+		Freshness: control.Freshness{LeaderContactS: -1},
+	}
+	for _, f := range n.folders {
+		f.Error = "the node is not running"
+		st.Folders = append(st.Folders, f)
+	}
+	return st
+}
+
+// Why returns the error for unavailable commands. Its code marks the failure as temporary
+// unless the node is halted.
+func (n *stoppedNode) Why() error {
+	code := control.CodeNoQuorum
+	if n.remedy == cluster.Halt {
+		code = control.CodeFailed
+	}
+	return control.NewError(code, n.notice()).WithHint("see `lockstep status` for progress")
+}
+
+// Recover implements control.Halted.
+func (n *stoppedNode) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
+	if n.remedy == cluster.Halt { // another daemon is using this key
+		return control.RecoverResult{}, n.Why()
+	}
+	res := control.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
+	if r.DryRun {
+		return res, nil
+	}
+	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover` was run"})
+	return res, nil
+}
+
+// Join implements control.Halted.
+func (n *stoppedNode) Join(ctx context.Context, r control.JoinRequest) (control.JoinResult, error) {
+	if n.remedy == cluster.Halt {
+		return control.JoinResult{}, n.Why()
+	}
+	return n.joiner.Join(ctx, r)
+}
+
+// NodeSet implements control.Halted. It can only set addresses, which a rejoin may need.
+func (n *stoppedNode) NodeSet(_ context.Context, r control.NodeSetRequest) (none control.NodeSetResult, _ error) {
+	if r.Vote != "" || r.Addresses == nil {
+		return none, n.Why()
+	}
+	for _, rec := range n.nodes {
+		if rec.Name == r.Name {
+			res := control.NodeSetResult{Name: rec.Name, ID: rec.ID.String(), Vote: rec.Role.Vote(), Addresses: *r.Addresses, Voters: []string{}}
+			return res, cluster.SetAddresses(n.addresses, rec.ID, *r.Addresses)
+		}
+	}
+	return none, control.Errorf(control.CodeFailed, "configure node: no member is named %q", r.Name).
+		WithHint("the other members are %s", strings.Join(n.peerNames(n.self), ", "))
+}
+
+// request switches to another remedy, unless one has already been requested.
+func (n *stoppedNode) request(c *cluster.FatalError) {
+	select {
+	case n.requested <- c:
+	default:
+	}
+}
+
+// recoverAlone makes this node the only member of the cluster.
+func (n *stoppedNode) recoverAlone(c *cluster.FatalError) (err error) {
+	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
+	if err := n.home.BeginRecover(c.Reason); err != nil {
+		return err
+	}
+	if err := n.home.EndRejoin(); err != nil {
+		return err
+	}
+	stores, err := n.home.OpenStores(home.StoreOptions{
+		Log: n.log, Files: &folders.Locations{}, Fatal: n.fatal,
+		Corrupt: func(*home.CorruptError) {}, Broken: func(error) {},
+	})
+	if again, aerr := n.home.QuarantineIfCorrupt(err, n.log); again {
+		return n.recoverAlone(c)
+	} else if err != nil {
+		return errors.Join(err, aerr)
+	}
+	defer func() {
+		if err = errors.Join(err, stores.Close()); err == nil {
+			err = n.home.EndRecover()
+		}
+	}()
+	o := raftnode.Options{
+		Dir: n.home.RaftDir(), Self: n.self, Machine: stores.Machine, Store: stores.Meta,
+		Online: func(id.Node) bool { return false }, Log: n.log,
+	}
+	err = raftnode.Recover(o)
+	if errors.Is(err, raftnode.ErrLogCorrupt) { // the metadata store still has the applied entries
+		if _, err = n.home.Quarantine("raft"); err == nil {
+			err = raftnode.Recover(o)
+		}
+	}
+	if err == nil {
+		err = stores.Local.SetNote(peerRunsNote, nil, false)
+	}
+	if err != nil {
+		return err
+	}
+	if err := cluster.SaveRejoinRecord(stores.Local, cluster.RejoinRecord{At: time.Now(), Why: c.Reason, Alone: true}); err != nil {
+		return err
+	}
+	// The saved commit index may refer to entries that only other members had.
+	return stores.Local.ShorterHistory(stores.Machine.AppliedIndex())
+}

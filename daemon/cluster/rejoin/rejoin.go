@@ -1,0 +1,204 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+)
+
+// rejoinRetry is the delay between attempts to rejoin.
+const rejoinRetry = time.Second
+
+var errNoAnswer = errors.New("no member answered")
+
+// rejoin renews the node's membership under a new key, which the old key signs. One log entry
+// removes the old member and admits the new one as a learner. It retries until it succeeds or
+// ctx is done. An interrupted rejoin resumes at the next start.
+func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
+	if len(n.contacts()) == 0 {
+		return n.recoverAlone(c) // there is no member to rejoin through
+	}
+	next, err := n.home.BeginRejoin(c.Reason)
+	if err != nil {
+		return err
+	}
+	n.setStatus(&reason.Reason{Code: reason.StoppedRejoining, Detail: c.Reason})
+	for {
+		r, err := n.requestAdmission(ctx, next, n.contacts())
+		if err == nil {
+			return n.adopt(r, c.Reason)
+		}
+		n.log.Debug("rejoin attempt failed", "error", err)
+		switch {
+		case errors.Is(err, join.ErrRemoved):
+			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
+		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
+			n.setStatus(&reason.Reason{Code: reason.StoppedIncompatible, Detail: c.Reason})
+		case errors.Is(err, errNoAnswer):
+			n.setStatus(&reason.Reason{Code: reason.StoppedUnreachable, Detail: c.Reason, Nodes: n.peerNames(n.self)})
+		default:
+			n.setStatus(&reason.Reason{Code: reason.StoppedAwaitingAdmission, Detail: c.Reason, Nodes: n.peerNames(n.self)})
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(rejoinRetry):
+		}
+	}
+}
+
+// requestAdmission asks the members to admit the new key. It tries the most up-to-date member
+// first, because that one recovers the cluster if this node was the only voter.
+func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Identity, others []join.Member) (r join.Response, err error) {
+	old, err := transport.LoadIdentity(n.home.IdentityDir())
+	if err != nil {
+		return r, err
+	}
+	type answer struct {
+		join.Member
+		join.MemberStatus
+	}
+	var mu sync.Mutex // guards answers and failed
+	var answers []answer
+	var failed []error
+	var wg sync.WaitGroup
+	askCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for _, o := range others {
+		wg.Go(func() {
+			st, err := join.QueryStatus(askCtx, old, n.cfg.Cluster, o)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				failed = append(failed, err)
+				return
+			}
+			answers = append(answers, answer{o, st})
+		})
+	}
+	wg.Wait()
+	if len(answers) == 0 {
+		return r, fmt.Errorf("%w: %w", errNoAnswer, errors.Join(failed...))
+	}
+	slices.SortFunc(answers, func(a, b answer) int {
+		return cmp.Or(cmp.Compare(b.Recoveries, a.Recoveries), cmp.Compare(b.Applied, a.Applied))
+	})
+	for _, a := range answers {
+		if r, err = join.Replace(ctx, old, next, n.cfg.Cluster, a.Member, n.cfg.Advertise); err == nil {
+			return r, nil
+		}
+		failed = append(failed, err)
+	}
+	return r, errors.Join(failed...)
+}
+
+// adopt switches the home directory to the new membership. Every step is idempotent, and
+// replacing the key comes last.
+func (n *stoppedNode) adopt(r join.Response, detail string) error {
+	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
+	if home.IsCorrupt(err) {
+		return &home.CorruptError{Part: home.PartLocal, Err: err}
+	}
+	if err != nil {
+		return err
+	}
+	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Nodes: r.Nodes})
+	if err == nil {
+		err = l.SetMembers(members)
+	}
+	if err == nil {
+		err = l.NewHistory(r.Index)
+	}
+	if err == nil { // positions in the old log are not comparable
+		err = l.SetNote(peerRunsNote, nil, false)
+	}
+	if err == nil { // it describes the cluster that this node leaves
+		err = l.SetNote(home.SupersessionNote, nil, false)
+	}
+	if err == nil {
+		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: detail})
+	}
+	if note, merr := json.Marshal(n.namesByID()); err == nil && merr == nil && len(n.folders) > 0 {
+		err = l.SetNote(folders.NamesNote, note, true)
+	}
+	if err := errors.Join(err, l.Close()); err != nil {
+		return err
+	}
+	cfg, err := n.home.LoadConfig()
+	if err != nil {
+		return err
+	}
+	cfg.Name, cfg.Members, cfg.First = r.Name, r.Nodes, false
+	if err := n.home.SaveConfig(cfg); err != nil {
+		return err
+	}
+	next, err := transport.LoadIdentity(n.home.NextIdentityDir())
+	if err != nil {
+		return err
+	}
+	if err := r.SaveAddresses(n.addresses, next.ID()); err != nil {
+		return err
+	}
+	if own := n.addresses.Get(n.self, addrbook.Manual); len(own) > 0 {
+		if err := n.addresses.Set(next.ID(), addrbook.Manual, own...); err != nil {
+			return err
+		}
+	}
+	if err := n.home.ArchiveMeta(next.ID()); err != nil {
+		return err
+	}
+	if err := os.Rename(filepath.Join(n.home.NextIdentityDir(), transport.KeyFile), filepath.Join(n.home.IdentityDir(), transport.KeyFile)); err != nil {
+		return fmt.Errorf("install new key: %w", err)
+	}
+	if err := atomicfile.SyncDir(n.home.IdentityDir()); err != nil {
+		return err
+	}
+	n.log.Info("rejoined the cluster", "name", r.Name, "reason", detail)
+	return n.home.EndRejoin()
+}
+
+// contacts returns the members to ask for admission. After an invite, these are only the members that
+// it names, because the node's former peers may still run as a separate cluster.
+func (n *stoppedNode) contacts() (out []join.Member) {
+	if err := home.ReadJSON(n.home.RejoinContactsFile(), &out); err != nil {
+		n.log.Debug("cannot read the members from the last invite", "error", err)
+	}
+	if len(out) > 0 {
+		return out
+	}
+	for _, r := range n.nodes {
+		if r.ID != n.self {
+			_ = n.addresses.Seed(r.ID, r.Address) // takes effect even if it cannot be saved
+			out = append(out, join.Member{ID: r.ID, Addresses: n.addresses.Lookup(r.ID)})
+		}
+	}
+	return out
+}
+
+// namesByID returns the content of folders.NamesNote.
+func (n *stoppedNode) namesByID() map[string]string {
+	out := make(map[string]string)
+	for _, f := range n.folders {
+		if f.Name != f.ID {
+			out[f.ID] = f.Name
+		}
+	}
+	return out
+}

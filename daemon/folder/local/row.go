@@ -1,0 +1,96 @@
+package local
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
+	"github.com/lockstep-sync/lockstep/internal/fields"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Row is a record of the synced tree. Only those fields of its Stat that detect changes are stored.
+type Row = reconcile.Record
+
+const rowVersion = 2
+
+// Flags of an encoded row.
+const (
+	rowFsynced = 1 << iota
+	rowUnpacked
+	rowManifest
+	rowOverlay
+	rowAside
+)
+
+var errRow = errors.New("corrupt row in the local index")
+
+// AppendRow appends the encoding of r, without its location, to b.
+func AppendRow(b []byte, r Row) []byte {
+	var flags byte
+	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero(), r.HasOverlay(), r.Aside.Path != ""} {
+		if set {
+			flags |= 1 << i
+		}
+	}
+	b = append(b, rowVersion, flags, byte(r.Kind), byte(r.Stat.Kind))
+	b = append(append(append(b, r.ID[:]...), r.Version[:]...), r.Hash[:]...)
+	if flags&rowManifest != 0 {
+		b = append(b, r.Manifest[:]...)
+	}
+	b = fields.AppendTime(fields.AppendTime(b, r.ModTime), r.Stat.MTime)
+	for _, n := range []int64{r.Size, r.Stat.Size, r.Stat.CTime} {
+		b = binary.AppendVarint(b, n)
+	}
+	for _, n := range []uint64{uint64(r.Mode), uint64(r.Stat.Mode), r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch, uint64(r.Unapplied)} {
+		b = binary.AppendUvarint(b, n)
+	}
+	for _, s := range []string{r.Target, r.User, r.Group, r.Xattrs, r.RealName} {
+		b = fields.AppendText(b, s)
+	}
+	if r.HasOverlay() {
+		b = fields.AppendTime(binary.AppendVarint(b, r.Overlay.Size), r.Overlay.MTime)
+	}
+	if flags&rowAside != 0 {
+		b = binary.AppendUvarint(fields.AppendText(b, string(r.Aside.Path)), uint64(r.Aside.Mode))
+	}
+	return b
+}
+
+// DecodeRow is the inverse of AppendRow.
+func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
+	d := fields.NewReader(b)
+	if v := d.Byte(); v != rowVersion {
+		return r, fmt.Errorf("%w: version %d", errRow, v)
+	}
+	flags := d.Byte()
+	r.Location, r.Fsynced, r.Unpacked = l, flags&rowFsynced != 0, flags&rowUnpacked != 0
+	r.Kind, r.Stat.Kind = entry.Kind(d.Byte()), vfs.Kind(d.Byte())
+	d.Copy(r.ID[:])
+	d.Copy(r.Version[:])
+	d.Copy(r.Hash[:])
+	if flags&rowManifest != 0 {
+		d.Copy(r.Manifest[:])
+	}
+	r.ModTime, r.Stat.MTime = d.Time(), d.Time()
+	r.Size, r.Stat.Size, r.Stat.CTime = d.Varint(), d.Varint(), d.Varint()
+	r.Mode, r.Stat.Mode = uint32(d.Uvarint()), uint32(d.Uvarint())
+	r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch = d.Uvarint(), d.Uvarint(), d.Uvarint(), d.Uvarint()
+	r.Unapplied = attrs.Scope(d.Uvarint())
+	r.Target, r.User, r.Group = d.Text(id.MaxPath), d.Text(entry.MaxOwner), d.Text(entry.MaxOwner)
+	r.Xattrs, r.RealName = d.Text(entry.MaxXattrs), d.Text(id.MaxComponent)
+	if flags&rowOverlay != 0 {
+		r.Overlay = reconcile.Overlay{Size: d.Varint(), MTime: d.Time()}
+	}
+	if flags&rowAside != 0 {
+		r.Aside = reconcile.Aside{Path: id.Path(d.Text(d.Len())), Mode: uint32(d.Uvarint())}
+	}
+	if !d.Done() {
+		return Row{}, fmt.Errorf("%w: %d bytes", errRow, len(b))
+	}
+	return r, nil
+}

@@ -1,0 +1,305 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// FolderAdd starts syncing a directory. It joins the folder with the requested name, or creates
+// it.
+func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (control.FolderAddResult, error) {
+	only, err := parseOnly(r.Only)
+	if err != nil {
+		return control.FolderAddResult{DryRun: r.DryRun}, err
+	}
+	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
+		return res, err
+	}
+	return s.add(ctx, r, local.Settings{Only: only}, id.Folder{})
+}
+
+// add implements FolderAdd. It uses set instead of r.Only. previous is the ID that a pending
+// folder had before the join, and otherwise zero.
+func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local.Settings, previous id.Folder) (control.FolderAddResult, error) {
+	res := control.FolderAddResult{DryRun: r.DryRun}
+	switch r.Prefer {
+	case "", "cluster", "mine", "both":
+	default:
+		return res, control.Errorf(control.CodeUsage, "add folder: invalid --prefer %q: use cluster, mine or both", r.Prefer)
+	}
+	root, err := filepath.EvalSymlinks(string(r.Path))
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "add folder: %w", err).WithHint("create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
+	}
+	name := r.Name
+	if name == "" {
+		name = id.MakeName(filepath.Base(root), "folder")
+	}
+	if err := id.CheckName(name); err != nil {
+		return res, control.Errorf(control.CodeUsage, "add folder: %w", err)
+	}
+	release, err := s.manager.claimRoot(ctx, root)
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "add folder: %w", err)
+	}
+	defer release()
+	f, joined, err := s.findOrCreate(ctx, name, root, previous, r.DryRun)
+	if err != nil {
+		return res, err
+	}
+	if e := s.manager.Engine(f); e != nil {
+		return res, alreadyAddedError(name, e.Root())
+	}
+	res.Name, res.Path, res.Joined = name, root, joined
+	if !f.IsZero() {
+		res.ID = f.String()
+	}
+	if before := s.manager.Removed()[f]; before.Root == root { // a restored folder
+		if r.Only != "" {
+			before.Settings.Only = set.Only
+		}
+		set = before.Settings
+	}
+	if joined {
+		return s.joinFolder(ctx, f, res, r.Prefer, set, !previous.IsZero() && previous != f)
+	}
+	if !r.DryRun {
+		err = s.manager.add(f, name, root, set)
+	}
+	return res, err
+}
+
+// parseOnly normalizes "only" patterns and returns "" if they select everything.
+func parseOnly(patterns string) (string, error) {
+	v, err := normalizeOnly(patterns)
+	if v == "*" {
+		v = ""
+	}
+	return v, err
+}
+
+func alreadyAddedError(name, root string) error {
+	return control.Errorf(control.CodeFailed, "add folder: %q is already on this node, at %s", name, root).
+		WithHint("see `lockstep folder ls`; choose another name with --name")
+}
+
+// findOrCreate returns the folder with the given name, creating it unless this is a dry run or
+// root belongs to another folder. It catches up with the leader first, so that nodes adding the
+// same name share one folder.
+func (s *Service) findOrCreate(ctx context.Context, name, root string, previous id.Folder, dryRun bool) (f id.Folder, joined bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	find := func() (id.Folder, bool, error) {
+		v := s.machine.View()
+		defer v.Close()
+		rec, ok, err := v.FolderByName(name)
+		return rec.ID, ok, err
+	}
+	const action = "add folder"
+	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
+		return f, false, s.opts.Quorum.CommitError(action, err, "")
+	}
+	if err := s.opts.Quorum.Barrier(ctx); err != nil {
+		return f, false, s.opts.Quorum.CommitError(action, err, "nothing was changed; try again later")
+	}
+	f, joined, err = find()
+	if err != nil {
+		return f, false, err
+	}
+	// A dry run leaves the marker that a pending folder had before the join.
+	if err := checkMarker(root, f); err != nil && (!dryRun || checkMarker(root, previous) != nil) {
+		return f, false, control.Errorf(control.CodeFailed, "add folder: %w", err)
+	}
+	if joined || dryRun {
+		return f, joined, nil
+	}
+	if f, err = s.manager.create(ctx, name); err == nil {
+		return f, false, nil
+	}
+	if g, ok, ferr := find(); ferr == nil && ok {
+		return g, true, nil // another node created it first
+	}
+	return f, false, s.opts.Quorum.CommitError(action, err, fmt.Sprintf("the folder was not added here, but the cluster may still create %q as an empty folder; run the command again to join it", name))
+}
+
+// PlanLimit is the number of differing paths above which joining a folder requires --prefer.
+// More than that suggests a wrong directory, which would fill up with conflict copies.
+const PlanLimit = 100
+
+// joinFolder starts syncing an existing folder into a directory that may have content. Files
+// that match a version in history are adopted, and prefer decides about the rest. If the
+// directory comes from an unrelated folder, none of its files is deleted.
+func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer string, set local.Settings, unrelated bool) (_ control.FolderAddResult, err error) {
+	release, err := s.manager.claimID(f, res.Name)
+	if err != nil {
+		return res, err
+	}
+	defer release()
+	selection, err := ignore.ParseOnly(set.Only)
+	if err != nil {
+		return res, err
+	}
+	defer s.chunks.Lease()() // prevent garbage collection until the new chunks are referenced
+	if !res.DryRun {
+		if err := content.Forget(s.local, s.chunks, f); err != nil { // left by an interrupted join
+			return res, err
+		}
+	}
+	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
+	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, KeepDeleted: unrelated, DryRun: res.DryRun})
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
+	}
+	defer func() {
+		if err != nil && !res.DryRun && !s.manager.mapped(f) {
+			err = withCleanup(err, content.Forget(s.local, s.chunks, f))
+		}
+		err = withCleanup(err, a.Close())
+	}()
+	// This reads every file, so the commit timeout does not apply.
+	plan, err := a.Compare(ctx)
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
+	}
+	v := s.machine.View()
+	pruned, err := v.PrunedRanges(f)
+	if err = errors.Join(err, v.Close()); err != nil {
+		return res, err
+	}
+	res.Plan = planOf(plan, prefer, len(pruned) > 0 && !unrelated)
+	if res.DryRun {
+		return res, nil
+	}
+	if res.Plan.Stops {
+		return res, needsPreferenceError(res)
+	}
+	if res.Plan.Different.Count > 0 {
+		if res.Saved, err = s.applyPreference(ctx, f, a, prefer); err != nil {
+			return res, err
+		}
+	}
+	if err := s.chunks.Sync(ctx); err != nil {
+		return res, err
+	}
+	return res, s.manager.add(f, res.Name, res.Path, set)
+}
+
+// withCleanup is like errors.Join, but returns err itself if cleanup is nil.
+func withCleanup(err, cleanup error) error {
+	if cleanup == nil {
+		return err
+	}
+	return errors.Join(err, cleanup)
+}
+
+// applyPreference resolves the differing paths before the engine starts.
+func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Adopter, prefer string) (*control.SavedFiles, error) {
+	switch prefer {
+	case "mine":
+		return nil, a.PreferMine()
+	case "cluster":
+		archived, err := s.archiveLocal(ctx, f, a)
+		if err != nil {
+			return nil, err
+		}
+		return archived, a.PreferCluster()
+	}
+	return nil, nil // the engine will create conflict copies
+}
+
+// archiveLocal saves the differing local files in history. It commits them under a new
+// directory and immediately deletes it, so they can be restored but stay on no node's disk.
+func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopter) (*control.SavedFiles, error) {
+	dir := fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405"))
+	creates, files, err := a.Archive(ctx, dir)
+	if err != nil || len(creates) == 0 {
+		return nil, err
+	}
+	newID, deletes := workspace.NewIDs(), make([]entry.Change, 0, len(creates))
+	for _, c := range slices.Backward(creates) {
+		deletes = append(deletes, entry.Change{ID: c.ID, Version: newID(), Base: c.Version, Old: c.New, Saved: c.Saved})
+	}
+	parts := slices.Collect(slices.Chunk(creates, meta.MaxChanges))
+	complete := len(parts) - 1
+	parts = slices.AppendSeq(parts, slices.Chunk(deletes, meta.MaxChanges))
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) meta.Command {
+		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: "local files saved before joining with --prefer cluster", Changes: parts[i]}
+	})
+	if err != nil {
+		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")
+	}
+	for _, o := range outs {
+		if o.Kind == meta.Refused {
+			return nil, control.Errorf(control.CodeFailed, "add folder: the cluster refused to save the differing files in history: %s", o.Reason)
+		}
+	}
+	return &control.SavedFiles{Path: dir, Revision: uint64(outs[complete].Revision), Files: files}, nil
+}
+
+// planOf converts a plan to its API form. pruned is true if the folder's history has been
+// pruned.
+func planOf(r adopt.Report, prefer string, pruned bool) *control.FolderPlan {
+	out := &control.FolderPlan{
+		Equal: planPaths(r.Equal), Older: planPaths(r.Older), DeletedThere: planPaths(r.Gone),
+		OnlyThere: planPaths(r.OnlyThere), OnlyHere: planPaths(r.OnlyHere),
+		Different: planPaths(r.Different), Unread: planPaths(r.Unread),
+		Limit: PlanLimit, Prefer: prefer,
+	}
+	out.MayBeOld = pruned && out.Different.Count+out.OnlyHere.Count > 0
+	out.Stops = prefer == "" && (out.Different.Count > PlanLimit || out.MayBeOld)
+	return out
+}
+
+func planPaths(paths adopt.Paths) control.PlanPaths {
+	out := control.PlanPaths{Count: paths.Count, First: []control.PlanPath{}}
+	for _, p := range paths.First {
+		text, b64 := control.EncodePath(string(p))
+		out.First = append(out.First, control.PlanPath{Path: text, PathB64: b64})
+	}
+	return out
+}
+
+// needsPreferenceError explains why a join requires --prefer.
+func needsPreferenceError(res control.FolderAddResult) error {
+	p := res.Plan
+	var paths []control.BlockedPath
+	add := func(of control.PlanPaths, what string) {
+		for _, f := range of.First {
+			paths = append(paths, control.BlockedPath{Path: f.Path, PathB64: f.PathB64, Reason: what})
+		}
+	}
+	add(p.Different, "differs from every version in history")
+	add(p.OnlyHere, "only on this node")
+	add(p.OnlyThere, "only in the cluster")
+	add(p.DeletedThere, "deleted in the cluster")
+	add(p.Older, "an older version")
+	if p.MayBeOld && p.Different.Count <= PlanLimit {
+		return control.Errorf(control.CodeFailed,
+			"add folder: %d paths in %s are not in the history of folder %q; the history has been pruned, so they may be old versions or deleted files; nothing was changed",
+			p.Different.Count+p.OnlyHere.Count, res.Path, res.Name).
+			WithHint("move outdated files away, then choose --prefer cluster (your versions go to history), mine (yours win) or both (create conflict copies); files that exist only here are synced in each case").
+			WithPaths(paths)
+	}
+	return control.Errorf(control.CodeFailed,
+		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted in the cluster, %d only in the cluster, %d only here); nothing was changed",
+		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count).
+		WithHint("if this is the right directory, choose --prefer cluster (your versions go to history), mine (the cluster's stay in history) or both (create conflict copies)").
+		WithPaths(paths)
+}

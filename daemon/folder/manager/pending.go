@@ -1,0 +1,157 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Pending returns the folders that this machine synced before it joined the cluster and has yet to
+// add. A folder leaves the list only after its engine is registered, so call this before Engines.
+func (m *Manager) Pending() ([]home.PendingFolder, error) { return m.opts.Home.PendingFolders() }
+
+// pendingStates returns the heartbeat entries of the pending folders that the cluster has.
+func (m *Manager) pendingStates() (out []peers.FolderState) {
+	all, _ := m.Pending() // an unreadable list stops the node
+	for _, p := range all {
+		if rec, err := m.ByName(p.Name); err == nil {
+			out = append(out, peers.FolderState{Folder: rec.ID, Partial: true, Halted: p.Error != "", Problems: peers.Problems{Error: p.Error}})
+		}
+	}
+	return out
+}
+
+// updatePending calls update on the first pending folder that matches, if any. It then drops the
+// entry if update is done with it, and saves it otherwise.
+func (m *Manager) updatePending(match func(home.PendingFolder) bool, update func(*home.PendingFolder) (done bool, err error)) (found bool, err error) {
+	if all, err := m.Pending(); err != nil || !slices.ContainsFunc(all, match) {
+		return false, err // do not wait for the merge of another folder
+	}
+	m.pendingMu.Lock()
+	defer m.pendingMu.Unlock()
+	all, err := m.Pending()
+	i := slices.IndexFunc(all, match)
+	if err != nil || i < 0 {
+		return false, err
+	}
+	before := all[i]
+	switch done, err := update(&all[i]); {
+	case err != nil:
+		return true, err
+	case done:
+		all = slices.Delete(all, i, i+1)
+	case all[i] == before:
+		return true, nil
+	}
+	return true, home.WriteJSON(m.opts.Home.PendingFoldersFile(), all)
+}
+
+// AddPending adds the pending folders. It retries failures, and returns when none is left to retry
+// or ctx is done.
+func (s *Service) AddPending(ctx context.Context) error {
+	todo, err := s.manager.Pending()
+	for backoff := minRetry; err == nil && len(todo) > 0; backoff = min(2*backoff, maxRetry) {
+		var retry []home.PendingFolder
+		for _, next := range todo {
+			match := func(p home.PendingFolder) bool { return p.Root == next.Root }
+			if _, err := s.manager.updatePending(match, func(p *home.PendingFolder) (bool, error) {
+				res, err := s.addPending(ctx, *p)
+				switch {
+				case err == nil || ctx.Err() != nil:
+				case res.Plan != nil && res.Plan.Stops: // a retry would read every file again
+					p.Error = fmt.Sprintf("%v; if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; otherwise give it another --name", err)
+				default:
+					p.Error, retry = err.Error(), append(retry, next)
+				}
+				return err == nil, nil
+			}); err != nil || ctx.Err() != nil {
+				return err
+			}
+		}
+		if todo = retry; ctxutil.Sleep(ctx, backoff) != nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// addPending merges p at its recorded root. It is idempotent.
+func (s *Service) addPending(ctx context.Context, p home.PendingFolder) (none control.FolderAddResult, _ error) {
+	for _, e := range s.manager.Engines() {
+		if e.Root() == p.Root {
+			return none, nil
+		}
+	}
+	if _, err := os.Lstat(filepath.Join(p.Root, id.ReservedName)); err != nil {
+		return none, fmt.Errorf("the directory was moved or its disk is not mounted: %w", err)
+	}
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return none, err
+	}
+	v := s.machine.View()
+	rec, _, err := v.Folder(p.ID)
+	if err = errors.Join(err, v.Close()); err != nil {
+		return none, err
+	}
+	if rec.Removed { // while this machine was not a member
+		s.manager.changeMu.Lock()
+		defer s.manager.changeMu.Unlock()
+		return none, errors.Join(removePreviousMarker(p), s.manager.recordRemoved(p.ID, p.Root, p.Settings))
+	}
+	return s.merge(ctx, p, false)
+}
+
+// completePending merges the pending folder that r identifies by directory or else by name, if any.
+func (s *Service) completePending(ctx context.Context, r control.FolderAddRequest, only string) (res control.FolderAddResult, found bool, err error) {
+	root, err := filepath.EvalSymlinks(string(r.Path))
+	if err != nil {
+		return res, false, nil // add reports it
+	}
+	complete := func(entry *home.PendingFolder) (done bool, err error) {
+		p := *entry
+		p.Root, p.Name, p.Prefer = root, cmp.Or(r.Name, p.Name), r.Prefer
+		if r.Only != "" {
+			p.Settings.Only = only
+		}
+		res, err = s.merge(ctx, p, r.DryRun)
+		return !r.DryRun, err
+	}
+	found, err = s.manager.updatePending(func(p home.PendingFolder) bool { return p.Root == root || folder.CheckRoot(root, p.ID) == nil }, complete)
+	if !found && err == nil {
+		name := cmp.Or(r.Name, id.MakeName(filepath.Base(root), "folder"))
+		found, err = s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == name }, complete)
+	}
+	return res, found, err
+}
+
+// merge merges p into the cluster's folder of the same name, or creates that.
+func (s *Service) merge(ctx context.Context, p home.PendingFolder, dryRun bool) (none control.FolderAddResult, _ error) {
+	if _, err := s.manager.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
+		return none, control.Errorf(control.CodeFailed,
+			"%s is receive-only, but the cluster has no folder %q; to send its files, run `lockstep folder rm %[2]s` and add it again", p.Root, p.Name)
+	}
+	if !dryRun {
+		if err := removePreviousMarker(p); err != nil {
+			return none, err
+		}
+	}
+	return s.add(ctx, control.FolderAddRequest{Path: control.RawPath(p.Root), Name: p.Name, Prefer: p.Prefer, DryRun: dryRun}, p.Settings, p.ID)
+}
+
+func removePreviousMarker(p home.PendingFolder) error {
+	if folder.CheckRoot(p.Root, p.ID) == nil {
+		return os.Remove(folder.MarkerPath(p.Root))
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// ByName returns the cluster's folder with the given name, or an API error.
+func (m *Manager) ByName(name string) (meta.Folder, error) {
+	rec, ok, err := m.lookup(name)
+	if err == nil && !ok {
+		err = control.Errorf(control.CodeFailed, "there is no folder %q", name).WithHint("see `lockstep folder ls`")
+	}
+	return rec, err
+}
+
+// lookup finds a folder by name. Before reporting it missing, it waits up to replayTimeout for
+// log replay.
+func (m *Manager) lookup(name string) (rec meta.Folder, ok bool, err error) {
+	for range 2 {
+		v := m.opts.Machine.View()
+		rec, ok, err = v.FolderByName(name)
+		err = errors.Join(err, v.Close())
+		if ok || err != nil {
+			return rec, ok, err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), replayTimeout)
+		cerr := m.WaitReplayed(ctx)
+		cancel()
+		if cerr != nil {
+			return rec, false, nil
+		}
+	}
+	return rec, false, nil
+}
+
+// WaitKnown waits a few seconds for the state machine to know all local folders, which it may
+// not just after a crash.
+func (m *Manager) WaitKnown(ctx context.Context) {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	for f := range m.Engines() {
+		if _, ok, err := v.Folder(f); ok || err != nil {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, replayTimeout)
+		defer cancel()
+		_ = m.WaitReplayed(ctx) // on timeout, callers show what is known
+		return
+	}
+}
+
+// replayTimeout limits how long a lookup waits for log replay. It is longer than an election.
+const replayTimeout = 8 * time.Second
+
+// Resolve returns the folder and path that t refers to. The engine is nil if the folder is not
+// synced on this node.
+func (m *Manager) Resolve(t control.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+	if t.Folder != "" {
+		rec, ok, err := m.lookup(t.Folder)
+		if err != nil {
+			return rec, nil, "", err
+		}
+		if ok {
+			p, err := ParseRelative(string(t.Rel))
+			return rec, m.Engine(rec.ID), p, err
+		}
+		if t.Local == "" {
+			return rec, nil, "", control.Errorf(control.CodeFailed, "there is no folder %q", t.Folder).
+				WithHint("see `lockstep folder ls`; for a file of that name, write ./%s:%s", t.Folder, string(t.Rel))
+		}
+	}
+	f, e, p, err := m.localTarget(string(t.Local))
+	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
+		err = control.Errorf(control.CodeFailed, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local)).
+			WithHint("see `lockstep folder ls`")
+	}
+	return f, e, p, err
+}
+
+var errNotInFolder = errors.New("is not in a synced folder")
+
+func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path, error) {
+	for _, p := range []string{path, resolveParent(path)} {
+		for f, e := range m.Engines() {
+			if !within(p, e.Root()) {
+				continue
+			}
+			rel, err := filepath.Rel(e.Root(), p)
+			if err != nil {
+				return meta.Folder{}, nil, "", err
+			}
+			if rel == "." {
+				rel = ""
+			}
+			v := m.opts.Machine.View()
+			defer v.Close()
+			rec, _, err := v.Folder(f)
+			if err != nil {
+				return rec, nil, "", err
+			}
+			q, err := ParseRelative(filepath.ToSlash(rel))
+			return rec, e, q, err
+		}
+	}
+	return meta.Folder{}, nil, "", control.Errorf(control.CodeFailed, "%s %w", path, errNotInFolder).WithHint("see `lockstep folder ls`")
+}
+
+// resolveParent resolves symlinks in the parent of path. The last element may be deleted, or be
+// the symlink that the user means.
+func resolveParent(path string) string {
+	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
+	if err != nil {
+		return path
+	}
+	return filepath.Join(dir, filepath.Base(path))
+}
+
+// ParseRelative parses a path relative to a folder root. The root itself is "".
+func ParseRelative(rel string) (id.Path, error) {
+	rel = strings.Trim(rel, "/")
+	if rel == "" {
+		return "", nil
+	}
+	p, err := id.ParsePath(rel)
+	if err != nil {
+		return "", control.Errorf(control.CodeUsage, "%w", err)
+	}
+	return p, nil
+}
+
+// Name returns a folder's name, or its ID if the name is unknown.
+func (m *Manager) Name(f id.Folder) string {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	rec, ok, err := v.Folder(f)
+	if err != nil || !ok {
+		return f.String()
+	}
+	return rec.Name
+}

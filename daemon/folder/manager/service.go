@@ -1,0 +1,397 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// ServiceOptions holds the dependencies that a Service needs besides its Manager.
+type ServiceOptions struct {
+	NodeName string
+	Members  *cluster.Members
+	Quorum   *cluster.Quorum
+	Raft     *raftnode.Node
+	// Detach waits briefly for the folder's keepers, and reports whether enough of them hold all of it.
+	Detach func(context.Context, id.Folder) bool
+	// WaitError converts an error from waiting for an engine to an API error.
+	WaitError func(id.Folder, *folder.Engine, error) error
+}
+
+// Service implements the folder commands of the control API.
+type Service struct {
+	opts     ServiceOptions
+	manager  *Manager
+	machine  *meta.Machine
+	local    *local.DB
+	chunks   *chunks.Store
+	proposer *propose.Proposer
+
+	ignoreMu sync.Mutex // serializes SetIgnoreRules
+}
+
+// NewService returns a Service that operates on the folders of m.
+func NewService(m *Manager, opts ServiceOptions) *Service {
+	return &Service{
+		opts: opts, manager: m,
+		machine: m.opts.Machine, local: m.opts.Local, chunks: m.opts.Chunks, proposer: m.opts.Proposer,
+	}
+}
+
+// Folders lists the cluster's folders, sorted by name.
+func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
+	s.manager.WaitKnown(ctx)
+	v := s.machine.View()
+	defer v.Close()
+	recs, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	var out []control.Folder
+	quorum := s.opts.Raft.Status().HasQuorum
+	for _, r := range recs {
+		if r.Removed {
+			continue
+		}
+		head, err := v.Head(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		tot, err := v.Totals(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		f := control.Folder{Name: r.Name, ID: r.ID.String(), HeadRevision: uint64(head.Revision), Files: tot.Files, Bytes: tot.Bytes}
+		if e := s.manager.Engine(r.ID); e != nil {
+			in, err := e.Info()
+			if err != nil {
+				return nil, err
+			}
+			f.Path, f.Subscribed, f.State = in.Root, true, State(in, quorum)
+		}
+		set, err := s.settingsOf(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		f.Settings = make(map[string]string, len(set.Settings))
+		for _, k := range set.Settings {
+			f.Settings[k.Key] = k.Value
+		}
+		out = append(out, f)
+	}
+	slices.SortFunc(out, func(a, b control.Folder) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// FolderRemove stops syncing a folder on this node or on all nodes. It deletes no files.
+func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
+	res := control.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
+	pending, err := s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == r.Name }, func(p *home.PendingFolder) (bool, error) {
+		res.ID, res.Path = p.ID.String(), p.Root
+		if r.DryRun {
+			return false, nil
+		}
+		return true, removePreviousMarker(*p)
+	})
+	if err != nil {
+		return res, err
+	}
+	rec, err := s.manager.ByName(r.Name)
+	if pending && (err != nil || !r.Everywhere) {
+		return res, nil
+	}
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	e := s.manager.Engine(rec.ID)
+	if _, restored := s.manager.Removed()[rec.ID]; restored && e == nil && !r.Everywhere && !r.DryRun {
+		s.manager.changeMu.Lock()
+		defer s.manager.changeMu.Unlock()
+		return res, s.manager.forgetRemoved(rec.ID, "")
+	}
+	if e == nil && !r.Everywhere {
+		return res, control.Errorf(control.CodeFailed, "remove folder: %q is not on this node", r.Name).
+			WithHint("use --everywhere to remove it from all nodes")
+	}
+	if e != nil {
+		res.Path = e.Root()
+	}
+	if r.DryRun {
+		return res, nil
+	}
+	if r.Everywhere {
+		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		defer cancel()
+		const action = "remove folder"
+		if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
+			return res, s.opts.Quorum.CommitError(action, err, "")
+		}
+		out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderRemove, ID: rec.ID, Name: rec.Name})
+		if err != nil {
+			return res, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
+		}
+		if out.Kind == meta.Refused {
+			return res, errors.New(out.Reason)
+		}
+	}
+	if e != nil {
+		durable := !r.Everywhere && s.opts.Detach(ctx, rec.ID)
+		res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable)
+		if errors.Is(err, errOnlyHistory) {
+			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err).
+				WithHint("free space there, wait until another node or a bucket has the history, or use --everywhere if no node needs the folder")
+		} else if err != nil {
+			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err)
+		}
+	}
+	res.HistoryLeft = s.manager.HistoryLeft(rec.ID)
+	return res, nil
+}
+
+// localFolder returns a folder that is synced on this node, and its engine.
+func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine, error) {
+	rec, err := s.manager.ByName(name)
+	if err != nil {
+		return rec, nil, err
+	}
+	e := s.manager.Engine(rec.ID)
+	if e == nil {
+		return rec, nil, control.Errorf(control.CodeFailed, "%s: %q is not on this node", action, name).
+			WithHint("see `lockstep folder ls`")
+	}
+	return rec, e, nil
+}
+
+// FolderPause pauses or resumes a folder on this node. The state survives restarts.
+func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest) (control.FolderPauseResult, error) {
+	res := control.FolderPauseResult{Name: r.Name, Paused: r.Paused}
+	action, cause := "pause folder", folder.ErrPaused
+	if !r.Paused {
+		action, cause = "resume folder", errSettingsChanged
+	}
+	rec, e, err := s.localFolder(action, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	_, onDisk, err := e.Progress()
+	if err != nil {
+		return res, err
+	}
+	err = s.manager.updateSettings(ctx, rec.ID, cause, func(st *local.Settings) {
+		if st.Paused == r.Paused {
+			return
+		}
+		st.Paused, st.OnDisk = r.Paused, 0
+		if r.Paused {
+			st.OnDisk = onDisk
+		}
+	})
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err)
+	}
+	return res, nil
+}
+
+// FolderMove records that the user has moved a folder's root.
+func (s *Service) FolderMove(ctx context.Context, r control.FolderMoveRequest) (control.FolderMoveResult, error) {
+	const action = "move folder"
+	res := control.FolderMoveResult{Name: r.Name}
+	rec, e, err := s.localFolder(action, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID, res.Previous = rec.ID.String(), e.Root()
+	root, err := filepath.EvalSymlinks(string(r.Path))
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err).
+			WithHint("move the directory first; this command only records its new location")
+	}
+	res.Path = root
+	if root == res.Previous {
+		return res, control.Errorf(control.CodeFailed, "%s: %q is already at %s", action, r.Name, root)
+	}
+	if err := s.manager.move(ctx, rec.ID, root); err != nil {
+		if errors.Is(err, errNoMarker) {
+			return res, control.Errorf(control.CodeFailed, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err).
+				WithHint("move the hidden .lockstep directory too; to sync a different directory, use `lockstep folder rm` and `lockstep folder add`")
+		}
+		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err)
+	}
+	res.Left = folder.CheckRoot(res.Previous, rec.ID) == nil
+	return res, nil
+}
+
+// FolderAllow approves the deletions held by the mass-delete guard.
+func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
+	const action = "allow deletions"
+	const maxListed = 20
+	res := control.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
+	rec, e, err := s.localFolder(action, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	by := r.By
+	if by == "" {
+		by = "the user"
+	}
+	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
+	res.Deletes, res.Stay, res.Sent = out.Deletes, out.Stay, out.Sent
+	res.Missing = planPaths(adopt.Paths{Count: len(out.Missing), First: out.Missing[:min(len(out.Missing), maxListed)]})
+	return res, heldError(action, r.Name, err)
+}
+
+// FolderRevert undoes held deletions and local-only changes.
+func (s *Service) FolderRevert(ctx context.Context, r control.FolderRevertRequest) (control.FolderRevertResult, error) {
+	const action = "revert"
+	res := control.FolderRevertResult{Name: r.Name, DryRun: r.DryRun}
+	rec, e, err := s.localFolder(action, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	out, err := e.Revert(ctx, r.DryRun)
+	res.Restored, res.SetAside = out.Restored, out.SetAside
+	if out.Where != "" {
+		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
+	}
+	return res, heldError(action, r.Name, err)
+}
+
+// heldError converts an error from Allow or Revert to an API error.
+func heldError(action, name string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, folder.ErrNothingHeld):
+		return control.Errorf(control.CodeFailed, "%s: nothing is held in folder %q", action, name).
+			WithHint("see `lockstep status`")
+	case errors.Is(err, folder.ErrPaused):
+		return PausedError(action, name)
+	}
+	return control.Errorf(control.CodeFailed, "%s: folder %q: %w", action, name, err)
+}
+
+// PausedError returns the API error for an action attempted on a paused folder.
+func PausedError(action, name string) *control.Error {
+	return control.Errorf(control.CodeFailed, "%s: folder %q is paused on this node", action, name).
+		WithHint("resume it with `lockstep folder resume %s`", name)
+}
+
+// forgetTimeout is long because FolderForget first packs the file contents that history needs.
+const forgetTimeout = 5 * time.Minute
+
+// FolderForget stops tracking a path without deleting its files.
+func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetRequest) (control.FolderForgetResult, error) {
+	res := control.FolderForgetResult{DryRun: r.DryRun}
+	f, e, p, err := s.manager.Resolve(r.Target)
+	switch {
+	case err != nil:
+		return res, err
+	case e == nil:
+		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
+	case p == "":
+		return res, control.Errorf(control.CodeFailed, "forget %s: cannot forget the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
+	}
+	res.Folder = f.Name
+	res.Path, res.PathB64 = control.EncodePath(string(p))
+	const action = "forget"
+	if !r.DryRun {
+		lctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		err := s.opts.Quorum.WaitLeader(lctx)
+		cancel()
+		if err != nil {
+			return res, s.opts.Quorum.CommitError(action, err, "")
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
+	defer cancel()
+	rev, n, err := e.Forget(ctx, p, r.DryRun)
+	res.Revision, res.Paths = uint64(rev), n
+	var refused *folder.NotForgettableError
+	var blocked *folder.BlockedError
+	var queued *folder.QueuedError
+	switch {
+	case errors.As(err, &refused):
+		out := control.Errorf(control.CodeFailed, "forget %s: %s", r.Target, refused.Why)
+		if refused.Hint != "" {
+			out = out.WithHint("%s", refused.Hint)
+		}
+		return res, out
+	case errors.As(err, &blocked):
+		return res, s.opts.WaitError(f.ID, e, err)
+	case errors.As(err, &queued):
+		return res, s.opts.Quorum.CommitError(action, queued.Err, cluster.HintQueued)
+	case err != nil:
+		return res, s.opts.Quorum.CommitError(action, err, "nothing was changed")
+	}
+	return res, nil
+}
+
+// Ignored streams the ignored paths of one or all local folders.
+func (s *Service) Ignored(ctx context.Context, r control.IgnoredRequest, emit func(control.Ignored) error) error {
+	v := s.machine.View()
+	recs, err := v.Folders()
+	if err := errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	found := r.Folder == ""
+	for _, f := range recs {
+		e := s.manager.Engine(f.ID)
+		if e == nil || r.Folder != "" && f.Name != r.Folder {
+			continue
+		}
+		found = true
+		err := e.Ignored(ctx, func(p folder.IgnoredPath) error { return emit(ignoredItem(f.Name, p)) })
+		if err != nil {
+			return fmt.Errorf("list ignored paths in folder %q: %w", f.Name, err)
+		}
+	}
+	if !found {
+		return control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
+	}
+	return nil
+}
+
+func ignoredItem(name string, p folder.IgnoredPath) control.Ignored {
+	out := control.Ignored{Folder: name, Kind: p.Kind.String(), RuleLine: p.Line}
+	out.Path, out.PathB64 = control.EncodePath(string(p.Path))
+	out.RuleFile, out.RuleFileB64 = control.EncodePath(string(p.RuleFile))
+	out.RulePattern, out.RulePatternB64 = control.EncodePath(p.Pattern)
+	return out
+}
+
+// Trace returns the recorded sync steps for a path.
+func (s *Service) Trace(ctx context.Context, r control.TraceRequest) ([]control.Step, error) {
+	_, e, p, err := s.manager.Resolve(r.Target)
+	if err != nil {
+		return nil, err
+	}
+	if e == nil {
+		return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Target.Folder)
+	}
+	var out []control.Step
+	for _, st := range e.Trace(p) {
+		out = append(out, control.Step{Name: st.Name, Time: st.Time})
+	}
+	return out, nil
+}

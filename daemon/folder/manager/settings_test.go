@@ -1,0 +1,93 @@
+package folders
+
+import (
+	"cmp"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+)
+
+func TestSplitSettings(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		key, value string
+		scope      string // empty if the setting is invalid
+	}{
+		{"conflicts", "copy", control.ScopeCluster},
+		{"conflicts", "history", control.ScopeCluster},
+		{"conflicts", "none", ""},
+		{"mode", "both", control.ScopeNode},
+		{"mode", "send", control.ScopeNode},
+		{"mode", "receive", control.ScopeNode},
+		{"mode", "", ""},
+		{"mode", "Send", ""},
+		{"only", "docs,/photos/2026", control.ScopeNode},
+		{"only", "*,!big", control.ScopeNode},
+		{"only", "*", control.ScopeNode},
+		{"only", "!big", ""},
+		{"only", "[a", ""},
+		{"merge", "text", control.ScopeCluster},
+		{"merge", "all", ""},
+		{"xattrs", "true", control.ScopeCluster},
+		{"owners", "yes", ""},
+		{"privileged", "true", control.ScopeNode},
+		{"retention", "all", control.ScopeCluster},
+		{"retention", "all=30d,monthly=all,last=9", control.ScopeCluster},
+		{"retention", "daily=30", ""},
+		{"copies", "3", control.ScopeCluster},
+		{"copies", "0", ""},
+		{"history", "auto", control.ScopeNode},
+		{"", "x", ""},
+	} {
+		cluster, own, err := splitSettings(map[string]string{c.key: c.value})
+		got := ""
+		switch {
+		case err != nil:
+			if control.CodeOf(err) != control.CodeUsage {
+				t.Errorf("%s=%s: got %v, want a usage error", c.key, c.value, err)
+			}
+		case cluster[c.key] == c.value:
+			got = control.ScopeCluster
+		case own[c.key] == c.value:
+			got = control.ScopeNode
+		}
+		if got != c.scope {
+			t.Errorf("%s=%s: scope %q, want %q (%v)", c.key, c.value, got, c.scope, err)
+		}
+	}
+}
+
+// Defaults are stored as empty strings but shown by name.
+func TestSettingsRoundTrip(t *testing.T) {
+	t.Parallel()
+	show := func(options map[string]string, own *local.Settings) map[string]string {
+		out := make(map[string]string)
+		for _, s := range showSettings(options, own) {
+			out[s.Key] = s.Value
+		}
+		return out
+	}
+	var st local.Settings
+	if got := show(nil, &st); got["mode"] != "both" || got["conflicts"] != "copy" {
+		t.Errorf("the defaults are %v", got)
+	}
+	if got := show(map[string]string{"conflicts": "history"}, nil); got["conflicts"] != "history" || got["merge"] != "none" || got["retention"] != "all" || len(got) != 6 {
+		t.Errorf("settings of a remote folder: %v", got)
+	}
+	applySettings(&st, map[string]string{"mode": "receive", "conflicts": "history"})
+	if got := show(nil, &st); got["mode"] != "receive" {
+		t.Errorf("after mode=receive: %v", got)
+	}
+	applySettings(&st, map[string]string{"mode": "both"})
+	for _, v := range []string{"docs", "*", "a", ""} {
+		_, own, err := splitSettings(map[string]string{"only": v})
+		applySettings(&st, own)
+		if want := cmp.Or(v, "*"); err != nil || show(nil, &st)["only"] != want {
+			t.Errorf("after only=%s: %+v, shown %q (%v)", v, st, show(nil, &st)["only"], err)
+		}
+	}
+	if st != (local.Settings{}) {
+		t.Errorf("after mode=both: %+v, want the zero value", st)
+	}
+}

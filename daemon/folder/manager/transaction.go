@@ -1,0 +1,81 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// BeginTransaction implements control.Service.
+func (s *Service) BeginTransaction(ctx context.Context, r control.TransactionRequest) (control.TransactionResult, error) {
+	const notRun = "the command was not run"
+	s.manager.ResumeRemounted(ctx)
+	res, e, p, err := s.resolveTransaction(r)
+	if err != nil {
+		return res, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return res, err
+	}
+	switch err := e.Transactions().Begin(ctx, string(r.Lock), p); {
+	case errors.Is(err, folder.ErrPaused):
+		return res, PausedError("commit", res.Folder)
+	case errors.Is(err, context.DeadlineExceeded):
+		cause := strings.Replace(err.Error(), context.DeadlineExceeded.Error(), "gave up after "+r.Timeout.String(), 1)
+		return res, control.Errorf(control.CodeTimeout, "commit %s: %s", r.Target, cause).WithHint(notRun + "; try a longer --timeout")
+	case err != nil:
+		return res, control.Errorf(control.CodeFailed, "commit %s: %w", r.Target, err).WithHint(notRun)
+	}
+	return res, nil
+}
+
+// EndTransaction implements control.Service.
+func (s *Service) EndTransaction(ctx context.Context, r control.TransactionRequest) (control.TransactionResult, error) {
+	res, e, _, err := s.resolveTransaction(r)
+	if err != nil {
+		return res, err
+	}
+	var out folder.TransactionResult
+	if r.Commit {
+		out, err = e.Transactions().Commit(ctx, string(r.Lock), r.Message, r.Timeout)
+	} else {
+		out, err = e.Transactions().Result(ctx, string(r.Lock), r.Timeout)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return res, control.Errorf(control.CodeTimeout, "the transaction did not end within %s", r.Timeout)
+	} else if err != nil {
+		return res, err
+	}
+	res.Committed, res.Revision, res.Changes = out.Failure == nil, uint64(out.Revision), out.Changes
+	if out.Failure != nil {
+		res.Error, res.Conflict = out.Failure.Error(), errors.Is(out.Failure, folder.ErrStale)
+	}
+	if out.Where != "" {
+		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
+	}
+	return res, nil
+}
+
+func (s *Service) resolveTransaction(r control.TransactionRequest) (res control.TransactionResult, _ *folder.Engine, _ id.Path, _ error) {
+	f, e, p, err := s.manager.Resolve(r.Target)
+	switch isLock, _ := filepath.Match(control.TransactionLockPattern, filepath.Base(string(r.Lock))); {
+	case err != nil:
+	case !isLock:
+		err = control.Errorf(control.CodeUsage, "%q is not the lock file of a transaction", string(r.Lock))
+	case len(r.Message) > meta.MaxMessage:
+		err = control.Errorf(control.CodeUsage, "the message is longer than %d bytes", meta.MaxMessage)
+	case e == nil:
+		err = control.Errorf(control.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
+	}
+	res.Folder = f.Name
+	res.Path, res.PathB64 = control.EncodePath(string(p))
+	return res, e, p, err
+}

@@ -1,0 +1,389 @@
+// Package schedule tracks the entries that differ from the head, and decides which to plan next.
+//
+// Small recent commits have a lane of their own, as do large files, so neither a first sync nor a
+// long download delays an edit. An entry that cannot proceed waits for another entry or for a retry.
+// Only the next few jobs are tracked in detail. The rest of a large change waits in a compact backlog.
+package schedule
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unique"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Lane is a class of jobs with its own limit on concurrency.
+type Lane uint8
+
+// Lanes, in order of priority.
+const (
+	Express Lane = iota
+	Normal
+	Bulk
+)
+
+var maxJobs = [...]int{Express: 2, Normal: 2, Bulk: 2}
+
+const (
+	// A job has about this many entries or bytes at most.
+	jobEntries, jobBytes = 2000, 128 << 20
+	// jobPathBytes limits the total length of its paths, which are copied several times.
+	jobPathBytes = 512 << 10
+	// bulkBytes is the download size from which a file goes to the Bulk lane.
+	bulkBytes = 8 << 20
+	// expressEntries is the most entries that can arrive together and use the Express lane.
+	expressEntries = 64
+	// expressBytes is the size of the largest download in the Express lane.
+	expressBytes = 1 << 20
+)
+
+// Job is a list of operations that are staged and committed together.
+type Job struct {
+	Lane Lane
+	Ops  []reconcile.Op
+}
+
+type phase uint8
+
+const (
+	queued  phase = iota
+	running       // it is in a job
+	waiting       // the planner said so; see item.wait
+	failed        // its operation failed; see item.result
+)
+
+// item is an entry that may differ from the head.
+type item struct {
+	id    entry.ID
+	dir   unique.Handle[id.Path] // shared, so that the memory of an item does not depend on its depth
+	name  string
+	bytes int64 // still to download
+	isNew bool  // it is not on disk
+	phase phase
+	lane  Lane
+	stage stage
+	// since is the oldest revision that may not be on disk yet because of this entry. changedSince is its
+	// successor if the entry changed while it was running.
+	since, changedSince id.Revision
+
+	wait reconcile.Wait
+	// result is the last failure. It stays during a retry, so that the status does not flicker.
+	result       pull.Result
+	stuckAt      time.Time
+	retryAt      time.Time
+	retryBackoff time.Duration
+}
+
+func (it *item) path() id.Path { return it.dir.Value().Join(it.name) }
+
+func (it *item) setPath(p id.Path) { it.dir, it.name = unique.Make(p.Dir()), strings.Clone(p.Base()) }
+
+// Queue holds the work of one folder. It is not safe for concurrent use.
+type Queue struct {
+	items map[entry.ID]*item
+	// stuck has the items that wait or have failed. active counts the queued and running ones by
+	// item.since, and bytes is the sum of item.bytes.
+	stuck  map[entry.ID]*item
+	active map[id.Revision]int
+	bytes  int64
+
+	backlog    backlog
+	lanes      [Bulk + 1][]*item
+	jobs       [Bulk + 1]int
+	dependents map[entry.ID]map[*item]bool
+	stages     map[stage]map[*item]bool
+	retryAt    time.Time
+	// heldRepositories is the argument of HoldRepositories.
+	heldRepositories map[id.Path]*reason.Reason
+
+	// head is the newest revision whose entries have been added.
+	head       id.Revision
+	recheck    []entry.ID
+	recheckAll bool
+}
+
+// New returns a queue that starts by comparing all entries.
+func New() *Queue {
+	return &Queue{
+		items: map[entry.ID]*item{}, stuck: map[entry.ID]*item{}, active: map[id.Revision]int{},
+		dependents: map[entry.ID]map[*item]bool{}, stages: map[stage]map[*item]bool{}, recheckAll: true,
+	}
+}
+
+// index and unindex must enclose every change to an item.
+func (q *Queue) index(it *item) {
+	q.items[it.id], q.bytes = it, q.bytes+it.bytes
+	if it.phase <= running {
+		q.active[it.since]++
+	}
+	if it.phase > running || it.result.Reason != nil {
+		q.stuck[it.id], it.stuckAt = it, cmp.Or(it.stuckAt, time.Now())
+	}
+	link(q.dependents, it.wait.On, it)
+	link(q.stages, it.stage, it)
+}
+
+func (q *Queue) unindex(it *item) {
+	q.bytes -= it.bytes
+	if it.phase <= running {
+		if q.active[it.since]--; q.active[it.since] == 0 {
+			delete(q.active, it.since)
+		}
+	}
+	delete(q.stuck, it.id)
+	unlink(q.dependents, it.wait.On, it)
+	unlink(q.stages, it.stage, it)
+}
+
+func link[K comparable](sets map[K]map[*item]bool, key K, it *item) {
+	if key == *new(K) {
+		return
+	}
+	if sets[key] == nil {
+		sets[key] = map[*item]bool{}
+	}
+	sets[key][it] = true
+}
+
+func unlink[K comparable](sets map[K]map[*item]bool, key K, it *item) {
+	if delete(sets[key], it); len(sets[key]) == 0 {
+		delete(sets, key)
+	}
+}
+
+func (q *Queue) setPhase(it *item, p phase, wait reconcile.Wait) {
+	q.unindex(it)
+	if it.phase, it.wait = p, wait; p == waiting {
+		it.result = pull.Result{}
+	}
+	if q.index(it); p == queued {
+		q.lanes[it.lane] = append(q.lanes[it.lane], it)
+	}
+}
+
+// resume queues an item that waits or has failed, and reports whether it did.
+func (q *Queue) resume(it *item) bool {
+	if it == nil || it.phase <= running {
+		return false
+	}
+	q.setPhase(it, queued, reconcile.Wait{})
+	return true
+}
+
+// wake resumes an entry and all that wait for it, even indirectly. It keeps each subtree together, so
+// that one job can install it with one rename.
+func (q *Queue) wake(e entry.ID) {
+	q.resume(q.items[e])
+	if len(q.dependents[e]) == 0 {
+		return
+	}
+	byID := func(a, b *item) int { return bytes.Compare(a.id[:], b.id[:]) }
+	for _, it := range slices.SortedFunc(maps.Keys(q.dependents[e]), byID) {
+		if q.resume(it) {
+			q.wake(it.id)
+		}
+	}
+}
+
+func (q *Queue) remove(e entry.ID) {
+	if it := q.items[e]; it != nil {
+		q.unindex(it)
+		delete(q.items, e)
+	}
+	q.wake(e)
+}
+
+// Next plans the next entries of a lane that has room, and reports whether there were any. The caller
+// must record the plan, and run and finish the jobs.
+func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, ok bool) {
+	q.refill(s)
+	for lane := range Bulk + 1 {
+		if q.jobs[lane] >= maxJobs[lane] {
+			continue
+		}
+		if ids := q.take(lane); len(ids) > 0 {
+			s.Limit = 2 * jobEntries
+			plan = reconcile.PlanRemote(s, ids, func(e entry.ID) bool {
+				it := q.items[e]
+				return it != nil && (it.phase == running || it.phase == failed || q.awaitsRepair(it))
+			})
+			return plan, q.apply(newComparer(q, s), lane, ids, plan), true
+		}
+	}
+	// If all that was taken from the backlog has to wait, the next call takes more.
+	return plan, nil, q.needsRefill()
+}
+
+func (q *Queue) take(lane Lane) (ids []entry.ID) {
+	var size int64
+	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < jobEntries && pathBytes < jobPathBytes; {
+		it := q.lanes[lane][0]
+		if it.bytes < bulkBytes || lane == Bulk {
+			if size += it.bytes; size > jobBytes && len(ids) > 0 {
+				break
+			}
+		}
+		q.lanes[lane][0], q.lanes[lane] = nil, q.lanes[lane][1:]
+		if q.items[it.id] != it || it.phase != queued {
+			continue
+		}
+		if first := q.anyBefore(it.stage); first != nil {
+			q.setPhase(it, waiting, reconcile.Wait{Reason: reconcile.Dependency, On: first.id})
+		} else if q.awaitsRepair(it) {
+			q.setPhase(it, waiting, reconcile.Wait{Reason: reconcile.Undecided})
+		} else {
+			ids = append(ids, it.id)
+			pathBytes += len(it.dir.Value()) + len(it.name)
+		}
+	}
+	return ids
+}
+
+// anyBefore returns an item of a stage before s, or nil.
+func (q *Queue) anyBefore(s stage) *item {
+	for rank := range s.rank {
+		for it := range q.stages[stage{s.scope, rank}] {
+			return it
+		}
+	}
+	return nil
+}
+
+// apply moves the items of a plan to their next phases.
+func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.RemotePlan) (jobs []Job) {
+	mentioned := make(map[entry.ID]bool, len(ids))
+	get := func(e entry.ID) *item {
+		if mentioned[e] = true; q.items[e] == nil {
+			c.add(c.Synced.Get(e), c.head(e))
+		}
+		return q.items[e]
+	}
+	for _, w := range plan.Waiting {
+		if w.Reason == reconcile.PlanFull {
+			q.setPhase(get(w.ID), queued, reconcile.Wait{})
+		} else {
+			q.setPhase(get(w.ID), waiting, w)
+		}
+	}
+	for _, ops := range [][]reconcile.Op{plan.Moves, plan.Ops} {
+		job := Job{Lane: lane, Ops: ops[:0]}
+		for _, op := range ops {
+			if it := get(op.ID()); op.Kind == reconcile.Install && it.bytes >= bulkBytes && lane != Bulk {
+				it.lane = Bulk
+				q.setPhase(it, queued, reconcile.Wait{})
+			} else {
+				it.setPath(op.Path)
+				job.Ops = append(job.Ops, op)
+				q.setPhase(it, running, reconcile.Wait{})
+			}
+		}
+		if len(job.Ops) > 0 {
+			jobs = append(jobs, job)
+			q.jobs[lane]++
+		}
+	}
+	for _, e := range ids {
+		if !mentioned[e] {
+			q.remove(e)
+		}
+	}
+	for _, r := range plan.Rebinds {
+		q.remove(r.From)
+		q.Recheck(r.To)
+	}
+	return jobs
+}
+
+// backoffs gives the first and the longest pause before a retry. Known causes end a pause early.
+var backoffs = map[pull.State][2]time.Duration{
+	pull.Raced:   {50 * time.Millisecond, 10 * time.Second},
+	pull.Busy:    {50 * time.Millisecond, time.Second},
+	pull.Missing: {250 * time.Millisecond, 5 * time.Second},
+	pull.Blocked: {time.Second, 30 * time.Second},
+	pull.NoSpace: {2 * time.Second, 30 * time.Second},
+}
+
+// nextBackoff doubles a pause up to its limit. The limit for missing content grows with the number
+// of entries, so that a node stays nearly idle if the author of a large import goes offline.
+func (q *Queue) nextBackoff(state pull.State, last time.Duration) time.Duration {
+	first, limit := backoffs[state][0], backoffs[state][1]
+	if state == pull.Missing {
+		limit = max(limit, min(time.Duration(len(q.stuck))*10*time.Millisecond, 10*time.Minute))
+	}
+	return min(max(2*last, first), limit)
+}
+
+// Finish takes the results of a job, which are parallel to its operations.
+func (q *Queue) Finish(job Job, results []pull.Result) {
+	q.jobs[job.Lane]--
+	for i, op := range job.Ops {
+		it, result := q.items[op.ID()], results[i]
+		changed := it.changedSince != 0
+		q.unindex(it)
+		if result.State == pull.Done && !op.Partial {
+			it.since = cmp.Or(it.changedSince, it.since)
+		}
+		if it.changedSince, it.result = 0, (pull.Result{}); result.State != pull.Done && result.State != pull.Stale {
+			it.result = pull.Result{State: result.State, Reason: cmp.Or(result.Reason, reason.New(reason.AwaitingPull))}
+		}
+		q.index(it)
+		switch {
+		case result.State == pull.Done && !op.Partial && !changed:
+			q.remove(it.id)
+		case it.result.Reason == nil || changed:
+			q.setPhase(it, queued, reconcile.Wait{})
+			q.Recheck(it.id)
+		default:
+			if it.result.Reason.Is(reason.GitLocked) {
+				result.State = pull.Busy // No event reports the end of a lock, and the user's next command needs the file.
+			}
+			it.retryBackoff = q.nextBackoff(result.State, it.retryBackoff)
+			it.retryAt = time.Now().Add(it.retryBackoff)
+			q.retryBy(it.retryAt)
+			q.setPhase(it, failed, reconcile.Wait{})
+		}
+	}
+}
+
+func (q *Queue) retryBy(t time.Time) {
+	if q.retryAt.IsZero() || t.Before(q.retryAt) {
+		q.retryAt = t
+	}
+}
+
+// Deadline returns when Update and Retry are due, or zero.
+func (q *Queue) Deadline() time.Time {
+	if len(q.recheck) > 0 {
+		return time.Now()
+	}
+	return q.retryAt
+}
+
+// Retry resumes the failed entries that are due, and those that failed in one of the given ways.
+func (q *Queue) Retry(states ...pull.State) {
+	if q.retryAt.IsZero() && q.jobs == [Bulk + 1]int{} {
+		return
+	}
+	now := time.Now()
+	q.retryAt = time.Time{}
+	for _, it := range q.stuck {
+		switch {
+		case it.phase == running && slices.Contains(states, it.result.State):
+			it.retryBackoff = 0 // This attempt may have failed already.
+		case it.phase != failed:
+		case !now.Before(it.retryAt) || slices.Contains(states, it.result.State):
+			q.resume(it)
+		default:
+			q.retryBy(it.retryAt)
+		}
+	}
+}

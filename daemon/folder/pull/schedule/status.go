@@ -1,0 +1,155 @@
+package schedule
+
+import (
+	"cmp"
+	"iter"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Class says what an entry needs before it can match the head.
+type Class uint8
+
+// Classes. A revision does not count as applied while it has entries of the first four.
+const (
+	InProgress Class = iota // only time
+	Undecided               // the commit of a local change
+	Missing                 // a peer that has the content
+	NoSpace                 // disk space
+	Blocked                 // action from the user
+	LocalOnly               // the end of a local change that is not proposed
+	Skipped                 // nothing, because the node is send-only
+)
+
+// Pending describes an entry that differs from the head.
+type Pending struct {
+	Path   id.Path
+	Class  Class
+	Reason *reason.Reason
+	Since  time.Time // zero unless it has had to wait
+}
+
+// Status summarizes a Queue.
+type Status struct {
+	// Applied is the newest revision that is on disk, apart from the last three classes. Up to the
+	// revision Attempted, all entries have been tried. Both can decrease, and are -1 for none.
+	Applied, Attempted int64
+	// Counts is the number of entries by Class, and Bytes is what remains to be downloaded.
+	Counts [Skipped + 1]int
+	Bytes  int64
+	// Blocked has the entries that need the user. Waiting has a sample of those that wait for others.
+	Blocked, Waiting []Pending
+	// NewIgnoreFiles has the paths of ignore files that have never been installed.
+	NewIgnoreFiles map[id.Path]bool
+}
+
+// Obstacle returns the class and cause if a path has a local change that will not be proposed.
+type Obstacle func(id.Path) (Class, *reason.Reason)
+
+const maxWaiting = 100
+
+// Status returns the current state. Its cost depends on the number of entries that are stuck.
+func (q *Queue) Status(obstacle Obstacle) Status {
+	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, NewIgnoreFiles: map[id.Path]bool{}}
+	if q.recheckAll || len(q.recheck) > 0 {
+		s.Attempted--
+	}
+	for since := range q.active {
+		s.Attempted = min(s.Attempted, int64(since)-1)
+	}
+	if since, ok := q.backlog.oldest(); ok {
+		s.Attempted = min(s.Attempted, int64(since)-1)
+	}
+	s.Applied, s.Counts[InProgress] = s.Attempted, len(q.items)-len(q.stuck)+q.backlog.count
+	for _, it := range q.stuck {
+		p := q.explain(it, obstacle)
+		if s.Counts[p.Class]++; p.Class <= NoSpace {
+			s.Applied = min(s.Applied, int64(it.since)-1)
+		} else {
+			s.Bytes -= it.bytes
+		}
+		// Local changes wait for a missing ignore file, so the user has to know about it.
+		if p.Class == NoSpace || p.Class == Blocked || p.Class == Missing && it.stage == ignoreFiles {
+			s.Blocked = append(s.Blocked, p)
+		} else if p.Class < NoSpace && len(s.Waiting) < maxWaiting {
+			s.Waiting = append(s.Waiting, p)
+		}
+	}
+	for it := range q.stages[ignoreFiles] {
+		s.NewIgnoreFiles[it.path()] = it.isNew
+	}
+	return s
+}
+
+// Within yields the pending entries at or below dir, except for those in the backlog.
+func (q *Queue) Within(dir id.Path, obstacle Obstacle) iter.Seq[Pending] {
+	return func(yield func(Pending) bool) {
+		for _, it := range q.items {
+			if it.path().Within(dir) && !yield(q.explain(it, obstacle)) {
+				return
+			}
+		}
+	}
+}
+
+// Affecting returns a pending entry whose old or new path is at, below or above p. It does not
+// search the backlog, so the caller must check HasCompared first.
+func (q *Queue) Affecting(p id.Path, synced reconcile.Synced, obstacle Obstacle) (Pending, bool) {
+	subtree, paths := reconcile.Subtrees{p}, reconcile.SyncedPaths(synced)
+	for _, it := range q.items {
+		if r := synced.Get(it.id); subtree.Overlaps(it.path()) || r.Exists() && subtree.Overlaps(paths.Of(r.Location)) {
+			return q.explain(it, obstacle), true
+		}
+	}
+	return Pending{}, false
+}
+
+var (
+	inTransaction  = reason.New(reason.InTransaction)
+	awaitingPull   = reason.New(reason.AwaitingPull)
+	awaitingCommit = reason.New(reason.AwaitingCommit)
+	sendOnly       = reason.New(reason.SendOnly)
+	failureClasses = map[pull.State]Class{pull.Missing: Missing, pull.NoSpace: NoSpace, pull.Blocked: Blocked}
+)
+
+// maxChain limits how far explain follows dependencies, which can briefly form a cycle.
+const maxChain = 256
+
+// explain describes an item by the entry that it ultimately waits for.
+func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
+	root := it
+	for i := 0; i < maxChain && q.items[root.wait.On] != nil; i++ {
+		root = q.items[root.wait.On]
+	}
+	p := Pending{Path: it.path(), Since: it.stuckAt, Reason: cmp.Or(root.result.Reason, awaitingPull)}
+	switch {
+	case root.wait.Reason == reconcile.SendOnly:
+		p.Class, p.Reason = Skipped, sendOnly
+	case root.wait.Reason == reconcile.Undecided:
+		p.Class, p.Reason = Undecided, cmp.Or(q.heldRepositories[root.stage.scope], awaitingCommit)
+	case root.wait.Reason == reconcile.Reserved:
+		p.Class, p.Reason = Undecided, inTransaction
+	case root.result.Reason != nil:
+		if p.Class = failureClasses[root.result.State]; p.Class == InProgress {
+			class, cause := obstacle(root.path())
+			p.Class, p.Reason = class, cmp.Or(cause, p.Reason)
+		}
+	}
+	because := func(code reason.Code) *reason.Reason {
+		return &reason.Reason{Code: code, Path: string(root.path()), Cause: p.Reason}
+	}
+	switch {
+	case root == it || p.Class != Blocked && (p.Class != LocalOnly || it.stage != forgottenEntries):
+	case it.stage == forgottenEntries:
+		p.Class, p.Reason = Blocked, because(reason.IgnoreFileBlocked)
+	case it.path().Below(root.path()):
+		p.Reason = because(reason.ParentBlocked)
+	case root.path().Below(it.path()):
+		p.Reason = because(reason.ChildBlocked)
+	}
+	return p
+}

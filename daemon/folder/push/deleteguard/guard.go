@@ -1,0 +1,289 @@
+// Package deleteguard holds a mass deletion until the user allows or reverts it.
+//
+// A mass deletion arrives as a series of plans that may each look small. When deletions add up, the
+// guard compares the whole synced tree with the disk, and decides once the result stops changing. It
+// stores only the fact that it is holding. What it holds is whatever is missing from the disk.
+package deleteguard
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+const (
+	// minFiles is the size of the smallest mass deletion. Directories never count.
+	minFiles = 50
+	// window is how long a deletion counts together with later ones.
+	window = 10 * time.Second
+	// recountDelay is the time between counts while deletions wait, for up to maxDelay.
+	recountDelay = 500 * time.Millisecond
+	maxDelay     = 30 * time.Second
+	// minBacklog is the number of unexamined changes that makes even a small deletion suspicious.
+	minBacklog = 10
+	// A folder with more than smallFolder rows is not counted until one in countRatio is deleted.
+	smallFolder = 10_000
+	countRatio  = 20
+)
+
+// Guard protects one folder. It is safe for concurrent use.
+type Guard struct {
+	ws      *workspace.Workspace
+	changed func()
+	held    atomic.Pointer[local.Held]
+	// reviewed wakes Run, because an episode may have begun.
+	reviewed chan struct{}
+
+	mu sync.Mutex
+	episode
+}
+
+// episode is the state of a series of deletions that are less than a window apart.
+type episode struct {
+	began, last time.Time
+	recent      []deletion // passed within the window
+	// cleared has the files that pass without another count. message describes those that the user allowed.
+	cleared IDs
+	message string
+	// waitingSince is set while deletions wait for the count to settle.
+	waitingSince time.Time
+	// counted is when gone was last determined or, during a hold, when it last changed.
+	counted time.Time
+	gone    int
+}
+
+type deletion struct {
+	path id.Path
+	hash uint64 // fingerprint of the content
+	time time.Time
+}
+
+// New returns a Guard that calls changed when a hold ends or its size changes. changed must not block.
+func New(ws *workspace.Workspace, changed func()) *Guard {
+	return &Guard{ws: ws, changed: changed, reviewed: make(chan struct{}, 1)}
+}
+
+// Load restores the hold from before a restart.
+func (g *Guard) Load() error {
+	h, ok, err := g.ws.Local.Held(g.ws.ID)
+	if ok {
+		g.held.Store(&h)
+	}
+	return err
+}
+
+// Held returns the current hold, or nil. It does not block. The result must not be modified.
+func (g *Guard) Held() *local.Held { return g.held.Load() }
+
+// Review implements ingest.Options.Review.
+func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.Verdict, error) {
+	if g.Held() != nil {
+		return ingest.Verdict{Held: true}, nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	select {
+	case g.reviewed <- struct{}{}:
+	default:
+	}
+	g.expire()
+	now := time.Now()
+	defer func() { g.last = time.Now() }()
+	start := cmp.Or(g.waitingSince, now).Add(-window)
+	g.recent = slices.DeleteFunc(g.recent, func(d deletion) bool { return d.time.Before(start) })
+
+	var verdict ingest.Verdict
+	var deleted []deletion
+	uncleared := 0
+	for _, u := range plan.Updates {
+		switch {
+		case u.New.Exists() || u.Old.Kind == entry.Dir || u.Old.Lost() || g.isTemporary(u.Old, start):
+		case g.cleared.has(u.Old.ID) && g.message != "":
+			verdict.Message = g.message
+		default:
+			deleted = append(deleted, deletion{u.Path, fingerprint(u.Old.Hash), now})
+			if !g.cleared.has(u.Old.ID) {
+				uncleared++
+			}
+		}
+	}
+	if uncleared > 0 && g.needsCount(len(deleted)+len(g.recent), backlog) {
+		if v, err := g.decide(f, plan, len(deleted), start); err != nil || v != (ingest.Verdict{}) {
+			return v, err
+		}
+	}
+	if len(deleted) > 0 {
+		g.began, g.recent = cmp.Or(g.began, now), append(g.recent, deleted...)
+	}
+	return verdict, nil
+}
+
+// expire ends the episode if there has been no deletion for a window, and reports whether it is over.
+func (e *episode) expire() bool {
+	if time.Since(e.last) > window {
+		*e = episode{}
+	}
+	return e.last.IsZero()
+}
+
+// isTemporary reports whether a file was written after start and while others were being deleted, as
+// in a spool directory. A mass deletion removes what existed when it began.
+func (e *episode) isTemporary(r local.Row, start time.Time) bool {
+	return !e.began.IsZero() && r.Stat.CTime > max(e.began.UnixNano(), start.UnixNano())
+}
+
+func (g *Guard) needsCount(deleted, backlog int) bool {
+	switch {
+	case !g.waitingSince.IsZero():
+		return true
+	case deleted < minFiles && (backlog < minBacklog || time.Since(g.counted) < recountDelay):
+		return false
+	}
+	limit := max(smallFolder, deleted*countRatio)
+	for r := range g.ws.Local.Tree(g.ws.ID).All(entry.Location{}) {
+		if r.Kind != entry.Dir {
+			limit--
+		}
+		if limit < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// decide counts the missing files, of which the plan deletes the given number.
+func (g *Guard) decide(f vfs.FS, plan reconcile.LocalPlan, deleted int, start time.Time) (ingest.Verdict, error) {
+	first := g.waitingSince.IsZero()
+	if wait := recountDelay - time.Since(g.counted); !first && wait > 0 {
+		return ingest.Verdict{Wait: wait}, nil
+	}
+	c, err := g.count(f, plan, start)
+	if err != nil {
+		return ingest.Verdict{}, err
+	}
+	mass := c.gone >= minFiles && 2*c.gone > c.total
+	// A falling count may be a checkout, which removes files before it writes others.
+	settled := c.gone == g.gone || c.gone < g.gone && !mass || time.Since(g.waitingSince) > maxDelay
+	if first {
+		settled = c.gone < minFiles && c.Deletes <= deleted
+	}
+	g.counted, g.gone = time.Now(), c.gone
+	switch {
+	case !settled:
+		g.waitingSince = start.Add(window)
+		return ingest.Verdict{Wait: recountDelay}, nil
+	case !mass:
+		g.waitingSince, g.cleared, g.message = time.Time{}, c.Files, ""
+		return ingest.Verdict{}, nil
+	}
+	h := local.Held{Since: g.waitingSince, Deletes: c.Deletes, Paths: c.total}
+	b := g.ws.Local.NewBatch()
+	b.SetHeld(g.ws.ID, h)
+	g.held.Store(&h)
+	g.episode = episode{}
+	g.ws.Log.Warn("mass deletion detected; deletions are held for approval", "deletes", h.Deletes, "paths", h.Paths)
+	return ingest.Verdict{Held: true}, b.Commit(true)
+}
+
+// Run calls Refresh periodically during a hold, and frees the memory of past episodes, until ctx is canceled.
+func (g *Guard) Run(ctx context.Context) error {
+	for {
+		began := time.Now()
+		if err := g.Refresh(); err != nil {
+			g.ws.Log.Warn("failed to count held deletions", "error", err)
+		}
+		delay := max(time.Second, 50*time.Since(began))
+		if g.isIdle() {
+			select {
+			case <-ctx.Done():
+			case <-g.reviewed:
+			}
+		}
+		if ctxutil.Sleep(ctx, delay) != nil {
+			return nil
+		}
+	}
+}
+
+func (g *Guard) isIdle() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.Held() == nil && g.expire()
+}
+
+// Refresh counts the held deletions again. The hold ends if all files are back, or if few are missing
+// and the user has stopped putting them back.
+func (g *Guard) Refresh() error {
+	return g.whileHeld(func(h local.Held, c census) error {
+		if c.gone != g.gone {
+			g.counted, g.gone = time.Now(), c.gone
+		}
+		if c.gone == 0 || c.gone < minFiles && time.Since(g.counted) >= window {
+			g.ws.Log.Info("deletions are no longer held because the files were restored or only moved", "missing", c.gone)
+			return g.release(c.Files, "")
+		}
+		if h.Deletes != c.Deletes {
+			g.held.Store(&local.Held{Since: h.Since, Deletes: c.Deletes, Paths: max(h.Paths, c.total)})
+			g.changed()
+		}
+		return nil
+	})
+}
+
+// Resolve calls fn with the held deletions, if there are any. Unless fn fails or dryRun is set, the
+// hold then ends. If fn returns a commit message, exactly those deletions are allowed.
+func (g *Guard) Resolve(dryRun bool, fn func(Missing) (message string, err error)) error {
+	return g.whileHeld(func(_ local.Held, c census) error {
+		message, err := fn(c.Missing)
+		if err != nil || dryRun {
+			return err
+		}
+		if message == "" {
+			c.Files = nil
+		}
+		return g.release(c.Files, message)
+	})
+}
+
+func (g *Guard) whileHeld(fn func(local.Held, census) error) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	h := g.Held()
+	if h == nil {
+		return nil
+	}
+	f, err := g.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	c, err := g.count(f, reconcile.LocalPlan{}, h.Since.Add(-window))
+	if err != nil {
+		return err
+	}
+	return fn(*h, c)
+}
+
+func (g *Guard) release(cleared IDs, message string) error {
+	b := g.ws.Local.NewBatch()
+	b.DropHeld(g.ws.ID)
+	if err := b.Commit(true); err != nil {
+		return err
+	}
+	g.episode = episode{last: time.Now(), cleared: cleared, message: message}
+	g.held.Store(nil)
+	g.changed()
+	return nil
+}

@@ -1,0 +1,114 @@
+package ingest
+
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// minLifetime is how long a version must have existed to be committed after it is gone. Shorter-lived
+// files are usually temporary.
+const minLifetime = time.Second
+
+// disk is the local tree of one plan. It implements reconcile.Local, and examines each path once.
+type disk struct {
+	in    *Ingester
+	fs    vfs.FS
+	dirs  vfs.DirCache
+	stats map[id.Path]vfs.Stat
+	// superseded has the files that appear as they were read, although they have changed since.
+	superseded map[id.Path]bool
+	errs       map[id.Path]error
+}
+
+// newDisk returns a disk whose dirs the caller must close.
+func newDisk(in *Ingester, f vfs.FS) *disk {
+	return &disk{in, f, vfs.NewDirCache(f), map[id.Path]vfs.Stat{}, map[id.Path]bool{}, map[id.Path]error{}}
+}
+
+func (d *disk) reading(p id.Path) *reading {
+	if it := d.in.items[p]; it != nil && it.state != inRound && it.reading != nil && it.reading.err == nil {
+		return it.reading
+	}
+	return nil
+}
+
+func (d *disk) Stat(p id.Path) vfs.Stat {
+	st, ok := d.stats[p]
+	if !ok {
+		var err error
+		if sqlite.Owner(d.fs, p) != "" {
+			st = vfs.Stat{} // See isSidecar.
+		} else if r := d.reading(p); r != nil && d.isCurrent(r) {
+			st = r.stat
+		} else if st, err = workspace.Lstat(d.dirs, p); err != nil {
+			st, d.errs[p] = vfs.Stat{Kind: vfs.Other}, err
+		} else if r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
+			st, d.superseded[p] = r.stat, true
+		}
+		d.stats[p] = st
+	}
+	return st
+}
+
+// isCurrent reports whether a file that has just been read needs no further stat. It was at rest, and
+// only the user can have changed it, which the watcher would report.
+func (d *disk) isCurrent(r *reading) bool {
+	it := d.in.items[r.Path]
+	return r.file == 0 && it.state == ready && d.in.isInBatch(it) && r.installs == d.in.installs &&
+		r.Seen.Sub(time.Unix(0, r.stat.CTime)) >= minLifetime
+}
+
+// isWorthKeeping reports whether a version that was read is committed although the path is now st.
+func (d *disk) isWorthKeeping(r *reading, st vfs.Stat) bool {
+	if r.file != 0 || r.round == nil || d.in.items[r.Path].state != ready {
+		return false
+	}
+	if st.Kind == vfs.File && st.Ino == r.stat.Ino && st.Ino != 0 {
+		// It was modified in place. If the puller did that, the record is newer than the reading.
+		row, _, err := d.in.ws.Local.Get(d.in.ws.ID, r.Path)
+		return err == nil && !row.Stat.Same(st) && (r.installs == d.in.installs || row.Stat.CTime < r.stat.CTime)
+	}
+	// It was replaced or removed, and not by the puller.
+	return r.installs == d.in.installs && (r.Overdue || time.Since(r.Settled) >= minLifetime)
+}
+
+func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
+	st := d.Stat(p)
+	if st.Kind == vfs.Symlink {
+		target, err := d.fs.Readlink(p)
+		return entry.Content{Target: target}, reconcile.Storage{}, err == nil
+	}
+	// Without its lease, content may have been collected and must not be proposed.
+	if r := d.reading(p); r != nil && r.stat.Same(st) && (r.round != nil || d.in.opts.ReceiveOnly) {
+		if corrupt := d.in.opts.Corrupt; corrupt != nil {
+			if committed, ok := corrupt(p, st, r.content.Hash); ok {
+				return committed, reconcile.Storage{}, true
+			}
+		}
+		return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0, Overlay: r.overlay}, true
+	}
+	return entry.Content{}, reconcile.Storage{}, false
+}
+
+func (d *disk) Born(p id.Path) int64 { return vfs.BirthTime(d.fs, p) }
+
+func (d *disk) Ignored(p id.Path) bool { return d.in.watch.Ignores(d.fs, p, d.Stat(p)) }
+
+// isStable reports whether every directory is still where it was seen. Otherwise a missing path may
+// only have moved with its directory.
+func (d *disk) isStable() bool {
+	for p, st := range d.stats {
+		if st.Kind == vfs.Dir {
+			if now, err := d.fs.Lstat(p); err != nil || now.Kind != vfs.Dir || now.Ino != st.Ino {
+				return false
+			}
+		}
+	}
+	return true
+}

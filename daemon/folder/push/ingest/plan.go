@@ -1,0 +1,296 @@
+package ingest
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+const (
+	// retryInterval and recheckInterval are the shortest times between plans for delayed and for
+	// parked paths. They grow with the cost of planning.
+	retryInterval   = 15 * time.Millisecond
+	recheckInterval = time.Second
+	// importBacklog is the number of paths in the watcher that suggests a bulk change.
+	importBacklog = 1000
+	// rereadInterval is how often an unreadable file is tried.
+	rereadInterval = 30 * time.Second
+	// A missing path may be the source of a move whose target has not been reported. It waits this
+	// long for pending events, or for a scan.
+	eventPatience, scanPatience = time.Second, 30 * time.Second
+)
+
+var parkedCauses = map[reconcile.Reason]*reason.Reason{
+	reconcile.DeleteHeld:     reason.New(reason.DeletionHeld),
+	reconcile.CreatedLocally: reason.New(reason.CreatedLocally),
+	reconcile.ChangedLocally: reason.New(reason.ChangedLocally),
+	reconcile.DeletedLocally: reason.New(reason.DeletedLocally),
+}
+
+// Deadline returns when Plan is due, or zero if it is not.
+func (in *Ingester) Deadline() time.Time {
+	switch {
+	case in.small != nil:
+		return time.Time{} // Changes that were reported together are committed together.
+	case in.planAt.IsZero() || !in.recheckAt.IsZero() && in.recheckAt.Before(in.planAt):
+		return in.recheckAt
+	}
+	return in.planAt
+}
+
+// Plan plans the paths that are due, records the result in the outbox and returns its updates.
+// treeErr reports failed reads of the trees in s. installing has the paths that the puller is
+// changing. If the plan could interfere with those, ok is false and it must be repeated afterwards.
+func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map[id.Path]bool) (_ []reconcile.Update, ok bool, err error) {
+	f, err := in.ws.Open()
+	if err != nil {
+		return nil, false, err
+	}
+	defer f.Close()
+	p := &pass{in: in, start: time.Now(), watcher: in.watch.Status(), recheck: isDue(in.recheckAt)}
+	p.disk = newDisk(in, f)
+	defer p.disk.dirs.Close()
+
+	if !in.opts.ReceiveOnly {
+		s.Observe = in.ws.Observer(f)
+	}
+	if in.deleting {
+		s.Limit = min(s.Limit, importRound)
+	}
+	paths := p.choosePaths()
+	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
+	if len(installing) > 0 && p.interferes(installing) {
+		return nil, false, treeErr()
+	}
+	if p.splitsWrites() {
+		p.plan = reconcile.LocalPlan{Waiting: p.plan.Waiting}
+		for _, path := range paths {
+			p.plan.Waiting[path] = cmp.Or(p.plan.Waiting[path], reconcile.Dependency)
+		}
+	}
+	if len(p.plan.Deleted) > 0 {
+		if err := p.review(); err != nil {
+			return nil, false, err
+		}
+		if p.verdict.Held || p.verdict.Wait > 0 {
+			p.plan = reconcile.PlanLocal(s, p.disk, paths, func(id.Path) bool { return true })
+		}
+	}
+	if err := treeErr(); err != nil {
+		return nil, false, err
+	}
+	gitrepo.HideCopies(f, p.plan)
+	if err := in.outbox.Record(p.plan.Updates, p.plan.Changes, p.verdict.Message); err != nil {
+		return nil, false, err
+	}
+	p.followUp()
+	p.advance()
+	return p.plan.Updates, true, nil
+}
+
+// pass is one call of Plan.
+type pass struct {
+	in      *Ingester
+	disk    *disk
+	start   time.Time
+	watcher watcher.Status
+	// recheck is true if parked paths take part.
+	recheck bool
+	items   []*item
+	// patience is how long deletions wait in this pass.
+	patience time.Duration
+	plan     reconcile.LocalPlan
+	verdict  Verdict
+}
+
+// choosePaths selects the items of this pass, and returns their paths with other possible targets of moves.
+func (p *pass) choosePaths() (paths []id.Path) {
+	candidates := p.in.active
+	if p.recheck {
+		candidates = p.in.items
+	}
+	var finished, unfinished []id.Path
+	filling := map[id.Path]bool{}    // directories with unread small files
+	incomplete := map[id.Path]bool{} // git repositories with unread objects
+	for path, it := range candidates {
+		if it.state != unread && it.state != inRound {
+			finished = append(finished, path)
+			continue
+		}
+		if unfinished = append(unfinished, path); it.Stat.Size < chunks.LocateBytes {
+			filling[path.Dir()] = true
+		}
+		if repository, isObject := gitrepo.Classify(path); isObject {
+			incomplete[repository] = true
+		}
+	}
+	slices.Sort(finished)
+	anyMissing, anyChanged := false, false
+	for _, path := range finished {
+		it := candidates[path]
+		repository, isObject := gitrepo.Classify(path)
+		namesObjects := repository != "" && (!isObject || it.Stat.Kind == vfs.Absent) && it.state != parked
+		switch {
+		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked && filling[path]:
+			// It goes with its files, so that receivers install them with one rename.
+			it.state, unfinished = delayed, append(unfinished, path)
+		case namesObjects && (incomplete[repository] || isImporting(p.watcher) && time.Since(it.Settled) < scanPatience):
+			it.state = delayed
+		default:
+			kind := p.disk.Stat(path).Kind
+			anyMissing, anyChanged = anyMissing || kind == vfs.Absent, anyChanged || kind != it.Stat.Kind
+			p.items, paths = append(p.items, it), append(paths, path)
+		}
+	}
+	open := p.in.watch.Busy()
+	if isImporting(p.watcher) {
+		p.patience = scanPatience
+	} else if anyChanged || p.watcher.Backlog > len(open) {
+		p.patience = eventPatience
+	}
+	if anyMissing {
+		paths = slices.Concat(paths, unfinished, open)
+		slices.Sort(paths)
+	}
+	return paths
+}
+
+// isImporting reports whether many paths may be still to come, in no particular order.
+func isImporting(s watcher.Status) bool { return s.Scanning || s.Backlog > importBacklog }
+
+// awaitsTarget reports whether a missing path is too recent to be taken as deleted.
+func (p *pass) awaitsTarget(path id.Path) bool {
+	it := p.in.items[path]
+	// A path that has disappeared since it was reported will be reported again, with its target.
+	unreported := it == nil || it.Stat.Kind != vfs.Absent && p.disk.Stat(path).Kind == vfs.Absent
+	return unreported || it.state != parked && time.Since(it.Settled) < p.patience
+}
+
+// splitsWrites reports whether a new entry waits briefly for the deletion of the one that it replaces.
+// The other changes then wait too, so that files that were written together are committed together.
+func (p *pass) splitsWrites() (splits bool) {
+	for _, it := range p.items {
+		if it.state != parked && time.Since(it.Settled) >= eventPatience {
+			return false
+		}
+		splits = splits || it.state != parked && it.Stat.Kind != vfs.Absent &&
+			p.plan.Waiting[it.Path] == reconcile.DeleteHeld && p.disk.Stat(it.Path).Same(it.Stat)
+	}
+	return splits
+}
+
+func (p *pass) interferes(installing map[id.Path]bool) bool {
+	for path := range p.disk.stats {
+		if installing[path] {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.plan.Updates, func(u reconcile.Update) bool { return u.Old.Exists() && u.Old.Location != u.New.Location })
+}
+
+// review decides whether the plan's deletions are real and allowed.
+func (p *pass) review() (err error) {
+	if !p.disk.isStable() {
+		p.verdict.Wait = retryInterval
+	} else if review := p.in.opts.Review; review != nil && !p.in.opts.ReceiveOnly {
+		if p.verdict, err = review(p.disk.fs, p.plan, p.watcher.Backlog); err != nil {
+			return err
+		}
+	}
+	return watcher.CheckOpened(p.disk.fs, p.in.ws.ID)
+}
+
+// followUp has the watcher compare again what it may have compared with the old records.
+func (p *pass) followUp() {
+	in, now := p.in, time.Now()
+	deleted := map[id.Path]bool{}
+	for _, path := range p.plan.Deleted {
+		deleted[path] = true
+	}
+	for _, u := range p.plan.Updates {
+		in.ws.Trace.For(len(p.plan.Updates)).MarkAt(u.Path, trace.Queued, now)
+		it := in.items[u.Path]
+		inBatch := in.isInBatch(it)
+		switch {
+		case !u.New.Exists() && !deleted[u.Path]: // The root of the deleted tree covers it.
+		case inBatch && it.MovedFrom != "": // The watcher scans it in the background.
+		case u.Old.Kind == entry.Dir && (u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino):
+			in.watch.RecheckTree(u.Path) // The records of its contents are only a guess.
+			in.status.Rescans++
+		case !inBatch && !entry.OnlyDirTime(u.Old.Entry, u.New.Entry):
+			in.watch.Recheck(u.Path)
+		}
+	}
+}
+
+// isInBatch reports whether it is unacknowledged, so that the watcher reports any change since.
+func (in *Ingester) isInBatch(it *item) bool {
+	return it != nil && it.batch == in.batch && in.ack != nil
+}
+
+// advance gives each item of the pass its next state, and schedules the next pass.
+func (p *pass) advance() {
+	in := p.in
+	in.planned, in.planAt, in.deleting = in.batch, time.Time{}, false
+	for _, it := range p.items {
+		if len(p.plan.Changes) > 0 && it.Stat.Kind == vfs.Absent && p.plan.Waiting[it.Path] == reconcile.PlanFull {
+			in.deleting = true
+		}
+		p.advanceItem(it)
+	}
+	cost := time.Since(p.start)
+	for _, it := range in.active {
+		if it.state == delayed {
+			in.planAt = time.Now().Add(max(retryInterval, cost, p.verdict.Wait))
+			break
+		}
+	}
+	if len(in.items) == len(in.active) {
+		in.recheckAt = time.Time{}
+	} else if p.recheck {
+		in.recheckAt = time.Now().Add(max(recheckInterval, min(50*cost, time.Minute)))
+	}
+}
+
+func (p *pass) advanceItem(it *item) {
+	in, wait := p.in, p.disk.databaseWait(it.reading, p.plan.Waiting[it.Path])
+	unchanged := p.disk.Stat(it.Path).Same(it.Stat) || it.cause.Is(reason.DatabaseBusy) // It stays in the status.
+	if wait == reconcile.DeleteHeld && !p.verdict.Held && it.state != parked {
+		wait = reconcile.Dependency // The deletion is only postponed.
+	}
+	switch {
+	case it.next != nil:
+		in.drop(it)
+		in.admit(it.next)
+	case p.disk.errs[it.Path] != nil:
+		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, p.disk.errs[it.Path]))
+	case wait == 0:
+		if in.drop(it); p.disk.superseded[it.Path] {
+			in.watch.Changed(it.Path)
+		}
+	case !unchanged && it.Stat.Kind != vfs.Dir, wait == reconcile.Unread && it.state != parked, p.disk.Stat(it.Path).Kind != it.Stat.Kind:
+		// The report is out of date, so the path has to settle again.
+		in.drop(it)
+		in.watch.Requeue(it.Path)
+	case wait == reconcile.Unread: // It was parked, and may be readable or released by now.
+		if !isReadError(it.cause) || time.Since(it.Settled) > rereadInterval {
+			it.Settled = time.Now()
+			in.admit(it)
+		}
+	case parkedCauses[wait] != nil:
+		in.setState(it, parked, parkedCauses[wait])
+	default:
+		in.setState(it, delayed, nil)
+	}
+}

@@ -1,0 +1,224 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+const (
+	// readWorkers overlaps the I/O of one file with the hashing of others.
+	readWorkers = 3
+	// slowBytes is the size from which reading a file is worth measuring.
+	slowBytes = 64 << 10
+	// roundTime is how long a round begins new files. It bounds the wait of later changes.
+	roundTime = time.Second
+)
+
+// Round is a set of files that were read together. Their chunks are durable.
+type Round struct {
+	files []*reading
+	large bool
+	err   error
+	// packAll stores even large files before their commit.
+	packAll bool
+	// budget is what remains of workspace.PackBudget.
+	budget atomic.Int64
+	// release ends the lease that protects the chunks from garbage collection. users counts the
+	// readings that still need it.
+	release func()
+	users   int
+}
+
+// reading is one attempt to read a file. A worker owns it until its round is finished.
+type reading struct {
+	watcher.Dirty
+	round *Round
+	// installs is Ingester.installs when the round began.
+	installs uint64
+
+	attempted bool
+	err       error    // chunks.ErrChanged if the file changed or disappeared
+	stat      vfs.Stat // taken before reading, so any later write is another change
+	content   entry.Content
+	file      uint64 // see reconcile.Storage
+	database  bool
+	overlay   reconcile.Overlay
+}
+
+// reader hashes files and stores their chunks. It is safe for concurrent use.
+type reader struct {
+	ws       *workspace.Workspace
+	watch    *watcher.Watcher
+	progress progress.Files
+}
+
+// run reads the files of a round. It fails only for errors that concern the whole folder.
+func (r *reader) run(ctx context.Context, round *Round) error {
+	if err := r.ws.Room(); err != nil {
+		return err
+	}
+	r.ws.AwaitTick(slices.MaxFunc(round.files, func(a, b *reading) int { return a.Settled.Compare(b.Settled) }).Settled)
+	f, err := r.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	round.budget.Store(r.ws.PackBudget())
+	deadline := time.Now().Add(roundTime)
+	var next atomic.Int64
+	var g errgroup.Group
+	for range min(readWorkers, len(round.files)) {
+		g.Go(func() error {
+			dirs := vfs.NewDirCache(f)
+			defer dirs.Close()
+			for i := next.Add(1) - 1; i < int64(len(round.files)); i = next.Add(1) - 1 {
+				file := round.files[i]
+				file.attempted, file.err = true, r.read(ctx, dirs, file)
+				if file.isFatal() {
+					return file.err
+				}
+				if ctx.Err() != nil || time.Now().After(deadline) {
+					break
+				}
+			}
+			return ctx.Err()
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return r.ws.Chunks.Sync(ctx)
+}
+
+// isFatal reports whether the error concerns the whole folder. Other files can still sync if there
+// is no room for history or for the snapshot of a database.
+func (r *reading) isFatal() bool {
+	return errors.Is(r.err, chunks.ErrBroken) || errors.Is(r.err, chunks.ErrClosed) || errors.Is(r.err, errSync) ||
+		workspace.IsDiskFull(r.err) && !errors.Is(r.err, chunks.ErrNoSpace) && !r.database
+}
+
+// errSync halts the folder, because another fsync of the file would succeed without writing it.
+var errSync = errors.New("failed to flush a file to disk")
+
+func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) error {
+	h, err := dirs.Open(file.Path)
+	if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) || err != nil && file.Unprobed {
+		return chunks.ErrChanged
+	} else if err != nil {
+		return err
+	}
+	defer h.Close()
+	if file.Unprobed && hasWriter(h) {
+		return chunks.ErrChanged // The watcher checks it again.
+	}
+	if file.stat, err = h.Stat(); err != nil {
+		return err
+	}
+	source := io.ReaderAt(h)
+	if file.stat.Size >= slowBytes || len(file.round.files) < importBacklog {
+		source = r.progress.Begin(file.Path, file.stat.Size).Reader(h)
+		defer r.progress.End(file.Path)
+	}
+	// A small file at rest is recognized as it is read.
+	if (file.Open || file.stat.Size >= chunks.LocateBytes || !file.stat.Same(file.Stat)) && sqlite.IsDatabase(h) {
+		return r.readDatabase(ctx, h, file)
+	}
+	// A newer version than the watcher reported may be incomplete, or may refer to files that have
+	// not been reported. Git touches objects without changing them.
+	_, isObject := gitrepo.Classify(file.Path)
+	matches := func(a, b vfs.Stat) bool { return a.SameFile(b) && (a.MTime == b.MTime || isObject) }
+	if !matches(file.stat, file.Stat) && !file.Overdue {
+		return chunks.ErrChanged
+	}
+	r.ws.AwaitTimestamp(file.stat)
+	if file.Open && !file.Overdue {
+		// A write to a mapped page changes the timestamps only if the page is clean. The watcher polls
+		// the file anyway, so this matters only if the daemon stops first.
+		_ = h.Sync()
+	}
+	start := time.Now()
+	if err = r.store(ctx, h, source, file); errors.Is(err, errDatabase) {
+		return r.readDatabase(ctx, h, file)
+	}
+	if file.stat.Size >= slowBytes {
+		r.watch.ReportHash(file.Path, file.stat.Size, time.Since(start))
+	}
+	if err != nil {
+		return err
+	}
+	after, err := h.Stat()
+	if err == nil && !matches(after, file.stat) && (!file.Overdue || file.file != 0) {
+		return chunks.ErrChanged
+	}
+	r.ws.Trace.For(len(file.round.files)).Mark(file.Path, trace.Hashed)
+	return err
+}
+
+// hasWriter reports whether a file is known to be open or mapped for writing.
+func hasWriter(h vfs.Handle) bool {
+	lease, err := h.Lease()
+	if err == nil {
+		lease.Release()
+	}
+	return errors.Is(err, vfs.ErrBusy)
+}
+
+// bypassesCache reports whether a file is left for the keepers to fetch. An edit is packed even if
+// the cache is full, because it is likely to be overwritten by another one.
+func (r *reader) bypassesCache(file *reading) bool {
+	if size := file.stat.Size; size == 0 || file.round.budget.Add(-size) >= 0 || file.Open {
+		return false
+	}
+	_, known, err := r.ws.Local.Get(r.ws.ID, file.Path)
+	return err == nil && !known
+}
+
+// store packs a small file. A large one, or one for which there is no room, is only indexed and is
+// packed after its commit, unless it changes so often that the version would be gone by then.
+func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
+	size := file.stat.Size
+	small, mustPack := size < chunks.LocateBytes, file.Overdue && file.Tries > 0 || file.round.packAll
+	if small {
+		source = sniffer{source}
+	}
+	if mustPack || small && !r.bypassesCache(file) {
+		stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Pack)
+		if file.content = workspace.ContentOf(stored); mustPack || !errors.Is(err, chunks.ErrNoSpace) {
+			return err
+		}
+	}
+	file.file = r.ws.Local.NewFile()
+	b := r.ws.Local.NewBatch()
+	b.SetFilePath(r.ws.ID, file.Path, file.file)
+	if err := b.Commit(false); err != nil {
+		return err
+	}
+	var flush errgroup.Group
+	flush.Go(func() error { // The file is the only copy of the version for now.
+		if err := h.Sync(); err != nil {
+			return errors.Join(errSync, err)
+		}
+		return nil
+	})
+	stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Locate(file.file))
+	file.content = workspace.ContentOf(stored)
+	return cmp.Or(flush.Wait(), err)
+}

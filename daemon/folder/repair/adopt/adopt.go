@@ -1,0 +1,383 @@
+// Package adopt adds files that are already on disk to the synced tree, by matching their paths and
+// content with a folder's history. It runs before the folder's loop: when a directory joins a folder,
+// when the local index was lost, and when the "only" setting is widened. [Exclude] does the reverse.
+//
+// It changes no content. An adopted file is later updated, moved or removed like any other that is
+// behind the head. A file that is not adopted is proposed as new.
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/zeebo/blake3"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/watcher"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// Paths counts files and symlinks, and directories whose names are taken by something else.
+type Paths struct {
+	Count int
+	// First has the first SampleSize paths in byte order.
+	First []id.Path
+}
+
+// SampleSize limits Paths.First.
+const SampleSize = 10
+
+func (s *Paths) add(p id.Path) {
+	s.Count++
+	if i, _ := slices.BinarySearch(s.First, p); i < SampleSize {
+		s.First = slices.Insert(s.First, i, p)[:min(s.Count, SampleSize)]
+	}
+}
+
+// Report classifies the paths of a directory and of its folder.
+type Report struct {
+	Equal     Paths // has the current content
+	Older     Paths // has the content of an earlier version
+	Gone      Paths // is a version of something that was deleted or moved
+	Different Paths // matches no version, and the name is in use
+	OnlyHere  Paths
+	OnlyThere Paths
+	Unread    Paths // could not be read, or changed while it was read
+}
+
+// Options configures an Adopter.
+type Options struct {
+	// Workspace needs only its ID, Root, Self, Log and stores.
+	Workspace *workspace.Workspace
+	// Only selects the paths to compare. Nil selects all.
+	Only *ignore.Only
+	// Tracked, if set, reports whether a path was synced all along. Without a row, such a path is new.
+	Tracked func(p id.Path, isDir bool) bool
+	// KeepDeleted treats a file as new if its path is gone from the head, even if history has it.
+	KeepDeleted bool
+	// DryRun stores nothing.
+	DryRun bool
+}
+
+// Adopter compares one directory with a snapshot of its folder. It skips paths that have rows, so an
+// interrupted comparison can be repeated. It is not safe for concurrent use. Its results are durable
+// once the chunk store and then the local store have been synced.
+type Adopter struct {
+	o     Options
+	ws    *workspace.Workspace
+	fs    vfs.FS
+	view  *meta.View
+	rules ignore.Set
+
+	mu        sync.Mutex // guards the rest while Compare runs
+	remote    *history.Tree
+	synced    *local.Tree
+	claimed   map[entry.ID]bool
+	unwritten []reconcile.Update
+	differing []*item // parents first
+	report    Report
+}
+
+// item is a path on disk.
+type item struct {
+	path   id.Path
+	parent *item
+	// row describes the disk. It has an ID if adopted is true.
+	row     local.Row
+	adopted bool
+	// head is the live entry with this location, if any.
+	head entry.Version
+	// differs is true if the head has something else here or in the place of an ancestor.
+	differs bool
+	// archived is set by Archive.
+	archived entry.ID
+}
+
+const (
+	hashWorkers = 4
+	batchRows   = 1000
+)
+
+// Open returns an Adopter, which must be closed. The directory need not have a marker.
+func Open(o Options) (*Adopter, error) {
+	ws := o.Workspace
+	f, err := vfs.OpenReal(ws.Root)
+	if err != nil {
+		return nil, err
+	}
+	f = vfs.Adapt(f, ws.Capabilities())
+	v := ws.Machine.View()
+	return &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.Entries(ws.ID), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}, nil
+}
+
+// Close releases the directory and the snapshot.
+func (a *Adopter) Close() error { return errors.Join(a.view.Close(), a.fs.Close()) }
+
+// Compare adopts everything that matches a version in history. Call it once, before other methods.
+func (a *Adopter) Compare(ctx context.Context) (Report, error) {
+	head, err := a.view.Head(a.ws.ID)
+	if err != nil {
+		return Report{}, err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(1 + hashWorkers)
+	g.Go(func() error { return a.walk(ctx, g, &item{adopted: true}) })
+	if err := errors.Join(g.Wait(), a.flush()); err != nil {
+		return Report{}, err
+	}
+	err = a.view.Tree(a.ws.ID, "", head.Revision, func(v meta.Version) error {
+		if v.Entry.Kind != entry.Dir && a.o.Only.Includes(v.Path, false) {
+			if st, err := workspace.Lstat(a.fs, v.Path); err == nil && st.Kind == vfs.Absent {
+				a.report.OnlyThere.add(v.Path)
+			}
+		}
+		return nil
+	})
+	return a.report, err
+}
+
+func (a *Adopter) walk(ctx context.Context, g *errgroup.Group, dir *item) error {
+	names, err := a.fs.ReadDir(dir.path)
+	if err != nil {
+		a.unread(dir.path)
+		return nil
+	}
+	a.rules.Put(dir.path, watcher.ReadRules(a.fs, dir.path))
+	defer a.rules.Put(dir.path, nil)
+	rules := a.rules.In(dir.path)
+	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		it := a.examine(dir, name)
+		switch {
+		case it == nil:
+		case !it.head.IsLive() && rules.Match(it.path, it.row.Kind == entry.Dir).Ignored():
+		case it.row.Kind != entry.Dir:
+			g.Go(func() error { return a.compare(ctx, it) })
+		default:
+			if err := a.compare(ctx, it); err != nil {
+				return err
+			}
+			if err := a.walk(ctx, g, it); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// examine returns nil if a name is to be skipped.
+func (a *Adopter) examine(dir *item, name string) *item {
+	p := dir.path.Join(name)
+	if p.Check() != nil || sqlite.Owner(a.fs, p) != "" {
+		return nil
+	}
+	st, err := a.fs.Lstat(p)
+	if err != nil {
+		a.unread(p)
+		return nil
+	}
+	kind := reconcile.KindOf(st)
+	if kind == 0 || !a.o.Only.Includes(p, kind == entry.Dir) {
+		return nil
+	}
+	l := entry.Location{Parent: dir.row.ID, Name: name}
+	it := &item{path: p, parent: dir, row: local.Row{Stat: st, Entry: entry.Entry{Kind: kind, Location: l, Attributes: reconcile.AttributesOf(st)}}}
+	if !dir.adopted {
+		return it
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if e, ok := a.remote.Child(l); ok {
+		it.head = a.remote.Head(e)
+	}
+	switch row := a.synced.At(l); {
+	case row.Kind == entry.Dir && kind == entry.Dir:
+		it.row, it.adopted = row, true
+	case row.Exists():
+		return nil
+	case kind == entry.Dir && it.head.Kind == entry.Dir:
+	case a.o.Tracked != nil && a.o.Tracked(p, kind == entry.Dir):
+		return nil
+	}
+	return it
+}
+
+func (a *Adopter) unread(p id.Path) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.report.Unread.add(p)
+}
+
+// compare adopts an item if it can, and reports it.
+func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
+	if it.adopted {
+		return nil
+	}
+	versions, err := a.candidates(it)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if !it.adopted && it.row.File != 0 {
+			b := a.ws.Local.NewBatch()
+			a.ws.DropFile(b, it.row.File)
+			it.row.File, err = 0, errors.Join(err, b.Commit(false))
+		}
+	}()
+	if len(versions) > 0 {
+		if ok, err := a.read(ctx, it, a.locate); !ok {
+			a.unread(it.path)
+			return err
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	class := a.match(it, versions)
+	if it.row.Kind != entry.Dir || it.differs && !it.parent.differs {
+		class.add(it.path)
+	}
+	if len(a.unwritten) >= batchRows {
+		return a.flush()
+	}
+	return nil
+}
+
+// candidates returns the versions that have an item's kind and size, best first.
+func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
+	if sqlite.HasLog(a.fs, it.path, it.row.Stat) {
+		return nil, nil // Its bytes say nothing about its version.
+	}
+	add := func(v entry.Version) {
+		if v.Kind == it.row.Kind && (v.Kind != entry.File || v.Size == it.row.Stat.Size) {
+			versions = append(versions, v)
+		}
+	}
+	if add(it.head); a.o.KeepDeleted && it.head.Kind != it.row.Kind || !it.parent.adopted {
+		return versions, nil
+	}
+	err = a.view.History(a.ws.ID, it.path, func(v meta.Version) error {
+		if !v.Purged { // Otherwise the only copy would be replaced as an old version.
+			add(entry.Version{ID: v.ID, Version: v.VersionID, Entry: v.Entry.At(it.row.Location)})
+		}
+		return nil
+	})
+	return versions, err
+}
+
+// match adopts an item as the first version with its content, and returns its class.
+func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
+	for _, v := range versions {
+		if v.Hash != it.row.Hash || v.Target != it.row.Target {
+			continue
+		}
+		if it.head.Kind == v.Kind && it.head.ID != v.ID {
+			v.ID, v.Version = it.head.ID, entry.VersionID{} // The path has been reused.
+		}
+		switch {
+		case !a.adopt(it, v.ID, v.Version):
+		case !it.head.IsLive() || a.remote.Path(it.head.ID) != it.path:
+			return &a.report.Gone
+		case it.head.Content == v.Content:
+			return &a.report.Equal
+		default:
+			return &a.report.Older
+		}
+	}
+	if it.differs = it.head.IsLive() || it.parent.differs; !it.differs {
+		return &a.report.OnlyHere
+	}
+	a.differing = append(a.differing, it)
+	return &a.report.Different
+}
+
+// adopt records an item as the entry e. It refuses if e has a row, or is on disk at its current path.
+func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
+	if !it.parent.adopted || a.claimed[e] || a.synced.Get(e).Exists() {
+		return false
+	}
+	if e != it.head.ID && a.remote.Head(e).IsLive() {
+		current := a.remote.Path(e)
+		if st, _ := a.fs.Lstat(current); st.Kind == it.row.Stat.Kind && a.o.Only.Includes(current, st.Kind == vfs.Dir) {
+			return false
+		}
+	}
+	it.row.ID, it.row.Version, it.row.Parent = e, version, it.parent.row.ID
+	it.row.Attributes = it.row.With(entry.Owner|entry.Xattrs, a.remote.Head(e).Attributes) // See Attributes.
+	it.adopted, a.claimed[e] = true, true
+	a.unwritten = append(a.unwritten, reconcile.Update{Path: it.path, New: it.row})
+	return true
+}
+
+func (a *Adopter) flush() error {
+	updates := a.unwritten
+	a.unwritten = nil
+	if err := cmp.Or(a.remote.Err(), a.synced.Err()); err != nil || a.o.DryRun {
+		return err
+	}
+	b := a.ws.Local.NewBatch()
+	for _, u := range updates {
+		b.Update(a.ws.ID, u)
+	}
+	return b.Commit(false)
+}
+
+// read sets an item's content. It returns false if the item is unreadable or has changed, and an
+// error only if the comparison cannot continue.
+func (a *Adopter) read(ctx context.Context, it *item, hash func(context.Context, *item, io.ReaderAt) (chunks.File, error)) (ok bool, err error) {
+	switch it.row.Kind {
+	case entry.Dir:
+		return true, nil
+	case entry.Symlink:
+		it.row.Target, err = a.fs.Readlink(it.path)
+		return err == nil, nil
+	}
+	h, err := a.fs.Open(it.path)
+	if err != nil {
+		return false, nil
+	}
+	defer h.Close()
+	a.ws.AwaitTimestamp(it.row.Stat)
+	f, err := hash(ctx, it, h)
+	if ctx.Err() != nil || errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed) || workspace.IsDiskFull(err) {
+		return false, cmp.Or(context.Cause(ctx), err)
+	}
+	it.row.Content = workspace.ContentOf(f)
+	after, statErr := h.Stat()
+	return err == nil && statErr == nil && after.Same(it.row.Stat), nil
+}
+
+// locate hashes a file and, except in a dry run, registers it as a source of its chunks.
+func (a *Adopter) locate(ctx context.Context, it *item, r io.ReaderAt) (f chunks.File, err error) {
+	if a.o.DryRun {
+		const step = 16 << 20
+		h := blake3.New()
+		for off := int64(0); off < it.row.Stat.Size && err == nil && ctx.Err() == nil; off += step {
+			_, err = io.Copy(h, io.NewSectionReader(r, off, step))
+		}
+		h.Sum(f.Content[:0])
+		return f, err
+	}
+	it.row.File = a.ws.Local.NewFile()
+	b := a.ws.Local.NewBatch()
+	b.SetFilePath(a.ws.ID, it.path, it.row.File)
+	if err := b.Commit(false); err != nil {
+		return f, err
+	}
+	return a.ws.Chunks.Ingest(ctx, r, it.row.Stat.Size, chunks.Locate(it.row.File))
+}

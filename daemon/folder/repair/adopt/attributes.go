@@ -1,0 +1,57 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Attributes prepares the rows for owners and extended attributes that this node has not applied so far.
+// If the head has them, they are removed from the row, so that they are installed. If only the disk has
+// them, the row loses its ctime, so that they are proposed. It can be interrupted.
+func Attributes(ctx context.Context, ws *workspace.Workspace, sends, receives bool) error {
+	scope := ws.AppliedAttrs()
+	m, _, err := ws.Local.Folder(ws.ID)
+	if err != nil || scope|m.Applied == 0 {
+		return err
+	}
+	f, err := ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	view := ws.Machine.View()
+	defer view.Close()
+	remote := view.Entries(ws.ID)
+	err = ws.Local.Below(ws.ID, "", func(p id.Path, old local.Row) error {
+		r, added := old, scope&(^m.Applied|old.Unapplied)
+		if added == 0 {
+			return ctx.Err()
+		}
+		if receives {
+			have := workspace.ValuesOf(r.Entry)
+			r.Unapplied = added & (have.Scope() | workspace.ValuesOf(remote.Head(r.ID).Entry).Scope())
+			r.Attributes = workspace.WithValues(r.Attributes, have.Without(r.Unapplied))
+		}
+		if sends && ws.ObserveAttrs(f, p, r, false) != r.Attributes {
+			r.Stat.Invalidate()
+		}
+		if err := cmp.Or(ctx.Err(), remote.Err()); err != nil || r == old {
+			return err
+		}
+		b := ws.Local.NewBatch()
+		b.Update(ws.ID, reconcile.Update{Path: p, Old: old, New: r})
+		return b.Commit(false)
+	})
+	if err != nil || m.Applied == scope {
+		return err
+	}
+	m.Applied = scope
+	b := ws.Local.NewBatch()
+	b.SetFolder(m)
+	return b.Commit(true)
+}

@@ -1,0 +1,171 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"syscall"
+	"time"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// tornDir holds damaged files, by date and path. Only the user deletes them.
+const tornDir = id.ReservedName + "/torn"
+
+// moveToTorn moves the file at from to tornDir, under the path name. It leaves a file that is open
+// for writing or no longer has the stat st.
+func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.Stat) (moved bool, err error) {
+	if err := failpoint.Hit("folder/before-torn"); err != nil {
+		return false, err
+	}
+	var lease vfs.Lease
+	if h, err := f.Open(from); err == nil {
+		defer h.Close()
+		if l, err := h.Lease(); err == nil {
+			lease = l
+			defer l.Release()
+		} else if errors.Is(err, vfs.ErrBusy) {
+			return false, nil
+		}
+	}
+	if now, _ := f.Lstat(from); !now.Same(st) {
+		return false, nil
+	}
+	to, err := renameToTorn(f, from, name)
+	if err != nil {
+		ws.Log.Warn("failed to move aside a file that a power loss damaged", "path", name, "error", err)
+		return false, nil
+	}
+	if now, _ := f.Lstat(to); !now.SameIgnoringCTime(st) || lease != nil && !lease.Held() {
+		if f.Rename(to, from, vfs.NoReplace) == nil {
+			return false, nil
+		}
+	}
+	ws.Log.Warn("a power loss damaged a file; restoring its committed version", "path", name, "damaged_copy", to)
+	if err := errors.Join(f.SyncDir(to.Dir()), f.SyncDir(from.Dir())); err != nil {
+		return true, fmt.Errorf("move %q aside: %w", name, err)
+	}
+	return true, nil
+}
+
+// renameToTorn adds a number to the date if the name is taken.
+func renameToTorn(f vfs.FS, from, name id.Path) (to id.Path, err error) {
+	today := tornDir + "/" + time.Now().UTC().Format(time.DateOnly)
+	for dir, n := today, 2; ; dir, n = fmt.Sprintf("%s-%d", today, n), n+1 {
+		to = id.Path(dir) + "/" + name
+		if err = vfs.Mkdirs(f, to.Dir()); err == nil {
+			err = f.Rename(from, to, vfs.NoReplace)
+		}
+		if n > 1000 || !errors.Is(err, fs.ErrExist) && !errors.Is(err, syscall.ENOTDIR) {
+			return to, err
+		}
+	}
+}
+
+// Damaged implements pull.Options.Damaged. It moves a displaced file to tornDir if it has not been
+// touched since a power loss, and is no newer than the version that it should contain.
+func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs.Handle) (bool, error) {
+	g.mu.Lock()
+	state := g.state
+	g.mu.Unlock()
+	if file.Stat.Kind != vfs.File || state.Boot == "" || changeTime(file.Stat) > state.Checked {
+		return false, nil
+	}
+	view := g.ws.Machine.View()
+	defer view.Close()
+	head, modTime := view.Entries(g.ws.ID), reconcile.AttributesOf(file.Stat).ModTime
+	known := file.Stat.MTime == file.Was.MTime
+	for v := range head.Versions(file.WasVersion.ID) {
+		known = known || modTime == v.ModTime
+	}
+	if !known {
+		return false, head.Err()
+	}
+	f, err := g.ws.Open()
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	return moveToTorn(g.ws, f, file.File, file.Path, file.Stat)
+}
+
+// sectorSize is the smallest unit that a disk writes, in bytes. An unwritten sector reads as zeros.
+const sectorSize = 512
+
+// looksDamaged reports whether a file is empty or ends in zeros, unlike its recorded version.
+func looksDamaged(ctx context.Context, ws *workspace.Workspace, f vfs.FS, s sighting, r local.Row) bool {
+	if r.Kind != entry.File || s.stat.Size == 0 {
+		return r.Size > 0
+	}
+	h, err := f.Open(s.path)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	endsInZeros := func(tail []byte, size int64) bool {
+		return len(tail)-len(bytes.TrimRight(tail, "\x00")) >= min(len(tail), int((size-1)%sectorSize+1))
+	}
+	tail := make([]byte, min(s.stat.Size, sectorSize))
+	if n, _ := h.ReadAt(tail, s.stat.Size-int64(len(tail))); n < len(tail) || !endsInZeros(tail, s.stat.Size) {
+		return false
+	}
+	var last chunks.Row
+	for last, err = range ws.Chunks.Rows(ctx, workspace.FileOf(r.Content), nil) {
+		if err != nil {
+			return true
+		}
+	}
+	tail, err = ws.Chunks.Get(ctx, last.ID, chunks.Chunk, nil)
+	return err != nil || !endsInZeros(tail, r.Size)
+}
+
+// readContent returns the content of a file or symlink, without its manifest.
+func readContent(ctx context.Context, f vfs.FS, p id.Path, st vfs.Stat) (c entry.Content, err error) {
+	if st.Kind == vfs.Symlink {
+		c.Target, err = f.Readlink(p)
+		return c, err
+	}
+	h, err := f.Open(p)
+	if err != nil {
+		return c, err
+	}
+	defer h.Close()
+	hash := blake3.New()
+	for ctx.Err() == nil {
+		if _, err := io.CopyN(hash, h, 4<<20); errors.Is(err, io.EOF) {
+			return entry.Content{Size: st.Size, Hash: id.Digest(hash.Sum(nil))}, nil
+		} else if err != nil {
+			return c, err
+		}
+	}
+	return c, ctx.Err()
+}
+
+func sameContent(a, b entry.Content) bool { return a.Hash == b.Hash && a.Target == b.Target }
+
+// diskTime returns the time in Unix nanoseconds, by the filesystem's clock if it can be written to.
+func diskTime(f vfs.FS) int64 {
+	p := tmpDir.Join("now")
+	_ = f.Unlink(p)
+	if h, err := f.Create(p, 0o600); err == nil {
+		defer func() { _, _ = h.Close(), f.Unlink(p) }()
+		if st, err := h.Stat(); err == nil {
+			return changeTime(st)
+		}
+	}
+	return time.Now().UnixNano()
+}

@@ -1,0 +1,108 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// Outbox is the folder's queue of proposals. See package outbox.
+type Outbox interface {
+	Queued(entry.ID) reconcile.Queued
+	Add(*local.Batch, meta.Command) (id.Sequence, error)
+}
+
+// AdoptHistory proposes the versions that the history lacks if local.Folder.Diverged is set, and
+// clears it. They become edits if the history only lost its end, and conflict copies otherwise. On a
+// receive-only node they become local changes. The log must have been applied, and nothing else may
+// write rows meanwhile. An interrupted call can be repeated.
+func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) error {
+	mapping, _, err := ws.Local.Folder(ws.ID)
+	if err != nil || !mapping.Diverged {
+		return err
+	}
+	view := ws.Machine.View()
+	defer view.Close()
+	head, rows, newID := view.Entries(ws.ID), ws.Local.Tree(ws.ID), workspace.NewIDs()
+	b, count := ws.Local.NewBatch(), 0
+	var changes []entry.Change
+	propose := func(c entry.Change) entry.VersionID {
+		c.Version, c.Saved = newID(), entry.TimeOf(time.Now())
+		changes = append(changes, c)
+		return c.Version
+	}
+	commit := func() error {
+		if err := cmp.Or(head.Err(), rows.Err()); err != nil {
+			return err
+		}
+		full, cmd := b, meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Changes: changes}
+		if b, changes = ws.Local.NewBatch(), nil; len(cmd.Changes) == 0 {
+			return full.Commit(false)
+		}
+		_, err := outbox.Add(full, cmd)
+		return err
+	}
+	err = ws.Local.Below(ws.ID, "", func(_ id.Path, old local.Row) error {
+		r, v := old, head.Head(old.ID)
+		switch {
+		case r.Lost(), v.State == entry.Forgotten, hasVersion(head, r):
+			return nil
+		case mapping.Ahead && !receiveOnly && outbox.Queued(r.ID) == reconcile.QueuedNothing:
+			// If the head has another entry here that this node does not, the user had replaced it.
+			if e, ok := head.Child(r.Location); ok && !rows.Get(e).Exists() {
+				propose(entry.Change{ID: e, Base: head.Head(e).Version, Old: head.Head(e).Entry})
+			}
+			c := entry.Change{ID: r.ID, New: r.Entry}
+			if v.IsLive() {
+				c.Base, c.Old = v.Version, v.Entry
+			}
+			r.Version = propose(c)
+		case v.State == 0, r.Kind == entry.Dir, v.IsLive() && v.Content == r.Content:
+			return nil // The planner creates unknown entries, and no other content is at stake.
+		case receiveOnly:
+			r = local.Row{}
+		default:
+			r.Version = propose(entry.Change{ID: r.ID, Base: r.Version, Old: withUnknownContent(r.Entry), New: r.Entry})
+		}
+		update(ws, b, old, r)
+		if count++; count%batchSize == 0 {
+			return commit()
+		}
+		return nil
+	})
+	if err == nil {
+		mapping.Diverged, mapping.Ahead = false, false
+		b.SetFolder(mapping)
+		err = commit()
+	}
+	if b.Discard(); err != nil {
+		return fmt.Errorf("reconcile %q with a diverged history: %w", ws.Root, err)
+	}
+	ws.Log.Info("reconciled the index with a diverged history", "diverged_entries", count)
+	return ws.Local.Sync()
+}
+
+func hasVersion(head rules.Tree, r local.Row) bool {
+	for v := range head.Versions(r.ID) {
+		if v.Version == r.Version {
+			return true
+		}
+	}
+	return false
+}
+
+// withUnknownContent returns an old value that no version has, so that a change from it replaces nothing.
+func withUnknownContent(e entry.Entry) entry.Entry {
+	if e.Content = (entry.Content{}); e.Kind == entry.Symlink {
+		e.Target = entry.ID(workspace.NewIDs()()).String()
+	}
+	return e
+}

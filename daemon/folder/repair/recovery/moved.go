@@ -1,0 +1,87 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// batchSize is the number of rows that are rewritten together.
+const batchSize = 5000
+
+// AdoptMovedRoot corrects the rows if local.Folder.Moved is set, and clears it. A missing file was
+// left behind rather than deleted. A copied file counts as changed only if it has content that its
+// entry never had. Nothing else may write rows meanwhile. An interrupted call can be repeated.
+func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
+	mapping, _, err := ws.Local.Folder(ws.ID)
+	if err != nil || !mapping.Moved {
+		return err
+	}
+	f, err := ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	view := ws.Machine.View()
+	defer view.Close()
+	head, b := view.Entries(ws.ID), ws.Local.NewBatch()
+	var missing, copied int
+	err = ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {
+		switch st, err := workspace.Lstat(f, p); {
+		case err != nil, r.Lost() && st.Kind == vfs.Absent, st.Kind == r.Stat.Kind && st.Ino == r.Stat.Ino && st.Ino != 0 && st.Dev == r.Stat.Dev:
+			return nil // The scanner deals with it.
+		case reconcile.KindOf(st) != r.Kind:
+			missing++
+			update(ws, b, r, asLost(r))
+		default:
+			copied++
+			update(ws, b, r, asCopied(ctx, f, head, p, withStat(r, st)))
+		}
+		if ctx.Err() != nil || (missing+copied)%batchSize != 0 {
+			return ctx.Err()
+		}
+		full := b
+		b = ws.Local.NewBatch()
+		return full.Commit(false)
+	})
+	if err = cmp.Or(err, head.Err()); err != nil {
+		b.Discard()
+		return fmt.Errorf("reconcile moved folder %q: %w", ws.Root, err)
+	}
+	ws.Log.Info("the folder was moved", "root", ws.Root, "copied", copied, "missing", missing)
+	mapping.Moved = false
+	b.SetFolder(mapping)
+	return b.Commit(true)
+}
+
+// asCopied returns a row that makes the scanner read the file. If the copy is out of date, the row
+// has the version that was copied.
+func asCopied(ctx context.Context, f vfs.FS, head rules.Tree, p id.Path, r local.Row) local.Row {
+	r.Stat.CTime, r.Fsynced = 0, false
+	if r.HasOverlay() && sqlite.StampOf(f, p) != (sqlite.Stamp{}) {
+		return r // Its log was copied too, so the main file only looks out of date.
+	}
+	var content entry.Content
+	for v := range head.Versions(r.ID) {
+		if v.Content == r.Content || r.Kind == entry.File && v.Size != r.Stat.Size {
+			continue
+		}
+		if content == (entry.Content{}) {
+			content, _ = readContent(ctx, f, p, r.Stat) // The scanner reports an unreadable file.
+		}
+		if sameContent(v.Content, content) {
+			r.Version, r.Content, r.Storage = v.Version, v.Content, reconcile.Storage{}
+			break
+		}
+	}
+	return r
+}

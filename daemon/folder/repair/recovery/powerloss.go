@@ -1,0 +1,316 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// check compares the disk with the rows after a power loss. An entry is at risk if its last change
+// had not been fsynced. For such an entry, the first matching rule applies:
+//
+//	Its file is newer than its row.   The user changed it, so the row stays.
+//	It is a database with a log.      SQLite recovers it, so the row stays.
+//	It is in an earlier state.        The row goes back to that state, even if it was deleted.
+//	It has any other content.         The file goes to tornDir, and the row is marked as lost.
+//	It is missing.                    The row is marked as lost.
+type check struct {
+	ws   *workspace.Workspace
+	fs   vfs.FS
+	rows *local.Tree
+	// states has the recorded states of each entry at risk, newest first. byInode and byLocation index them.
+	states     map[entry.ID][]local.Row
+	byInode    map[uint64][]local.Row
+	byLocation map[entry.Location][]local.Row
+	latest     int64 // the newest ctime in states
+
+	pending [matchLevels][]sighting
+	// found has the corrected rows of the directories, and of the files at risk, that are on disk.
+	found map[entry.ID]local.Row
+	// replaced has the locations at which the user has put another kind of entry.
+	replaced map[entry.Location]bool
+	// undeleted has the entries whose deletion the disk lost, if their rows can return by themselves.
+	undeleted map[entry.ID]bool
+	// rewound is true if the disk lost a move or any other deletion.
+	rewound bool
+	held    map[uint64]int64
+}
+
+// sighting is a name on disk.
+type sighting struct {
+	entry.Location
+	path id.Path
+	stat vfs.Stat
+}
+
+// Ways to match a sighting with an entry, best first.
+const (
+	byBoth = iota
+	byInode
+	byLocation
+	matchLevels
+)
+
+// checkDisk adds the corrected rows to b, and sets state.Checked and state.Held.
+func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskState, b *local.Batch) error {
+	f, err := ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	c := &check{
+		ws: ws, fs: f, rows: ws.Local.Tree(ws.ID), states: map[entry.ID][]local.Row{},
+		byInode: map[uint64][]local.Row{}, byLocation: map[entry.Location][]local.Row{},
+		found: map[entry.ID]local.Row{}, replaced: map[entry.Location]bool{}, held: map[uint64]int64{},
+		undeleted: map[entry.ID]bool{},
+	}
+	if err := c.load(state.Durable); err != nil {
+		return err
+	}
+	if len(c.states) > 0 {
+		ws.Log.Warn("power loss detected; rereading recently written files", "paths", len(c.states))
+	}
+	if err := c.walk(ctx); err != nil {
+		return err
+	}
+	c.record(b)
+	state.Checked, state.Held = diskTime(f), c.held
+	return cmp.Or(c.rows.Err(), failpoint.Hit("folder/disk-checked"))
+}
+
+func (c *check) load(durable uint64) error {
+	rows, err := c.ws.Local.UndoLog(c.ws.ID)
+	rows = slices.DeleteFunc(rows, func(r local.Row) bool { return c.rows.Get(r.ID).Fsynced })
+	changed := map[entry.ID]bool{}
+	for _, r := range rows {
+		changed[r.ID] = true
+	}
+	for r := range c.rows.All(entry.Location{}) {
+		if (r.Epoch > durable || changed[r.ID]) && !r.Lost() {
+			rows = append(rows, r)
+		}
+	}
+	for _, r := range slices.Backward(rows) {
+		c.states[r.ID] = append(c.states[r.ID], r)
+		c.byInode[r.Stat.Ino] = append(c.byInode[r.Stat.Ino], r)
+		c.byLocation[r.Location] = append(c.byLocation[r.Location], r)
+		c.latest = max(c.latest, changeTime(r.Stat))
+	}
+	return err
+}
+
+// walk identifies the contents of all known directories. It makes the best matches first.
+func (c *check) walk(ctx context.Context) error {
+	c.list(entry.Root, "")
+	for ctx.Err() == nil {
+		level := slices.IndexFunc(c.pending[:], func(list []sighting) bool { return len(list) > 0 })
+		if level < 0 {
+			break
+		}
+		last := len(c.pending[level]) - 1
+		s := c.pending[level][last]
+		c.pending[level] = c.pending[level][:last]
+		var err error
+		switch r := c.match(s, level); {
+		case r.Kind == entry.Dir:
+			c.visitDir(s, r)
+		case r.Exists():
+			err = c.visitFile(ctx, s, r)
+		case level < byLocation:
+			c.pending[level+1] = append(c.pending[level+1], s)
+		case changeTime(s.stat) > c.latest:
+			c.replaced[s.Location] = true
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// list queues the names in a directory. The scanner reports those that cannot be examined.
+func (c *check) list(dir entry.ID, p id.Path) {
+	names, _ := c.fs.ReadDir(p)
+	for _, name := range names {
+		if st, err := c.fs.Lstat(p.Join(name)); err == nil && reconcile.KindOf(st) != 0 && p.Join(name) != id.ReservedName {
+			c.pending[byBoth] = append(c.pending[byBoth], sighting{entry.Location{Parent: dir, Name: name}, p.Join(name), st})
+		}
+	}
+}
+
+// match returns the newest row of the entry that s is, or zero.
+func (c *check) match(s sighting, level int) local.Row {
+	occupant := c.rows.At(s.Location)
+	candidates := append([]local.Row{occupant}, c.byLocation[s.Location]...)
+	if level == byInode {
+		candidates = c.withInode(s.stat.Ino)
+	}
+	for _, r := range candidates {
+		switch {
+		case r.Kind != reconcile.KindOf(s.stat), level == byBoth && r.Stat.Ino != s.stat.Ino:
+		case r.Kind == entry.Dir && (c.found[r.ID].Exists() || level == byInode && !c.hasChildOf(s, r.ID)):
+		case r.ID == occupant.ID && !c.found[r.ID].Exists():
+			return occupant
+		case r.Kind != entry.Dir && (c.isNewer(s, r.ID) || level == byInode && s.stat.Nlink > 1):
+		case level == byLocation && (r.Kind == entry.Dir && c.isNewer(s, r.ID) || r.Kind != entry.Dir && r.Stat.MTime != s.stat.MTime):
+		default:
+			return cmp.Or(c.rows.Get(r.ID), r)
+		}
+	}
+	return local.Row{}
+}
+
+func (c *check) withInode(ino uint64) []local.Row {
+	if ino == 0 {
+		return nil
+	}
+	return append([]local.Row{c.rows.ByInode(ino)}, c.byInode[ino]...)
+}
+
+// hasChildOf confirms a match by inode number, since filesystems reuse and renumber inodes. A
+// directory that may have been empty passes if it is old enough.
+func (c *check) hasChildOf(s sighting, dir entry.ID) bool {
+	names, _ := c.fs.ReadDir(s.path)
+	return len(names) == 0 && !c.isNewer(s, dir) || slices.ContainsFunc(names, func(name string) bool {
+		st, _ := c.fs.Lstat(s.path.Join(name))
+		return slices.ContainsFunc(c.withInode(st.Ino), func(r local.Row) bool { return r.Parent == dir })
+	})
+}
+
+// isNewer reports whether s changed after every state of an entry that is at risk.
+func (c *check) isNewer(s sighting, e entry.ID) bool {
+	return !slices.ContainsFunc(c.states[e], func(r local.Row) bool { return changeTime(s.stat) <= changeTime(r.Stat) })
+}
+
+// changeTime prefers the ctime, because programs can set the mtime.
+func changeTime(st vfs.Stat) int64 { return cmp.Or(st.CTime, st.MTime.UnixNano()) }
+
+// heldKey identifies a held file by its inode number, or by its time if it has none.
+func heldKey(st vfs.Stat) uint64 { return cmp.Or(st.Ino, uint64(changeTime(st)+st.Size)) }
+
+// visitDir cannot rely on the ctime alone, because that also changes with a directory's contents.
+func (c *check) visitDir(s sighting, r local.Row) {
+	hadMode, wasHere := !c.isNewer(s, r.ID), changeTime(s.stat) <= c.latest
+	for _, state := range c.states[r.ID] {
+		hadMode, wasHere = hadMode || state.Stat.Mode == s.stat.Mode, wasHere || state.Location == s.Location
+	}
+	if hadMode {
+		r = withStat(r, s.stat)
+	}
+	c.place(s, r, wasHere)
+	c.list(r.ID, s.path)
+}
+
+func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
+	hasLog := sqlite.HasLog(c.fs, s.path, s.stat)
+	if c.isNewer(s, r.ID) || hasLog {
+		if !hasLog && !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
+			c.held[heldKey(s.stat)] = changeTime(s.stat)
+		}
+		if c.states[r.ID] != nil {
+			c.place(s, r, !c.isNewer(s, r.ID))
+		}
+		return nil
+	}
+	content, err := readContent(ctx, c.fs, s.path, s.stat)
+	if err != nil {
+		return ctx.Err() // The row is marked as lost, and the scanner reports the file.
+	}
+	// An interrupted save can leave two files for one entry. Only the first can have its row.
+	for _, state := range c.states[r.ID] {
+		if sameContent(state.Content, content) && !c.found[r.ID].Exists() {
+			if state.Content != r.Content || !c.rows.Get(r.ID).Exists() {
+				r.Version, r.Content, r.Storage = state.Version, state.Content, reconcile.Storage{}
+			}
+			r.Overlay = reconcile.Overlay{}
+			c.place(s, withStat(r, s.stat), true)
+			return nil
+		}
+	}
+	moved, err := moveToTorn(c.ws, c.fs, s.path, s.path, s.stat)
+	if !moved {
+		c.held[heldKey(s.stat)] = changeTime(s.stat)
+	}
+	return err
+}
+
+// withStat makes r describe a file whose attributes the user did not choose. The planner restores them.
+func withStat(r local.Row, st vfs.Stat) local.Row {
+	attributes := reconcile.AttributesOf(st)
+	r.Attributes, r.Stat = r.With(attributes.Diff(reconcile.AttributesOf(r.Stat)), attributes), st
+	return r
+}
+
+// place notes that an entry is at s. If wasHere is false, the user may have moved it there.
+func (c *check) place(s sighting, r local.Row, wasHere bool) {
+	if old := c.rows.Get(r.ID); old.Location != s.Location {
+		vacant := !c.rows.At(s.Location).Exists() && (s.Parent == entry.Root || c.rows.Get(s.Parent).Exists())
+		if wasHere && vacant && !old.Exists() {
+			c.undeleted[r.ID] = true
+		} else if wasHere {
+			c.rewound = true
+		}
+		r.Location, r.RealName = s.Location, ""
+	}
+	c.found[r.ID] = r
+}
+
+// record writes the corrected rows. Moves on disk are taken together or not at all, because
+// a mixture might not be a tree.
+func (c *check) record(b *local.Batch) {
+	taken := map[entry.Location]bool{}
+	for e, r := range c.found {
+		if old := c.rows.Get(e); c.rewound || c.undeleted[e] || old.Location == r.Location {
+			taken[r.Location] = true
+			update(c.ws, b, old, r)
+		}
+	}
+	var markMissing func(dir entry.ID, lost, dropped bool)
+	markMissing = func(dir entry.ID, lost, dropped bool) {
+		for r := range c.rows.Children(dir) {
+			drop := dropped || taken[r.Location]
+			switch {
+			case c.found[r.ID].Exists():
+				continue
+			case drop:
+				update(c.ws, b, r, local.Row{})
+			case lost, c.states[r.ID] != nil && !c.replaced[r.Location]:
+				update(c.ws, b, r, asLost(r))
+			default:
+				continue
+			}
+			if r.Kind == entry.Dir {
+				markMissing(r.ID, true, drop)
+			}
+		}
+	}
+	markMissing(entry.Root, false, false)
+	for e, r := range c.found {
+		if r.Kind == entry.Dir {
+			markMissing(e, false, false)
+		}
+	}
+}
+
+func asLost(r local.Row) local.Row {
+	r.Stat, r.Storage = vfs.Stat{}, reconcile.Storage{}
+	return r
+}
+
+func update(ws *workspace.Workspace, b *local.Batch, old, r local.Row) {
+	if old.File != r.File {
+		ws.DropFile(b, old.File)
+	}
+	if old != r {
+		b.Update(ws.ID, reconcile.Update{Old: old, New: r})
+	}
+}

@@ -1,0 +1,219 @@
+// Package recovery keeps accidents from being synced as if they were the user's changes.
+//
+// The planner assumes that the synced tree describes a state that both the disk and the history once
+// had. A power loss, a copy of the folder or a replaced history breaks that assumption. Before the
+// folder starts, this package rewrites the rows to say what the disk really has, and the planner
+// then does the repair. While the folder runs, it fsyncs the user's changes in the background, which
+// limits what a power loss can affect.
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Changes are fsynced once the folder has been idle for flushIdle, or else every flushInterval.
+const (
+	flushIdle     = 2 * time.Second
+	flushInterval = 20 * time.Second
+)
+
+const tmpDir = id.Path(id.ReservedName + "/tmp")
+
+// Guard protects a folder against power losses. Call Start, Run and Stop in that order. The other
+// methods are safe for concurrent use.
+type Guard struct {
+	ws      *workspace.Workspace
+	flushed uint64 // the last epoch that this run has ended
+
+	mu    sync.Mutex
+	state local.DiskState
+}
+
+// NewGuard returns a Guard for a folder.
+func NewGuard(ws *workspace.Workspace) *Guard { return &Guard{ws: ws} }
+
+// Start corrects the rows if the disk may have lost writes since the last run. boot is the root's
+// vfs.BootID. Nothing else may write rows meanwhile. An interrupted call can be repeated.
+func (g *Guard) Start(ctx context.Context, boot string) error {
+	state, known, err := g.ws.Local.DiskState(g.ws.ID)
+	if err != nil {
+		return err
+	}
+	b := g.ws.Local.NewBatch()
+	if known && !state.Clean && (boot == "" || boot != state.Boot) {
+		if err := checkDisk(ctx, g.ws, &state, b); err != nil {
+			b.Discard()
+			return fmt.Errorf("check %q for damage from a power loss: %w", g.ws.Root, err)
+		}
+		// Unwritten data can stay in the page cache across a remount, but not across a reboot.
+		before, _, _ := strings.Cut(state.Boot, "/")
+		now, _, _ := strings.Cut(boot, "/")
+		state.SyncFailed = state.SyncFailed && before == now && now != ""
+	}
+	state.Boot, state.Clean = boot, false
+	g.ws.Local.MarkDirty(g.ws.ID)
+	return g.save(b, func(s *local.DiskState) { *s = state })
+}
+
+// save durably commits b together with a change to the state.
+func (g *Guard) save(b *local.Batch, change func(*local.DiskState)) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	change(&g.state)
+	b.SetDiskState(g.ws.ID, g.state)
+	return b.Commit(true)
+}
+
+// Run fsyncs recorded changes until ctx ends or the local store fails.
+func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
+	var last time.Time
+	for {
+		dirtied := g.ws.Local.LastDirtied(g.ws.ID)
+		if !dirtied.IsZero() && (time.Since(dirtied) >= flushIdle || time.Since(last) >= flushInterval) {
+			var epoch uint64
+			var dirty local.Dirty
+			var err error
+			if do(ctx, func() error { epoch, dirty, err = g.ws.Local.EndEpoch(g.ws.ID); return nil }) != nil || err != nil {
+				return err // If do fails, the folder is stopping.
+			}
+			if err := g.flush(ctx, epoch, dirty, false); err != nil {
+				return err
+			}
+			g.ws.Log.Debug("flushed indexed files to disk", "epoch", epoch)
+			last = time.Now()
+		} else if dirtied.IsZero() {
+			last = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(flushIdle):
+		}
+	}
+}
+
+// Stop records a clean shutdown, unless that could mean waiting for a large copy to reach the disk.
+// Call it when nothing writes rows any more.
+func (g *Guard) Stop() {
+	epoch, dirty, err := g.ws.Local.EndEpoch(g.ws.ID)
+	if err == nil && !dirty.All {
+		err = g.flush(context.Background(), epoch, dirty, true)
+	}
+	if err != nil {
+		g.ws.Log.Warn("failed to record a clean shutdown", "error", err)
+	}
+}
+
+func (g *Guard) flush(ctx context.Context, epoch uint64, dirty local.Dirty, stopping bool) error {
+	f, err := g.ws.Open()
+	if err != nil {
+		g.ws.Local.MarkDirty(g.ws.ID)
+		return nil // The watcher reports a missing root.
+	}
+	defer f.Close()
+	if err = g.fsync(ctx, f, dirty); err != nil && errors.Is(err, ctx.Err()) {
+		g.ws.Local.MarkDirty(g.ws.ID)
+		return nil
+	}
+	b := g.ws.Local.NewBatch()
+	if err != nil {
+		g.ws.Log.Warn("failed to flush files to disk; they will be checked after the next reboot", "error", err)
+	} else {
+		b.TrimUndoLog(g.ws.ID, g.flushed, epoch)
+	}
+	g.flushed = epoch
+	return g.save(b, func(s *local.DiskState) {
+		// The system reports a write error only once, so a later success proves nothing.
+		if s.SyncFailed = s.SyncFailed || err != nil; !s.SyncFailed {
+			s.Durable, s.Clean = epoch, stopping
+		}
+	})
+}
+
+// fsync makes the dirty entries durable. If it cannot find one, it syncs the whole filesystem.
+func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
+	rows, oneByOne := g.ws.Local.Tree(g.ws.ID), vfs.CapabilitiesOf(f).NoSyncAll
+	if dirty.All && oneByOne {
+		for r := range rows.All(entry.Location{}) {
+			if r.Epoch > max(g.state.Durable, g.flushed) { // Only this goroutine changes them.
+				dirty.Entries[r.ID], dirty.Entries[r.Parent] = true, true
+			}
+		}
+	}
+	paths := reconcile.SyncedPaths(rows)
+	for e := range dirty.Entries {
+		if dirty.All && !oneByOne {
+			break
+		} else if dirty.All && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		var p id.Path
+		r := rows.Get(e)
+		if e != entry.Root {
+			p = paths.Of(r.Location)
+		}
+		if e != entry.Root && r.Stat.Kind != vfs.File && r.Stat.Kind != vfs.Dir {
+			continue
+		}
+		st, err := f.Lstat(p)
+		switch {
+		case err != nil, st.Mode&0o400 == 0, e != entry.Root && (st.Ino != r.Stat.Ino || st.Kind != r.Stat.Kind):
+			dirty.All = true
+			continue
+		case st.Kind == vfs.Dir:
+			err = f.SyncDir(p)
+		default:
+			h, openErr := f.Open(p)
+			if openErr != nil {
+				dirty.All = true
+				continue
+			}
+			err = errors.Join(h.Sync(), h.Close())
+		}
+		if workspace.IsGone(err) {
+			dirty.All = true
+		} else if err != nil {
+			return err
+		}
+	}
+	if dirty.All {
+		return errors.Join(f.SyncAll(), rows.Err())
+	}
+	// Finished pull jobs must not reappear.
+	if err := f.SyncDir(tmpDir); err != nil && !workspace.IsGone(err) {
+		return err
+	}
+	return rows.Err()
+}
+
+// Hold returns why a file must not be proposed, or nil if it may be. A file is held if a power loss
+// may have damaged it, until the user changes, allows or reverts it.
+func (g *Guard) Hold(_ id.Path, st vfs.Stat) *reason.Reason {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch changed, held := g.state.Held[heldKey(st)]; {
+	case !held || changed != changeTime(st):
+		return nil
+	case st.Size == 0:
+		return reason.New(reason.EmptyAfterPowerLoss)
+	}
+	return reason.New(reason.ZerosAfterPowerLoss)
+}
+
+// Release stops holding files. The caller must have them examined again.
+func (g *Guard) Release() error {
+	return g.save(g.ws.Local.NewBatch(), func(s *local.DiskState) { s.Held = nil })
+}

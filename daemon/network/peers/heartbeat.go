@@ -1,0 +1,322 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+const (
+	// maxHeartbeat bounds a heartbeat in bytes: about 5,000 folders.
+	maxHeartbeat = 1 << 20
+	// maxBeatFolders limits the folders in a heartbeat. A real entry takes about 200 bytes, but
+	// 70 times as many empty ones would fit.
+	maxBeatFolders = maxHeartbeat / 200
+	// kickGap is the minimum interval between heartbeats to one peer when Kick is called
+	// repeatedly.
+	kickGap = 50 * time.Millisecond
+	// heartbeatTimeout limits one exchange. A peer that exceeds it counts as offline.
+	heartbeatTimeout = 15 * time.Second
+	// flushTimeout limits Flush.
+	flushTimeout = 500 * time.Millisecond
+)
+
+// A Heartbeat describes a node's state. It is sent after connecting and after changes, so its
+// content must stay the same while the node is idle.
+type Heartbeat struct {
+	Node id.Node `json:"node"` // set by the receiver, from the connection's key
+	// Version is the sender's program version.
+	Version string `json:"version"`
+	// Level is the highest feature level that the sender supports.
+	Level uint32 `json:"level,omitempty"`
+	// Uptime is the share of recent weeks in which the sender was available, in percent.
+	Uptime int `json:"uptime,omitempty"`
+	// AppliedIndex is the last Raft index that the sender has applied.
+	AppliedIndex uint64        `json:"applied_index"`
+	Folders      []FolderState `json:"folders"`
+	// Remotes lists the buckets that the sender writes.
+	Remotes remoteStates `json:"remotes,omitempty"`
+	// Supersession is the newest such record that the sender has seen.
+	Supersession Supersession `json:"supersession,omitzero"`
+	// Raft lets the two nodes omit Raft's own heartbeats.
+	Raft raftnode.View `json:"raft,omitzero"`
+	// Sent is the sender's wall-clock time. It is used to report clock skew and to keep a fast
+	// clock from expiring history or invites early.
+	Sent time.Time `json:"sent,omitzero"`
+	// Lineage is used to detect restored home directories and diverged logs.
+	Lineage *Lineage `json:"past,omitempty"`
+	// Run is a random number chosen at startup, and Seq numbers the heartbeats within a run.
+	// They let the receiver ignore reordered heartbeats.
+	Run uint64 `json:"run,omitempty"`
+	Seq uint64 `json:"said,omitempty"`
+
+	created time.Time // monotonic counterpart of Sent; known only to the sender
+}
+
+// before reports whether h was created earlier than o in the same run.
+func (h Heartbeat) before(o Heartbeat) bool { return h.Run == o.Run && h.Seq < o.Seq }
+
+// Lineage lets nodes detect that a home directory was rolled back or copied, or that their Raft
+// logs have diverged.
+type Lineage struct {
+	// Session identifies this run of the daemon. StartMark is the position of its Raft state at
+	// startup, and Mark is the current position.
+	Session   id.Session    `json:"session"`
+	StartMark raftnode.Mark `json:"began"`
+	Mark      raftnode.Mark `json:"mark"`
+	// Entry is a committed entry of the sender's log.
+	Entry raftnode.Entry `json:"entry"`
+	// Of is the receiver's session as known to the sender, or zero. The flags describe that
+	// session. Old means that it started with less state than an earlier session had, Ended
+	// that a later session has started, and Forked that its log differs from the sender's.
+	Of     id.Session `json:"of,omitzero"`
+	Old    bool       `json:"old,omitempty"`
+	Ended  bool       `json:"ended,omitempty"`
+	Forked bool       `json:"forked,omitempty"`
+}
+
+// same reports whether h and o describe the same state.
+func (h Heartbeat) same(o Heartbeat) bool {
+	h.Node, h.Sent, h.Run, h.Seq, h.created = o.Node, o.Sent, o.Run, o.Seq, o.created
+	return reflect.DeepEqual(h, o)
+}
+
+// normalized returns a copy of h with its folders sorted by ID and their problems bounded.
+func (h Heartbeat) normalized() Heartbeat {
+	h.Folders = slices.Clone(h.Folders)
+	slices.SortFunc(h.Folders, func(a, b FolderState) int { return bytes.Compare(a.Folder[:], b.Folder[:]) })
+	limitProblems(h.Folders)
+	return h
+}
+
+// FolderState is a node's progress in syncing one folder.
+type FolderState struct {
+	Folder id.Folder `json:"folder"`
+	// Revision is the latest revision that the node knows, and Hash is its hash.
+	Revision id.Revision `json:"revision"`
+	Hash     id.Digest   `json:"hash"`
+	// Applied is the revision that is on its disk, 0 if it does not sync the folder.
+	Applied id.Revision `json:"applied"`
+	// Blocked is the number of paths in Applied that could not be written because of a
+	// permanent error.
+	Blocked int `json:"blocked,omitempty"`
+	// NoSpace is the number of paths that keep Applied from advancing until the user frees disk
+	// space.
+	NoSpace int `json:"lacking,omitempty"`
+	// Halted is true if an error has stopped the folder. Problems gives the reason.
+	Halted bool `json:"halted,omitempty"`
+	// Paused is true if the user has paused the folder.
+	Paused bool `json:"paused,omitempty"`
+	// Partial is true if the disk may differ from Applied beyond the Blocked paths, because the
+	// node syncs a subset, is send-only or has local-only changes.
+	Partial bool `json:"part,omitempty"`
+	// Subset is true if the node syncs only some paths.
+	Subset bool `json:"subset,omitempty"`
+	// Problems is shown by the status of other nodes.
+	Problems Problems `json:"problems,omitzero"`
+}
+
+// HasComplete reports whether the node has fully applied revision r or a later one.
+func (s FolderState) HasComplete(r id.Revision) bool {
+	return s.Applied >= r && s.Blocked == 0 && !s.Partial
+}
+
+// Suspended reports whether Applied cannot advance without action by the user.
+func (s FolderState) Suspended() bool { return s.Paused || s.Halted || s.NoSpace > 0 }
+
+// Kick checks for changes to this node's state now. Call it after a state change that peers
+// may be waiting for.
+func (p *Peers) Kick() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.kick)
+	p.kick = make(chan struct{})
+}
+
+func (p *Peers) kicked() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.kick
+}
+
+// runHeartbeats runs a heartbeatLoop for each peer until ctx is canceled.
+func (p *Peers) runHeartbeats(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	running := make(map[*link]context.CancelFunc)
+	defer func() {
+		for _, cancel := range running {
+			cancel()
+		}
+	}()
+	for {
+		current := make(map[*link]bool)
+		changed := p.transport.Changed()
+		for _, l := range p.refreshLinks() {
+			current[l] = true
+			if running[l] == nil {
+				lctx, cancel := context.WithCancel(ctx)
+				running[l] = cancel
+				wg.Go(func() { p.heartbeatLoop(lctx, l) })
+			}
+		}
+		for l, cancel := range running {
+			if !current[l] {
+				cancel()
+				delete(running, l)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed: // includes changes to the membership
+		}
+	}
+}
+
+// heartbeatLoop keeps one peer informed until ctx is canceled. Tests use the failpoint to simulate
+// delayed heartbeats.
+func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
+	tick := time.NewTicker(p.interval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		kick, changed := p.kicked(), p.transport.Changed()
+		started := time.Now()
+		if p.heartbeatDue(l) && failpoint.Hit("peers/heartbeat") == nil {
+			if err := p.Refresh(ctx, l.node); err != nil {
+				p.log.Debug("heartbeat failed", "node", l.node, "err", err)
+			}
+			_ = ctxutil.Sleep(ctx, kickGap-time.Since(started))
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-kick:
+		case <-changed:
+		}
+	}
+}
+
+// heartbeatDue reports whether a connected peer may have an outdated view of this node, or the
+// other way around.
+func (p *Peers) heartbeatDue(l *link) bool {
+	if p.transport.Link(l.node).Route == transport.Unreachable {
+		return false
+	}
+	state := p.backend.State(l.node).normalized()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	resend := l.resend
+	l.resend = false
+	age := time.Since(l.sent.created)
+	clockJump := p.now().Round(0).Sub(l.sent.Sent) - age
+	// A superseded node stops only if it keeps hearing so; see Lineage.
+	superseded := l.last.Lineage != nil && l.last.Lineage.Ended
+	return resend || superseded || !p.alive(l) || !state.same(l.sent) || age >= refreshInterval || clockJump.Abs() > clockTolerance
+}
+
+// Refresh exchanges heartbeats with node now. If it succeeds, Last returns a state that is no
+// older than the call.
+func (p *Peers) Refresh(ctx context.Context, node id.Node) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errStalled)
+	defer cancel()
+	response, err := p.sendState(ctx, node)
+	if err != nil {
+		err = cause(ctx, err)
+		p.recordFailure(node, err)
+		return err
+	}
+	p.recordReceived(node, response)
+	p.backend.Heartbeat(node, response)
+	return nil
+}
+
+// Flush sends this node's state to the online peers, waiting for up to half a second. Call it
+// before stopping the transport.
+func (p *Peers) Flush() {
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, l := range p.refreshLinks() {
+		if p.Online(l.node) {
+			wg.Go(func() { _, _ = p.sendState(ctx, l.node) })
+		}
+	}
+	wg.Wait()
+}
+
+// newHeartbeat numbers a heartbeat and then calls state for its content. This order ensures
+// that a state from before a Refresh never replaces that Refresh's result. Of two concurrent
+// heartbeats, the one with newer content may be ignored, which the next heartbeat corrects.
+func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
+	seq := p.seq.Add(1)
+	h := state().normalized()
+	h.Node, h.Run, h.Seq = p.transport.Self(), p.run, seq
+	h.Sent, h.created = p.now(), time.Now()
+	return h
+}
+
+func (p *Peers) sendState(ctx context.Context, node id.Node) (Heartbeat, error) {
+	h := p.newHeartbeat(func() Heartbeat { return p.backend.State(node) })
+	body, err := json.Marshal(h)
+	if err != nil {
+		return Heartbeat{}, fmt.Errorf("encode heartbeat: %w", err)
+	}
+	start := p.now()
+	data, err := p.call(ctx, p.streams, node, heartbeatPath, bytes.NewReader(body), maxHeartbeat)
+	if err != nil {
+		return Heartbeat{}, err
+	}
+	now := p.now()
+	p.recordSent(node, h)
+	response, err := decodeHeartbeat(node, data)
+	if err == nil {
+		p.recordClock(node, response.Sent, start, now)
+	}
+	return response, err
+}
+
+func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {
+	type plain Heartbeat
+	w := struct {
+		plain
+		Folders beatFolders `json:"folders"` // shadows plain.Folders
+	}{}
+	if err := json.Unmarshal(data, &w); err != nil {
+		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: %w", from.Short(), err)
+	}
+	h = Heartbeat(w.plain)
+	h.Folders = w.Folders
+	if len(h.Version) > 64 {
+		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: version of %d bytes", from.Short(), len(h.Version))
+	}
+	h.Node = from
+	return h.normalized(), nil
+}
+
+// beatFolders enforces maxBeatFolders during decoding.
+type beatFolders []FolderState
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (f *beatFolders) UnmarshalJSON(b []byte) error {
+	var count []struct{} // takes no memory
+	if err := json.Unmarshal(b, &count); err != nil {
+		return err
+	}
+	if len(count) > maxBeatFolders {
+		return fmt.Errorf("over %d folders", maxBeatFolders)
+	}
+	*f = slices.Grow(beatFolders(nil), len(count))
+	return json.Unmarshal(b, (*[]FolderState)(f))
+}

@@ -1,0 +1,113 @@
+package transport
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// maxAnnouncement is the size limit in bytes, enough for about 1,900 neighbors.
+	maxAnnouncement = 128 << 10
+	// announceGap is the least time between announcements. The receiver enforces it too, because
+	// each one may cause a disk write.
+	announceGap = 100 * time.Millisecond
+)
+
+// announcement tells a peer how to reach the sender, and whom the sender can relay to.
+type announcement struct {
+	Addresses []string  `json:"addresses"`
+	Neighbors []id.Node `json:"neighbors,omitempty"`
+}
+
+func decodeAnnouncement(line []byte) (a announcement, err error) {
+	err = json.Unmarshal(line, &a)
+	return a, err
+}
+
+// sendAnnouncements keeps the peer of s informed until the session ends.
+func (t *Transport) sendAnnouncements(s *session) error {
+	c, err := s.openStream(header{purpose: purposeAnnounce})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var sent []byte
+	for s.ctx.Err() == nil {
+		linksChanged, addressesChanged := t.links.watch(), t.book.Changed()
+		a := announcement{Addresses: t.book.Lookup(t.Self())}
+		if s.direct() {
+			a.Neighbors = t.links.neighbors()
+		}
+		line, err := json.Marshal(a)
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(line, sent) {
+			if _, err := c.Write(append(line, '\n')); err != nil {
+				return err
+			}
+			sent = line
+			_ = ctxutil.Sleep(s.ctx, announceGap)
+		}
+		select {
+		case <-linksChanged:
+		case <-addressesChanged:
+		case <-s.ctx.Done():
+		}
+	}
+	return nil
+}
+
+// receiveAnnouncements applies the announcements on c until the session ends.
+func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
+	if s.announced.Swap(true) {
+		return errUnexpected
+	}
+	lines := bufio.NewScanner(c)
+	lines.Buffer(nil, maxAnnouncement)
+	for s.ctx.Err() == nil && lines.Scan() {
+		a, err := decodeAnnouncement(lines.Bytes())
+		if err != nil {
+			return err
+		}
+		t.links.setNeighbors(s, a.Neighbors)
+		t.recordAnnounced(s.node, a.Addresses)
+		_ = ctxutil.Sleep(s.ctx, announceGap)
+	}
+	return cmp.Or(lines.Err(), c.Close())
+}
+
+// recordAnnounced stores a node's current addresses, and forgets those that it has withdrawn.
+func (t *Transport) recordAnnounced(node id.Node, current []string) {
+	previous := t.book.Get(node, addrbook.Announced)
+	withdrawn := func(a string) bool { return slices.Contains(previous, a) && !slices.Contains(current, a) }
+	for _, source := range []addrbook.Source{addrbook.Verified, addrbook.Referred} {
+		if known := t.book.Get(node, source); slices.ContainsFunc(known, withdrawn) {
+			t.setAddresses(node, source, slices.DeleteFunc(known, withdrawn)...)
+		}
+	}
+	t.setAddresses(node, addrbook.Announced, current...)
+}
+
+// maxVerified allows for a LAN address, a public address and one more.
+const maxVerified = 3
+
+// recordVerified notes that node was reached at address.
+func (t *Transport) recordVerified(node id.Node, address string) {
+	others := slices.DeleteFunc(t.book.Get(node, addrbook.Verified), func(a string) bool { return a == address })
+	t.setAddresses(node, addrbook.Verified, append([]string{address}, others[:min(len(others), maxVerified-1)]...)...)
+}
+
+func (t *Transport) setAddresses(node id.Node, source addrbook.Source, addresses ...string) {
+	if err := t.book.Set(node, source, addresses...); err != nil {
+		t.log.Warn("cannot save a member's addresses", "node", node, "err", err)
+	}
+}

@@ -1,0 +1,419 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// The interval between attempts on a route doubles from firstRetry. It is capped at fastRetry
+	// for the likeliest routes to a disconnected member, and at slowRetry otherwise.
+	firstRetry = 100 * time.Millisecond
+	fastRetry  = 3 * time.Second
+	slowRetry  = 30 * time.Second
+	// relayDelay gives direct routes a head start.
+	relayDelay = 300 * time.Millisecond
+	// minSessionGap is the least time from the start of a session to the dial that replaces it.
+	// It slows down two daemons that share a key and displace each other.
+	minSessionGap = time.Second
+	// drainTime lets requests finish on a relayed session that a direct one has replaced.
+	drainTime = 2 * time.Second
+)
+
+// Route is the way in which a member is connected.
+type Route uint8
+
+// The possible routes.
+const (
+	Unreachable Route = iota
+	Direct
+	Relayed
+)
+
+// String returns "unreachable", "direct" or "relayed".
+func (r Route) String() string { return [...]string{"unreachable", "direct", "relayed"}[r] }
+
+// LinkStatus describes the connection to a member.
+type LinkStatus struct {
+	Route Route
+	// Address is the remote IP address and port of a direct connection. The port is the one that
+	// the member listens on only if Outbound is true, meaning that this node dialed.
+	Address  string
+	Outbound bool
+	// Via is the relay of a relayed connection.
+	Via id.Node
+	// RTT is the latest round-trip time, or zero if none has been measured.
+	RTT time.Duration
+	// Since is when the member last became reachable. A change of route does not reset it.
+	Since time.Time
+	// LastHeard is when data last arrived, or zero if none has since startup.
+	LastHeard time.Time
+	// Err is the reason why there is no direct connection. It is nil if there is one, or if the
+	// first attempts are still running.
+	Err error
+}
+
+// Responsive reports whether the member is connected and its keepalive is not overdue. It turns
+// false a few seconds before a silent member becomes unreachable.
+func (s LinkStatus) Responsive() bool {
+	return s.Route != Unreachable && time.Since(s.LastHeard) < overdueAfter
+}
+
+// candidate is a possible route to a member. Exactly one field is set.
+type candidate struct {
+	address string
+	via     id.Node
+}
+
+// attempts is the history of dialing one candidate.
+type attempts struct {
+	next     time.Time // earliest start of the next attempt
+	running  bool
+	failures int
+	err      error // of the last attempt
+}
+
+// link is the state of the connection to one member.
+type link struct {
+	session   *session  // nil while disconnected
+	neighbors []id.Node // the member's direct connections, as announced on session
+	since     time.Time // see LinkStatus
+	previous  *session  // the last session that ended
+
+	attempts    map[candidate]*attempts
+	dialCtx     context.Context
+	cancelDials context.CancelFunc
+	// negotiating is a semaphore that is held while a new session is agreed with the member.
+	negotiating chan struct{}
+}
+
+// resetDials cancels the running attempts and clears all backoff.
+func (l *link) resetDials(ctx context.Context) {
+	if l.cancelDials != nil {
+		l.cancelDials()
+	}
+	l.dialCtx, l.cancelDials = context.WithCancel(ctx)
+	l.attempts = make(map[candidate]*attempts)
+}
+
+// linkTable holds the session of each member and decides when to dial. It does no network I/O.
+type linkTable struct {
+	ctx     context.Context // canceled when the transport stops
+	self    id.Node
+	members Members
+	book    *addrbook.Book
+
+	mu      sync.Mutex // guards the fields below and the links
+	links   map[id.Node]*link
+	changed chan struct{} // closed and replaced by update
+}
+
+// update calls f with the lock held, and then wakes everything that waits for a change.
+func (t *linkTable) update(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f()
+	close(t.changed)
+	t.changed = make(chan struct{})
+}
+
+func (t *linkTable) watch() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.changed
+}
+
+// link returns the link to node, creating it if necessary. The caller must hold t.mu.
+func (t *linkTable) link(node id.Node) *link {
+	l := t.links[node]
+	if l == nil {
+		l = &link{negotiating: make(chan struct{}, 1)}
+		l.resetDials(t.ctx)
+		t.links[node] = l
+	}
+	return l
+}
+
+// session returns the current session with node, or nil.
+func (t *linkTable) session(node id.Node) *session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if l := t.links[node]; l != nil {
+		return l.session
+	}
+	return nil
+}
+
+// await returns the session with node. If there is none, it waits until every route has failed once.
+func (t *linkTable) await(ctx context.Context, node id.Node) (*session, error) {
+	for {
+		if node == t.self || !t.members.IsMember(node) {
+			return nil, ErrNotMember
+		}
+		t.mu.Lock()
+		s, changed := t.link(node).session, t.changed
+		untried, err := t.dialResult(node)
+		t.mu.Unlock()
+		switch {
+		case s != nil && s.ctx.Err() == nil:
+			return s, nil
+		case s == nil && !untried:
+			return nil, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-t.ctx.Done():
+			return nil, context.Cause(t.ctx)
+		}
+	}
+}
+
+// dialResult returns the most informative error of the routes to node, and reports whether any has
+// yet to finish its first attempt. The caller must hold t.mu.
+func (t *linkTable) dialResult(node id.Node) (untried bool, err error) {
+	l := t.link(node)
+	candidates := t.candidates(node)
+	if len(candidates) == 0 && !l.session.direct() {
+		return false, ErrNoAddress
+	}
+	for _, c := range candidates {
+		switch a := l.attempts[c]; {
+		case a == nil || a.err == nil:
+			untried = true
+		case err == nil || errors.Is(a.err, ErrRefused), errors.Is(a.err, ErrIncompatible) && !errors.Is(err, ErrRefused):
+			err = a.err
+		}
+	}
+	return untried, err
+}
+
+// candidates returns the routes that would improve on the session with node, the likeliest first.
+// The caller must hold t.mu.
+func (t *linkTable) candidates(node id.Node) (all []candidate) {
+	s := t.link(node).session
+	if s.direct() {
+		return nil
+	}
+	for _, address := range t.book.Lookup(node) {
+		all = append(all, candidate{address: address})
+	}
+	for relay, l := range t.links {
+		if s == nil && l.session.direct() && slices.Contains(l.neighbors, node) {
+			all = append(all, candidate{via: relay})
+		}
+	}
+	return all
+}
+
+// dialFunc tries to establish a session with node over one route.
+type dialFunc func(ctx context.Context, node id.Node, c candidate) error
+
+// run calls dial concurrently for each route that is due, until the transport stops.
+func (t *linkTable) run(dial dialFunc) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for t.ctx.Err() == nil {
+		changed, addressesChanged := t.watch(), t.book.Changed()
+		wait := slowRetry
+		for _, node := range t.members.Nodes() {
+			if node != t.self {
+				wait = min(wait, t.startDials(node, dial, &wg))
+			}
+		}
+		select {
+		case <-t.ctx.Done():
+		case <-changed:
+		case <-addressesChanged:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// startDials starts the attempts to node that are due, and returns the time until the next one.
+func (t *linkTable) startDials(node id.Node, dial dialFunc, wg *sync.WaitGroup) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l, now, wait := t.link(node), time.Now(), slowRetry
+	candidates := t.candidates(node)
+	running := 0
+	for c, a := range l.attempts {
+		if a.running {
+			running++
+		} else if !slices.Contains(candidates, c) {
+			delete(l.attempts, c)
+		}
+	}
+	for i, c := range candidates {
+		a := l.attempts[c]
+		if a == nil {
+			a = &attempts{next: l.firstAttempt(c, now)}
+			l.attempts[c] = a
+		}
+		// Attempts on withdrawn addresses must not pile up if the addresses change quickly.
+		if a.running || running >= len(candidates)+addrbook.MaxAddresses {
+			continue
+		}
+		if a.next.After(now) {
+			wait = min(wait, a.next.Sub(now))
+			continue
+		}
+		a.running = true
+		running++
+		likely := i == 0 || !c.via.IsZero() || slices.Contains(t.book.Get(node, addrbook.Verified), c.address)
+		ctx := l.dialCtx
+		wg.Go(func() {
+			err := dial(ctx, node, c)
+			t.update(func() { a.finish(now, err, likely && l.session == nil) })
+		})
+	}
+	return wait
+}
+
+// firstAttempt returns when to try a route that has become available at now.
+func (l *link) firstAttempt(c candidate, now time.Time) time.Time {
+	var delay time.Duration
+	if l.previous != nil {
+		delay = max(0, minSessionGap-now.Sub(l.previous.started))
+	}
+	if !c.via.IsZero() {
+		delay += relayDelay
+	}
+	return now.Add(delay)
+}
+
+// finish records the result of an attempt and schedules the next one.
+func (a *attempts) finish(started time.Time, err error, urgent bool) {
+	limit := slowRetry
+	// A node that answered will probably answer the same again, and a handshake costs 5 kB.
+	if urgent && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrWrongKey) {
+		limit = fastRetry
+	}
+	a.running, a.err = false, err
+	a.next = started.Add(min(firstRetry<<min(a.failures, 16), limit))
+	a.failures++
+}
+
+// negotiate waits until no other session is being agreed with node. The caller must then call done.
+func (t *linkTable) negotiate(ctx context.Context, node id.Node) (done func(), err error) {
+	t.mu.Lock()
+	semaphore := t.link(node).negotiating
+	t.mu.Unlock()
+	select {
+	case semaphore <- struct{}{}:
+		return func() { <-semaphore }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// add makes s the session with its node until it ends or is replaced.
+func (t *linkTable) add(s *session) {
+	t.update(func() {
+		l := t.link(s.node)
+		switch old := l.session; {
+		case old == nil:
+			l.since = s.started
+		case !old.direct() && s.direct():
+			time.AfterFunc(drainTime, func() { old.close(errReplaced) })
+		default:
+			old.close(errReplaced)
+		}
+		l.session, l.neighbors = s, nil
+		if s.direct() {
+			l.resetDials(t.ctx)
+		}
+	})
+	context.AfterFunc(s.ctx, func() {
+		t.update(func() {
+			if l := t.links[s.node]; l != nil && l.session == s {
+				l.session, l.previous = nil, s
+				l.resetDials(t.ctx)
+			}
+		})
+	})
+}
+
+// dropFormerMembers disconnects and forgets the nodes that are no longer members.
+func (t *linkTable) dropFormerMembers() {
+	t.update(func() {
+		for node, l := range t.links {
+			if t.members.IsMember(node) {
+				continue
+			}
+			if l.session != nil {
+				l.session.close(ErrNotMember)
+			}
+			l.cancelDials()
+			delete(t.links, node)
+		}
+	})
+}
+
+// recheck probes all sessions and retries all routes.
+func (t *linkTable) recheck() {
+	t.update(func() {
+		for _, l := range t.links {
+			if l.session != nil {
+				l.session.probe()
+			}
+			l.resetDials(t.ctx)
+		}
+	})
+}
+
+// neighbors returns the directly connected members in a stable order.
+func (t *linkTable) neighbors() (nodes []id.Node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for node, l := range t.links {
+		if l.session.direct() {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.SortFunc(nodes, compareNodes)
+	return nodes
+}
+
+// setNeighbors records the neighbors that were announced on s.
+func (t *linkTable) setNeighbors(s *session, nodes []id.Node) {
+	t.update(func() {
+		if l := t.links[s.node]; l != nil && l.session == s {
+			l.neighbors = nodes
+		}
+	})
+}
+
+func (t *linkTable) status(node id.Node) (st LinkStatus) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.links[node]
+	if l == nil {
+		return st
+	}
+	_, st.Err = t.dialResult(node)
+	s := l.session
+	if s == nil {
+		if l.previous != nil {
+			st.LastHeard = l.previous.frames.lastRead.load()
+			st.Err = cmp.Or(st.Err, context.Cause(l.previous.ctx))
+		}
+		return st
+	}
+	st.Route, st.Via, st.Outbound = Relayed, s.via, s.outbound
+	st.Since, st.LastHeard, st.RTT = l.since, s.frames.lastRead.load(), time.Duration(s.rtt.Load())
+	if s.direct() {
+		st.Route, st.Address = Direct, s.address
+	}
+	return st
+}
+
+func compareNodes(a, b id.Node) int { return slices.Compare(a[:], b[:]) }

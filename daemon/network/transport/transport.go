@@ -1,0 +1,209 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// handshakeTimeout limits each step of setting up a connection, on either side.
+	handshakeTimeout = 10 * time.Second
+	maxHandshakes    = 128
+	maxJoins         = 32
+)
+
+// Members is this node's view of the cluster membership. It must be safe for concurrent use.
+type Members interface {
+	// IsMember reports whether the node is in the cluster now. It must be about as cheap as a map
+	// lookup, because every read consults it.
+	IsMember(id.Node) bool
+	// Nodes returns the members, optionally including this node.
+	Nodes() []id.Node
+}
+
+// Options configures a Transport. Identity, Listener and Members are required.
+type Options struct {
+	Identity *Identity
+	// Listener becomes the transport's property. Run closes it.
+	Listener net.Listener
+	Members  Members
+	// Addresses provides the addresses to dial and those to announce for this node. The transport
+	// adds the ones that it learns. The default is an empty book.
+	Addresses *addrbook.Book
+	Log       *slog.Logger // nil disables logging
+	// MaxHandshakes limits pending inbound handshakes. The default is 128.
+	MaxHandshakes int
+	// HandshakeTimeout limits an inbound handshake. The default is 10 seconds.
+	HandshakeTimeout time.Duration
+}
+
+// Transport keeps a node connected to the other members.
+type Transport struct {
+	identity *Identity
+	listener net.Listener
+	members  Members
+	book     *addrbook.Book
+	log      *slog.Logger
+	server   *tls.Config
+	timeout  time.Duration
+
+	links             *linkTable
+	handshakes, joins connLimiter
+	circuits          circuitLimiter
+	sent, received    atomic.Uint64
+
+	raftListener, peerListener, joinListener *queueListener
+
+	ctx     context.Context // canceled when Run shuts down
+	cancel  context.CancelCauseFunc
+	workers sync.WaitGroup
+}
+
+// New returns a Transport. It connects to nothing until Run is called.
+func New(o Options) *Transport {
+	self := o.Identity.ID()
+	t := &Transport{
+		identity:     o.Identity,
+		listener:     o.Listener,
+		members:      o.Members,
+		book:         cmp.Or(o.Addresses, addrbook.New()),
+		log:          cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
+		timeout:      cmp.Or(o.HandshakeTimeout, handshakeTimeout),
+		handshakes:   connLimiter{limit: cmp.Or(o.MaxHandshakes, maxHandshakes)},
+		joins:        connLimiter{limit: maxJoins},
+		raftListener: newQueueListener(self),
+		peerListener: newQueueListener(self),
+		joinListener: newQueueListener(self),
+	}
+	t.server = serverConfig(o.Identity, t.admit)
+	t.ctx, t.cancel = context.WithCancelCause(context.Background())
+	t.links = &linkTable{
+		ctx: t.ctx, self: self, members: t.members, book: t.book,
+		links: make(map[id.Node]*link), changed: make(chan struct{}),
+	}
+	return t
+}
+
+// Run accepts connections and dials members until ctx is done or the listener is closed. It then
+// closes all connections and waits for its goroutines. It returns nil if ctx is done. Run may be
+// called only once.
+func (t *Transport) Run(ctx context.Context) error {
+	defer context.AfterFunc(ctx, func() { _ = t.listener.Close() })()
+	t.workers.Go(func() { t.links.run(t.dialSession) })
+	err := t.accept(ctx)
+
+	t.cancel(net.ErrClosed)
+	_ = t.listener.Close()
+	t.handshakes.closeAll()
+	for _, l := range []*queueListener{t.raftListener, t.peerListener, t.joinListener} {
+		_ = l.Close()
+	}
+	t.workers.Wait()
+	t.joins.closeAll()
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// startSession makes c the session with its node and serves it in the background.
+func (t *Transport) startSession(c *Conn, frames *frameConn, via id.Node, outbound bool) error {
+	s, err := newSession(t.ctx, c, frames, via, outbound)
+	if err != nil {
+		return err
+	}
+	t.links.add(s)
+	t.workers.Go(func() { s.close(t.sendAnnouncements(s)) })
+	t.workers.Go(func() {
+		t.log.Debug("session started", "node", s.node, "address", s.address, "relayed", !s.direct(), "outbound", outbound)
+		s.run(func(c *Conn) { t.serveRequest(s, c, onStream) })
+		t.log.Debug("session ended", "node", s.node, "err", context.Cause(s.ctx))
+	})
+	return nil
+}
+
+// DialPeer opens a stream to a member's PeerListener. If the member is connected, this takes no
+// round trip. Otherwise DialPeer waits until each route has been tried once since the connection
+// was lost, and from then on fails immediately with LinkStatus.Err.
+func (t *Transport) DialPeer(ctx context.Context, node id.Node) (net.Conn, error) {
+	return t.dial(ctx, node, purposePeer, onStream)
+}
+
+// DialBulk is like DialPeer, but makes a separate connection. That takes a few round trips. In
+// return it has a higher throughput and does not delay the streams. If the connection
+// cannot be made, as on a congested mobile network, DialBulk returns a stream.
+func (t *Transport) DialBulk(ctx context.Context, node id.Node) (net.Conn, error) {
+	c, err := t.dial(ctx, node, purposePeer, onBulk)
+	if err == nil || ctx.Err() != nil || errors.Is(err, errBusy) {
+		return c, err
+	}
+	t.log.Debug("using a stream instead of a bulk connection", "err", err)
+	return t.DialPeer(ctx, node)
+}
+
+func (t *Transport) dial(ctx context.Context, node id.Node, p purpose, on carrier) (net.Conn, error) {
+	var c *Conn
+	s, err := t.links.await(ctx, node)
+	if err == nil {
+		c, err = t.open(ctx, s, header{purpose: p}, on)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("dial node %s: %w", node.Short(), err)
+	}
+	return c, nil
+}
+
+// Link describes the connection to a member. It returns the zero value for other nodes.
+func (t *Transport) Link(node id.Node) LinkStatus { return t.links.status(node) }
+
+// Changed returns a channel that is closed when the route or error of any link may have changed.
+func (t *Transport) Changed() <-chan struct{} { return t.links.watch() }
+
+// MembersChanged connects to new members and disconnects from removed ones. Call it after every
+// change to the membership.
+func (t *Transport) MembersChanged() { t.links.dropFormerMembers() }
+
+// NetworkChanged closes the sessions that do not respond within two seconds, and retries all
+// routes immediately. Call it when this machine wakes or its addresses change.
+func (t *Transport) NetworkChanged() { t.links.recheck() }
+
+// Self returns this node's ID.
+func (t *Transport) Self() id.Node { return t.identity.ID() }
+
+// IsMember reports whether node is currently a member.
+func (t *Transport) IsMember(node id.Node) bool { return t.members.IsMember(node) }
+
+// ListenAddr returns the bound TCP address, which may differ from the advertised ones.
+func (t *Transport) ListenAddr() net.Addr { return t.listener.Addr() }
+
+// Raft returns the stream layer for Raft. Its Addr, and the addresses that it dials, are node IDs
+// in hex.
+func (t *Transport) Raft() raft.StreamLayer { return raftLayer{t.raftListener, t} }
+
+// PeerListener returns the listener for peer requests from members. NodeOf identifies the caller.
+func (t *Transport) PeerListener() net.Listener { return t.peerListener }
+
+// JoinListener returns the listener for join requests. Callers have proven that they own their
+// key but need not be members.
+func (t *Transport) JoinListener() net.Listener { return t.joinListener }
+
+// Traffic returns the bytes sent and received on all connections since New, including TLS
+// overhead, failed handshakes and relayed data.
+func (t *Transport) Traffic() (sent, received uint64) { return t.sent.Load(), t.received.Load() }
+
+func (t *Transport) countTraffic(c net.Conn) net.Conn {
+	return &countingConn{Conn: c, sent: &t.sent, received: &t.received}
+}

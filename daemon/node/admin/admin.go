@@ -1,0 +1,186 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+const (
+	// voteTimeout limits how long a command waits for the voter set to change. It covers
+	// several commits and the time a new node needs to count as stable.
+	voteTimeout  = 10 * time.Second
+	pollInterval = 50 * time.Millisecond
+	// minIDPrefix is the length of the shortest ID prefix that selects a node.
+	minIDPrefix = 8
+)
+
+// Options holds the dependencies of a Service.
+type Options struct {
+	Members  *cluster.Members
+	Quorum   *cluster.Quorum
+	Machine  *meta.Machine
+	Raft     *raftnode.Node
+	Peers    *peers.Peers
+	Proposer *propose.Proposer
+	Folders  *folders.Manager
+	// Addresses stores the addresses that the user sets.
+	Addresses *addrbook.Book
+	Keepers   *keeper.Service
+	// Fail stops the node with an error.
+	Fail func(error)
+}
+
+// Service implements the membership commands of the control API.
+type Service struct{ opts Options }
+
+// New returns a Service.
+func New(opts Options) *Service { return &Service{opts} }
+
+// findMember looks up a member by name or ID prefix.
+func (s *Service) findMember(action, name string) (meta.NodeRecord, error) {
+	var found []meta.NodeRecord
+	for _, r := range s.opts.Members.Records() {
+		if r.Name == name {
+			return r, nil
+		}
+		if len(name) >= minIDPrefix && strings.HasPrefix(r.ID.String(), strings.ToLower(name)) {
+			found = append(found, r)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return meta.NodeRecord{}, control.Errorf(control.CodeFailed, "%s: there is no node %q", action, name).WithHint("see `lockstep node ls`")
+	}
+	return meta.NodeRecord{}, control.Errorf(control.CodeUsage, "%s: %q matches the IDs of %d nodes", action, name, len(found)).
+		WithHint("use a longer prefix or the node's name")
+}
+
+// commit commits a membership change and refreshes the member list.
+func (s *Service) commit(ctx context.Context, action string, cmd meta.NodeCmd) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	out, err := s.opts.Proposer.Do(ctx, cmd)
+	switch {
+	case err != nil:
+		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
+	case out.Kind == meta.Refused && out.Reason == meta.ReasonProposedSince:
+		return stillCommittingError(action, s.opts.Members.Name(cmd.Record.ID))
+	case out.Kind == meta.Refused:
+		return control.Errorf(control.CodeFailed, "%s: %s", action, out.Reason).WithHint("see `lockstep node ls`")
+	}
+	return s.opts.Members.Refresh()
+}
+
+// NodeLead transfers leadership from this node to another voter.
+func (s *Service) NodeLead(ctx context.Context, r control.NodeLeadRequest) (control.NodeLeadResult, error) {
+	const action = "transfer leadership"
+	var none control.NodeLeadResult
+	switch leader := s.opts.Raft.Leader(); {
+	case leader.IsZero():
+		return none, s.opts.Quorum.CommitError(action, cluster.ErrNoQuorum, "")
+	case leader != s.opts.Members.Self():
+		return none, control.Errorf(control.CodeFailed, "%s: this node is not the leader", action).
+			WithHint("run this command on the leader, %s", s.opts.Members.Name(leader))
+	}
+	target, err := s.chooseLeader(action, r.To)
+	if err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
+	defer cancel()
+	leads, err := transferLeadership(ctx, s.opts.Raft, target)
+	if err != nil {
+		return none, err
+	}
+	if !leads {
+		return none, control.Errorf(control.CodeFailed, "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout).
+			WithHint("see `lockstep node ls`, and try again")
+	}
+	return control.NodeLeadResult{Leader: s.opts.Members.Name(target), ID: target.String()}, nil
+}
+
+// leadership is the part of raftnode.Node that transferLeadership uses.
+type leadership interface {
+	Leader() id.Node
+	WatchLeader() (ch <-chan struct{}, cancel func())
+	TransferLeadership(ctx context.Context, to id.Node) error
+}
+
+// transferLeadership steps down and reports whether target became leader before ctx was done.
+func transferLeadership(ctx context.Context, r leadership, target id.Node) (leads bool, err error) {
+	changed, stop := r.WatchLeader()
+	defer stop()
+	if err := r.TransferLeadership(ctx, target); err != nil {
+		return false, err
+	}
+	for r.Leader() != target {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// chooseLeader returns the voter named by to or, if that is empty, the online voter that has
+// applied the most log entries.
+func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
+	if to != "" {
+		rec, err := s.findMember(action, to)
+		switch {
+		case err != nil:
+			return target, err
+		case rec.ID == s.opts.Members.Self():
+			return target, control.Errorf(control.CodeFailed, "%s: %s is already the leader", action, rec.Name)
+		case !s.opts.Quorum.IsVoter(rec.ID) || !s.opts.Peers.Online(rec.ID):
+			return target, control.Errorf(control.CodeFailed, "%s: %s is not an online voter", action, rec.Name).WithHint("see `lockstep node ls`")
+		}
+		return rec.ID, nil
+	}
+	for _, v := range s.opts.Quorum.Voters() {
+		if v != s.opts.Members.Self() && s.opts.Peers.Online(v) && (target.IsZero() || s.opts.Quorum.AppliedIndex(v) > s.opts.Quorum.AppliedIndex(target)) {
+			target = v
+		}
+	}
+	if target.IsZero() {
+		return target, control.Errorf(control.CodeFailed, "%s: no other voter is online", action).WithHint("see `lockstep node ls`")
+	}
+	return target, nil
+}
+
+// Recover restarts this node as the only member of a cluster that has lost its quorum.
+func (s *Service) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
+	const action = "recover"
+	res := control.RecoverResult{DryRun: r.DryRun}
+	for _, m := range s.opts.Members.Nodes() {
+		res.Others = append(res.Others, s.opts.Members.Name(m))
+	}
+	slices.Sort(res.Others)
+	switch {
+	case s.opts.Raft.Status().HasQuorum:
+		return res, control.Errorf(control.CodeFailed, "%s: the cluster has a quorum and does not need recovery", action).
+			WithHint("to remove a lost machine, run `lockstep node rm NAME`")
+	case s.opts.Quorum.LogEmpty():
+		return res, control.Errorf(control.CodeFailed, "%s: this node has not received any cluster data yet", action).WithHint("run it on another machine")
+	}
+	if !r.DryRun {
+		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover`"})
+	}
+	return res, nil
+}

@@ -1,0 +1,271 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+
+	// catchUpTimeout limits how long a removal waits for the remaining members to sync.
+	catchUpTimeout = 5 * time.Second
+	// handOverTimeout limits the wait for keepers in a forced removal or a dry run.
+	handOverTimeout = 20 * time.Second
+	// maxRounds is how often a handover is attempted while the member keeps committing.
+	maxRounds = 3
+)
+
+// NodeRemove removes a member. The package comment describes the steps.
+func (s *Service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (control.NodeRemoveResult, error) {
+	const action = "remove node"
+	var none control.NodeRemoveResult
+	if lost, ok, err := s.findLost(r.Name); err != nil || ok {
+		res := control.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
+		if err != nil || r.DryRun {
+			return res, err
+		}
+		return res, s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: lost.ID}})
+	}
+	rec, err := s.findMember(action, r.Name)
+	if err != nil {
+		return none, err
+	}
+	res := control.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.opts.Quorum.IsVoter(rec.ID), DryRun: r.DryRun}
+	if rec.ID == s.opts.Members.Self() {
+		return none, control.Errorf(control.CodeUsage, "%s: %s cannot remove itself", action, rec.Name).
+			WithHint("run this command on another node")
+	}
+	// Catch up first, so that the checks see the member's latest commits.
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil && !r.DryRun {
+		return none, err
+	}
+	if res.Only, err = s.checkFiles(ctx, action, r, rec); err != nil {
+		return none, err
+	}
+	if res.Voter && !s.hasSuccessor(rec.ID) {
+		return none, s.noSuccessorError(action, rec.Name)
+	}
+	if r.DryRun {
+		res.History, err = s.checkHistory(ctx, action, r, rec)
+	} else {
+		err = s.remove(ctx, action, r, rec, &res)
+	}
+	return res, err
+}
+
+// remove hands over a member's history, demotes it and removes it.
+func (s *Service) remove(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord, res *control.NodeRemoveResult) error {
+	setLeaving := func(leaving bool) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cluster.CommitTimeout)
+		defer cancel()
+		return s.opts.Keepers.SetLeaving(ctx, rec.ID, leaving)
+	}
+	// After a failure, the member remains a keeper. It also clears the flag itself when it restarts.
+	defer func() { _ = setLeaving(false) }()
+	if err := setLeaving(true); err != nil {
+		return s.opts.Quorum.CommitError(action, err, "")
+	}
+	if !r.Force { // A refusal should not cost the member its vote.
+		if _, err := s.checkHistory(ctx, action, r, rec); err != nil {
+			return err
+		}
+	}
+	// Demote even a learner, so that it is not promoted.
+	if err := s.demote(ctx, action, rec); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("node/remove"); err != nil {
+		return err
+	}
+	limit, err := s.handOver(ctx, action, r, rec, res)
+	if err == nil {
+		err = failpoint.Hit("node/removing")
+	}
+	if err != nil {
+		return err
+	}
+	res.Voters = s.voterNames()
+	return s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}, Limit: limit})
+}
+
+// handOver runs the checks until the member commits nothing during them, and returns NodeCmd.Limit.
+func (s *Service) handOver(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord, res *control.NodeRemoveResult) (id.Sequence, error) {
+	for range maxRounds {
+		before, err := s.proposals(ctx, rec.ID)
+		if err = cmp.Or(err, failpoint.Hit("node/handover")); err == nil {
+			res.Only, err = s.checkFiles(ctx, action, r, rec)
+		}
+		if err == nil {
+			res.History, err = s.checkHistory(ctx, action, r, rec)
+		}
+		if err != nil || r.Force {
+			return 0, err
+		}
+		if after, err := s.proposals(ctx, rec.ID); err != nil || after == before {
+			return after + 1, err
+		}
+	}
+	return 0, stillCommittingError(action, rec.Name)
+}
+
+// checkFiles returns the folders whose latest files may be only on the member. Finding any is an
+// error, except in a forced removal or a dry run.
+func (s *Service) checkFiles(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
+	names, err := s.unreplicatedFolders(ctx, rec.ID)
+	if err != nil || len(names) == 0 || r.Force || r.DryRun {
+		return names, err
+	}
+	return nil, control.Errorf(control.CodeFailed, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", ")).
+		WithHint("wait until `lockstep status` shows another node in sync, or use --force to remove it anyway; its files are not deleted")
+}
+
+// checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
+func (s *Service) checkHistory(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
+	if r.Force || r.DryRun {
+		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+		defer cancel()
+		risk, err := s.opts.Keepers.HandOver(ctx, rec.ID)
+		return risk.Folders, err
+	}
+	risk, err := s.opts.Keepers.HandOver(ctx, rec.ID)
+	if err != nil || len(risk.Folders) == 0 {
+		return nil, err
+	}
+	cause := cmp.Or(risk.Cause, errors.New("no other online keeper could copy them"))
+	return nil, control.Errorf(control.CodeFailed, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
+		WithHint("try again while %s and the other keepers are online (a keeper needs history=full, or history=auto without only=), "+
+			"or use --force to remove it anyway and lose those versions", rec.Name)
+}
+
+// demote makes a member a learner and returns an error if it is still voting afterwards.
+func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord) error {
+	if err := s.setRole(ctx, action, rec.ID, meta.RoleLearner); err != nil || !s.opts.Quorum.IsVoter(rec.ID) {
+		return err
+	}
+	return control.Errorf(control.CodeTimeout, "%s: the node is still a voter", action).
+		WithHint("try again in a few seconds; `lockstep node ls` shows the voters")
+}
+
+// findLost looks up a member that a recovery dropped, by name or ID prefix.
+func (s *Service) findLost(name string) (meta.NodeRecord, bool, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	all, err := v.LostNodes()
+	for _, r := range all {
+		if r.Name == name || len(name) >= minIDPrefix && strings.HasPrefix(r.ID.String(), strings.ToLower(name)) {
+			return r, true, err
+		}
+	}
+	return meta.NodeRecord{}, false, err
+}
+
+// unreplicatedFolders returns the names of the folders in which node may have data that no
+// remaining online member has on disk. It waits briefly for members that are catching up.
+func (s *Service) unreplicatedFolders(ctx context.Context, node id.Node) (out []string, err error) {
+	need, err := s.latestRevisions(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	for {
+		states := s.remainingStates(ctx, node)
+		catchingUp := true
+		out = nil
+		for f, want := range need {
+			replicas := slices.DeleteFunc(slices.Clone(states), func(st peers.FolderState) bool { return st.Folder != f })
+			if slices.ContainsFunc(replicas, func(st peers.FolderState) bool { return st.HasComplete(want) && !st.Halted }) {
+				continue
+			}
+			out = append(out, s.opts.Folders.Name(f))
+			catchingUp = catchingUp && slices.ContainsFunc(replicas, func(st peers.FolderState) bool { return st.HasComplete(0) && !st.Suspended() })
+		}
+		if len(out) == 0 || !catchingUp {
+			break
+		}
+		if ctxutil.Sleep(ctx, pollInterval) != nil {
+			break
+		}
+	}
+	slices.Sort(out)
+	return out, nil
+}
+
+// latestRevisions returns the highest revision that node may have of each of its folders. That
+// can exceed what its heartbeat says, since it may just have committed. Without a heartbeat, it
+// is assumed to have every folder.
+func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Folder]id.Revision, error) {
+	if s.opts.Peers.Online(node) {
+		s.opts.Quorum.Poll(ctx, []id.Node{node})
+	}
+	h, seen := s.opts.Peers.Last(node)
+	v := s.opts.Machine.View()
+	defer v.Close()
+	all, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[id.Folder]id.Revision)
+	for _, f := range all {
+		i := slices.IndexFunc(h.Folders, func(st peers.FolderState) bool { return st.Folder == f.ID })
+		if f.Removed || seen && i < 0 {
+			continue
+		}
+		head, err := v.Head(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		want := head.Revision
+		if i >= 0 {
+			want = max(want, h.Folders[i].Revision)
+		}
+		if want > 0 {
+			out[f.ID] = want
+		}
+	}
+	return out, nil
+}
+
+// remainingStates returns fresh folder states from this node and all responding members except
+// those in without.
+func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []peers.FolderState {
+	var others []id.Node
+	for _, m := range s.opts.Members.Nodes() {
+		if !slices.Contains(without, m) && m != s.opts.Members.Self() && s.opts.Peers.Online(m) {
+			others = append(others, m)
+		}
+	}
+	out := s.opts.Folders.States()
+	for _, m := range s.opts.Quorum.Poll(ctx, others) {
+		h, _ := s.opts.Peers.Last(m)
+		out = append(out, h.Folders...)
+	}
+	return out
+}
+
+func stillCommittingError(action, name string) error {
+	return control.Errorf(control.CodeFailed, "%s: %s is still committing changes that no other node has stored", action, name).
+		WithHint("run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
+}
+
+// proposals returns the number of a member's folder proposals that the cluster has committed.
+func (s *Service) proposals(ctx context.Context, node id.Node) (id.Sequence, error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return 0, err
+	}
+	v := s.opts.Machine.View()
+	n, err := v.Proposals(node)
+	return n, errors.Join(err, v.Close())
+}

@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// NodeSet implements control.Service.
+func (s *Service) NodeSet(ctx context.Context, r control.NodeSetRequest) (none control.NodeSetResult, _ error) {
+	rec, err := s.findMember("configure node", r.Name)
+	if err != nil {
+		return none, err
+	}
+	role := rec.Role
+	if r.Vote != "" {
+		roles := []meta.Role{meta.RoleVoter, meta.RoleAuto, meta.RoleLearner}
+		i := slices.IndexFunc(roles, func(role meta.Role) bool { return role.Vote() == r.Vote })
+		if i < 0 {
+			return none, control.Errorf(control.CodeUsage, "invalid vote %q: use always, auto or never", r.Vote)
+		}
+		role = roles[i]
+	}
+	// Set the addresses first, because they may restore the quorum that the vote needs.
+	if r.Addresses != nil {
+		if err := cluster.SetAddresses(s.opts.Addresses, rec.ID, *r.Addresses); err != nil {
+			return none, err
+		}
+	}
+	if r.Vote != "" {
+		if err := s.setVote(ctx, rec, role); err != nil {
+			return none, err
+		}
+	}
+	res := control.NodeSetResult{
+		Name: rec.Name, ID: rec.ID.String(), Role: "learner", Vote: role.Vote(),
+		Addresses: s.opts.Addresses.Get(rec.ID, addrbook.Manual), Voters: s.voterNames(),
+	}
+	if slices.Contains(res.Voters, rec.Name) {
+		res.Role = "voter"
+	}
+	return res, nil
+}
+
+func (s *Service) setVote(ctx context.Context, rec meta.NodeRecord, role meta.Role) error {
+	action := "set vote=" + role.Vote()
+	wait, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if err := s.opts.Quorum.WaitLeader(wait); err != nil {
+		return s.opts.Quorum.CommitError(action, err, "")
+	}
+	if role == meta.RoleLearner && s.opts.Quorum.IsVoter(rec.ID) && !s.hasSuccessor(rec.ID) {
+		return s.noSuccessorError(action, rec.Name)
+	}
+	return s.setRole(ctx, action, rec.ID, role)
+}
+
+// setRole commits a member's role and waits up to voteTimeout for the leader to act on it.
+func (s *Service) setRole(ctx context.Context, action string, node id.Node, role meta.Role) error {
+	if err := s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeSetRole, Record: meta.NodeRecord{ID: node, Role: role}}); err != nil {
+		return err
+	}
+	wait, cancel := context.WithTimeout(ctx, voteTimeout)
+	defer cancel()
+	for s.changePending(node, role) {
+		if ctxutil.Sleep(wait, pollInterval) != nil {
+			break
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// changePending reports whether the voters are expected to change soon, given node's new role.
+func (s *Service) changePending(node id.Node, role meta.Role) bool {
+	voters := s.opts.Quorum.Voters()
+	if len(voters)%2 == 0 {
+		return true
+	}
+	if slices.Contains(voters, node) {
+		return role == meta.RoleLearner
+	}
+	if role == meta.RoleLearner || !s.opts.Peers.Online(node) {
+		return false
+	}
+	candidates := 0
+	for _, r := range s.opts.Members.Records() {
+		if role == meta.RoleVoter && r.Role != meta.RoleVoter && slices.Contains(voters, r.ID) {
+			return true // node outranks this voter
+		}
+		if s.canVote(r) {
+			candidates++
+		}
+	}
+	return len(voters) == 1 && candidates >= 3
+}
+
+func (s *Service) canVote(r meta.NodeRecord) bool {
+	return r.Role != meta.RoleLearner && s.opts.Peers.Online(r.ID)
+}
+
+// hasSuccessor reports whether another online member could vote instead of node.
+func (s *Service) hasSuccessor(node id.Node) bool {
+	return slices.ContainsFunc(s.opts.Members.Records(), func(r meta.NodeRecord) bool { return r.ID != node && s.canVote(r) })
+}
+
+func (s *Service) noSuccessorError(action, name string) error {
+	return control.Errorf(control.CodeFailed, "%s: no online node can replace %s as a voter", action, name).
+		WithHint("start another node, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`")
+}
+
+// voterNames returns the sorted names of the voters.
+func (s *Service) voterNames() (names []string) {
+	for _, v := range s.opts.Quorum.Voters() {
+		names = append(names, s.opts.Members.Name(v))
+	}
+	slices.Sort(names)
+	return names
+}

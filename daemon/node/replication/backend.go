@@ -1,0 +1,145 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// Backend answers requests from peers.
+//
+// Several of its dependencies need peers.Peers, which in turn needs a Backend.
+// It can therefore be allocated empty, but all fields must be set before the
+// first heartbeat or request and must not change afterwards.
+type Backend struct {
+	Self     id.Node
+	Machine  *meta.Machine
+	Raft     *raftnode.Node
+	Uptime   *cluster.UptimeMeter
+	Chunks   *chunks.Store
+	Share    *fetch.Share
+	Folders  *folders.Manager
+	Detector *recovery.Detector
+	Remotes  *remote.Service
+
+	// Requests about keepers, leases and members go to the components that own that state.
+	peers.Keeper
+	peers.HistoryReader
+	peers.MemberLister
+}
+
+var (
+	_ peers.Backend = (*Backend)(nil)
+	_ peers.Holder  = (*Backend)(nil)
+)
+
+// Objects returns a reader for stored objects and for chunks of files that are still being
+// pulled.
+func (b *Backend) Objects() peers.Objects {
+	return &objects{share: b.Share, stored: b.Chunks.Reader(), shared: b.Share.Reader()}
+}
+
+// Head returns the latest known revision of a folder, or 0.
+func (b *Backend) Head(f id.Folder) id.Revision {
+	v := b.Machine.View()
+	defer v.Close()
+	c, err := v.Head(f)
+	if err != nil {
+		return 0
+	}
+	return c.Revision
+}
+
+// Propose commits a proposal forwarded by its author. It also returns the leader's ID, so that
+// the author can retry there if this node is not the leader.
+func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error) {
+	if env.Node != from {
+		return meta.Outcome{}, id.Node{}, fmt.Errorf("proposal by %s was sent by %s", env.Node.Short(), from.Short())
+	}
+	out, err := b.Raft.Propose(ctx, env, body)
+	var notLeader *raftnode.NotLeaderError
+	if errors.As(err, &notLeader) {
+		return out, notLeader.Leader, fmt.Errorf("%w: %w", peers.ErrNotLeader, err)
+	}
+	return out, b.Self, err
+}
+
+// Heartbeat processes a peer's heartbeat and returns the reply.
+func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
+	b.Detector.Observe(from, h)
+	b.Remotes.ObserveSupersession(h.Supersession)
+	out := b.State(from)
+	out.Lineage = b.Detector.Reply(from, h.Lineage)
+	return out
+}
+
+// State returns the heartbeat to send to a peer.
+func (b *Backend) State(to id.Node) peers.Heartbeat {
+	return peers.Heartbeat{
+		Node:         b.Self,
+		AppliedIndex: b.Machine.AppliedIndex(),
+		Uptime:       b.Uptime.Percent(),
+		Version:      version.Version,
+		Level:        meta.FeatureLevel,
+		Raft:         b.Raft.View(),
+		Folders:      b.Folders.States(),
+		Remotes:      b.Remotes.States(),
+		Supersession: b.Remotes.Supersession(),
+		Lineage:      b.Detector.Report(to),
+	}
+}
+
+// ReadRemotes implements peers.RemoteReader.
+func (b *Backend) ReadRemotes(ctx context.Context, want []peers.Want, got func(int, []byte) error) ([]int, error) {
+	return b.Remotes.ReadRemotes(ctx, want, got)
+}
+
+// Holds implements peers.Holder.
+func (b *Backend) Holds(want []peers.Want) []bool {
+	out := make([]bool, len(want))
+	for i, w := range want {
+		out[i] = b.Chunks.HasKind(w.Kind, []id.Digest{w.ID})[0] || b.Chunks.Detached(w.Kind, w.ID) || b.Remotes.Holds(w)
+	}
+	return out
+}
+
+// objects reads the objects for one response.
+type objects struct {
+	share  *fetch.Share
+	stored *chunks.Reader
+	shared *fetch.ShareReader
+	buf    []byte
+}
+
+// Object returns a chunk or manifest node without recompressing it. The data is valid until the
+// next call.
+func (o *objects) Object(ctx context.Context, k chunks.Kind, d id.Digest) (data []byte, zstd bool, err error) {
+	if k == chunks.Chunk {
+		data, err = o.shared.Get(ctx, d, o.buf)
+	}
+	if k != chunks.Chunk || err != nil {
+		data, zstd, err = o.stored.Raw(ctx, d, k, o.buf)
+	}
+	if cap(data) > cap(o.buf) {
+		o.buf = data[:0]
+	}
+	if k == chunks.Chunk && errors.Is(err, chunks.ErrMissing) && o.share.Expects(d) {
+		err = fmt.Errorf("%w: %w", peers.ErrSoon, err)
+	}
+	return data, zstd, err
+}
+
+// Close implements peers.Objects.
+func (o *objects) Close() error { return errors.Join(o.stored.Close(), o.shared.Close()) }

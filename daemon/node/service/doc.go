@@ -1,0 +1,3 @@
+// Package api composes a node's components into the control API. Package control
+// defines the requests and serves them on the control socket.
+package api

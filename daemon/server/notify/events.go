@@ -1,0 +1,145 @@
+package notify
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+// errorDelay is how long an error must last before it is reported. Many clear on the next retry.
+const errorDelay = 10 * time.Second
+
+type kind string
+
+const (
+	kindConflict kind = "conflict"
+	kindHeld     kind = "held"
+	kindError    kind = "error"
+)
+
+// event is one conflict, held mass deletion or error. Its JSON form is documented for users.
+type event struct {
+	Message  string            `json:"message"`
+	Folder   string            `json:"folder,omitempty"`
+	Path     string            `json:"path,omitempty"`
+	PathB64  string            `json:"path_b64,omitempty"`
+	Cause    *reason.Reason    `json:"cause,omitempty"`
+	Conflict *control.Conflict `json:"conflict,omitempty"`
+}
+
+func exitEvent(err error) event {
+	return event{Message: "the daemon has stopped: " + err.Error(), Cause: &reason.Reason{Code: reason.Other, Detail: err.Error()}}
+}
+
+// conflictMark separates the conflicts of a folder that were reported from newer ones. Numbers
+// alone are not enough, because they are reused after a cluster recovers with a shorter history.
+type conflictMark struct {
+	Number uint64    `json:"number"`
+	Time   time.Time `json:"time"`
+}
+
+// advance returns an event for each open conflict after m, and the mark that covers them.
+func (m conflictMark) advance(open []control.Conflict) (events []event, next conflictMark) {
+	next.Time = m.Time
+	for _, c := range open {
+		number, _ := strconv.ParseUint(strings.TrimPrefix(c.ID, c.Folder+"#"), 10, 64)
+		next.Number = max(next.Number, number)
+		if c.Time.After(next.Time) {
+			next.Time = c.Time
+		}
+		if number > m.Number || c.Time.After(m.Time) {
+			events = append(events, event{
+				Message: fmt.Sprintf("%s: %q has a conflict", c.Folder, c.Path),
+				Folder:  c.Folder, Path: c.Path, PathB64: c.PathB64, Conflict: &c,
+			})
+		}
+	}
+	if len(events) == 0 { // the list may be outdated while the log is replayed
+		return nil, m
+	}
+	return events, next
+}
+
+// conditions returns the held deletions and errors of this node. Other nodes report their own.
+// A lost quorum is not an error, because it is routine on a laptop.
+func conditions(st control.Status) (out []event) {
+	for _, p := range st.Problems {
+		switch p.Code {
+		case reason.Halted, reason.NodeRemoved, reason.ClusterSuperseded, reason.Corruption, reason.FolderPendingFailed:
+			out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: p})
+		case reason.FolderProblem:
+			if c := p.Cause; !st.Cluster.Halted && (c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles)) {
+				out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: c})
+			}
+		}
+	}
+	for _, r := range st.NoticeReasons {
+		if r.Is(reason.DiskError) || r.Is(reason.SnapshotFailed) || r.Is(reason.SnapshotDiskFull) || r.Is(reason.HistoryDiskFull) {
+			out = append(out, event{Message: render.Text(r), Cause: r})
+		}
+	}
+	for _, f := range st.Folders {
+		for _, b := range f.Blocked {
+			if b.Cause != nil && !b.Cause.Is(reason.NeverSynced) {
+				out = append(out, event{
+					Message: fmt.Sprintf("%s: cannot sync %q: %s", f.Name, b.Path, b.Reason),
+					Folder:  f.Name, Path: b.Path, PathB64: b.PathB64, Cause: b.Cause,
+				})
+			}
+		}
+	}
+	return out
+}
+
+// tracker reports each condition once for as long as it lasts. The zero value is ready to use.
+type tracker struct {
+	active map[conditionKey]conditionState
+}
+
+// conditionKey omits the path, so that a full disk is not reported again for every file.
+type conditionKey struct {
+	folder string
+	code   reason.Code
+}
+
+type conditionState struct {
+	since    time.Time
+	reported bool
+}
+
+// update returns the conditions in st that are now due to be reported.
+func (t *tracker) update(st control.Status, now time.Time) map[kind][]event {
+	due, active := make(map[kind][]event), make(map[conditionKey]conditionState)
+	for _, e := range conditions(st) {
+		key := conditionKey{e.Folder, e.Cause.Code}
+		state, ok := t.active[key]
+		if !ok {
+			state.since = now
+		}
+		k, delay := kindError, errorDelay
+		if key.code == reason.DeletionsHeld {
+			k, delay = kindHeld, 0
+		}
+		if !state.reported && now.Sub(state.since) >= delay {
+			due[k], state.reported = append(due[k], e), true
+		}
+		active[key] = state
+	}
+	t.active = active
+	return due
+}
+
+// waiting reports whether a condition will become due even if the status does not change.
+func (t *tracker) waiting() bool {
+	for _, state := range t.active {
+		if !state.reported {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,153 @@
+// Package notify runs the user's notify_command when a node needs attention.
+//
+// The notifier is a client of the control API, so it cannot block syncing. It compares successive
+// states instead of queueing events. Whatever happens while the command runs, or during the pause
+// that follows, is therefore combined into one notification of each kind.
+package notify
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+)
+
+const (
+	// checkInterval is the minimum time between status requests.
+	checkInterval = time.Second
+	// quietPeriod replaces checkInterval after a notification.
+	quietPeriod = 10 * time.Second
+	// exitTimeout limits how long the command can delay the exit of a daemon that has failed.
+	exitTimeout = 5 * time.Second
+)
+
+// Notifier watches one node. It is not safe for concurrent use.
+type Notifier struct {
+	home    home.Dir
+	node    *control.Client
+	command command
+	log     *slog.Logger
+
+	saved      savedState
+	conditions tracker
+	listed     map[string]folderVersion // by folder ID; the state in which its conflicts were last listed
+}
+
+// savedState is the content of notified.json.
+type savedState struct {
+	Conflicts map[string]conflictMark `json:"conflicts"` // by folder ID
+	// ExitError is the last fatal error reported. It prevents a restart loop from repeating it.
+	ExitError string `json:"exit_error,omitempty"`
+}
+
+type folderVersion struct {
+	historyHash string
+	conflicts   int
+}
+
+// New returns a Notifier for the node in h. args holds a program and its arguments, and must not
+// be empty. Each run is killed after timeout.
+func New(h home.Dir, args []string, timeout time.Duration, log *slog.Logger) *Notifier {
+	n := &Notifier{
+		home: h, node: control.NewClient(string(h)), command: command{args: args, timeout: timeout, home: string(h)},
+		log: log, listed: make(map[string]folderVersion),
+	}
+	if err := home.ReadJSON(h.NotifiedFile(), &n.saved); err != nil {
+		log.Warn("open conflicts will be reported again", "error", err)
+	}
+	if n.saved.Conflicts == nil {
+		n.saved.Conflicts = make(map[string]conflictMark)
+	}
+	return n
+}
+
+// Run sends notifications until ctx is done. It logs failures.
+func (n *Notifier) Run(ctx context.Context) {
+	var after uint64
+	for pause := checkInterval; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		st, err := n.node.Status(ctx, control.StatusRequest{After: after})
+		pause, after = checkInterval, 0
+		if err != nil { // the node is starting or restarting
+			n.log.Debug("cannot read the status for notifications", "error", err)
+			continue
+		}
+		if n.check(ctx, st) {
+			pause = quietPeriod
+		}
+		if !n.conditions.waiting() {
+			after = st.Change
+		}
+	}
+}
+
+// ReportExit reports the error that stops the daemon. Call it after Run has returned.
+func (n *Notifier) ReportExit(ctx context.Context, err error) {
+	if n.saved.ExitError == err.Error() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, exitTimeout)
+	defer cancel()
+	n.send(ctx, kindError, []event{exitEvent(err)})
+	n.saved.ExitError = err.Error()
+	n.save()
+}
+
+// check sends notifications for what is new in st, and reports whether there were any.
+func (n *Notifier) check(ctx context.Context, st control.Status) bool {
+	due := n.conditions.update(st, time.Now())
+	conflicts := n.newConflicts(ctx, st)
+	n.send(ctx, kindConflict, conflicts)
+	// If a shutdown interrupted the command, the conflicts are reported after the next start.
+	if ctx.Err() == nil && (len(conflicts) > 0 || n.saved.ExitError != "") {
+		n.saved.ExitError = ""
+		n.save()
+	}
+	n.send(ctx, kindHeld, due[kindHeld])
+	n.send(ctx, kindError, due[kindError])
+	return len(conflicts) > 0 || len(due) > 0
+}
+
+// newConflicts returns the unreported open conflicts in the folders that this node syncs.
+func (n *Notifier) newConflicts(ctx context.Context, st control.Status) (out []event) {
+	for _, f := range st.Folders {
+		version := folderVersion{f.HistoryHash, f.ConflictsOpen}
+		if f.ConflictsOpen == 0 || n.listed[f.ID] == version {
+			continue
+		}
+		var open []control.Conflict
+		err := n.node.Conflicts(ctx, control.ConflictsRequest{Folder: f.Name}, func(c control.Conflict) error {
+			open = append(open, c)
+			return nil
+		})
+		if err != nil { // the next check tries again
+			n.log.Debug("cannot list conflicts for notifications", "folder", f.Name, "error", err)
+			continue
+		}
+		events, mark := n.saved.Conflicts[f.ID].advance(open)
+		n.saved.Conflicts[f.ID], n.listed[f.ID] = mark, version
+		out = append(out, events...)
+	}
+	return out
+}
+
+func (n *Notifier) send(ctx context.Context, k kind, events []event) {
+	if len(events) == 0 || ctx.Err() != nil {
+		return
+	}
+	if err := n.command.run(ctx, newNotification(k, events)); err != nil {
+		n.log.Warn("notify_command failed", "event", k, "error", err)
+	}
+}
+
+func (n *Notifier) save() {
+	if err := home.WriteJSON(n.home.NotifiedFile(), n.saved); err != nil {
+		n.log.Warn("notifications may be repeated after a restart", "error", err)
+	}
+}

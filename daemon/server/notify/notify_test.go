@@ -1,0 +1,102 @@
+package notify
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+func TestConflictsAreReportedOnce(t *testing.T) {
+	at := func(number string, second int64) control.Conflict {
+		return control.Conflict{ID: "docs#" + number, Folder: "docs", Time: time.Unix(second, 0)}
+	}
+	var mark conflictMark
+	for _, step := range []struct {
+		name string
+		open []control.Conflict
+		want int
+	}{
+		{"new", []control.Conflict{at("2", 20), at("1", 10)}, 2},
+		{"replaying the log", []control.Conflict{at("1", 10)}, 0},
+		{"replayed", []control.Conflict{at("2", 20), at("1", 10)}, 0},
+		{"clock set back", []control.Conflict{at("3", 5), at("2", 20)}, 1},
+		{"unchanged", []control.Conflict{at("3", 5), at("2", 20)}, 0},
+		{"number reused", []control.Conflict{at("2", 30)}, 1},
+	} {
+		var got []event
+		if got, mark = mark.advance(step.open); len(got) != step.want {
+			t.Errorf("%s: got %d events, want %d", step.name, len(got), step.want)
+		}
+	}
+}
+
+func TestErrorsAreReportedOncePerCause(t *testing.T) {
+	var tr tracker
+	now := time.Now()
+	for _, step := range []struct {
+		name    string
+		blocked []reason.Code
+		want    int
+	}{
+		{"brief error", []reason.Code{reason.Other, reason.NeverSynced}, 0},
+		{"special file", []reason.Code{reason.NeverSynced}, 0},
+		{"new error", []reason.Code{reason.Other}, 0},
+		{"lasting error", []reason.Code{reason.Other, reason.Other}, 2},
+		{"another cause", []reason.Code{reason.Other, reason.DiskFull}, 0},
+		{"it lasts", []reason.Code{reason.Other, reason.DiskFull}, 1},
+		{"cleared", nil, 0},
+		{"returned", []reason.Code{reason.Other}, 0},
+		{"it lasts again", []reason.Code{reason.Other}, 1},
+	} {
+		f := control.FolderStatus{Name: "docs", State: control.StatePaused}
+		for _, code := range step.blocked {
+			f.Blocked = append(f.Blocked, control.BlockedPath{Cause: reason.New(code)})
+		}
+		st := control.Status{Folders: []control.FolderStatus{f}} // neither the pause nor the lost quorum is an error
+		st.Problems, now = control.Problems(st, now), now.Add(errorDelay)
+		if got := tr.update(st, now)[kindError]; len(got) != step.want {
+			t.Errorf("%s: got %+v, want %d events", step.name, got, step.want)
+		}
+	}
+}
+
+func shell(t *testing.T, script string, timeout time.Duration) command {
+	t.Helper()
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("sh is not installed")
+	}
+	return command{args: []string{"sh", "-c", script}, timeout: timeout, home: t.TempDir()}
+}
+
+func TestHostileNamesAreData(t *testing.T) {
+	const name = "\"'; $(touch x) `touch y`\ntouch z"
+	c := shell(t, `printf '%s|' "$LOCKSTEP_EVENT" "$LOCKSTEP_COUNT" "$LOCKSTEP_FOLDER" "$LOCKSTEP_PATH" "$LOCKSTEP_MESSAGE" >out`, time.Minute)
+	if err := c.run(t.Context(), newNotification(kindConflict, []event{{Folder: "docs", Path: name, Message: "a\x00b\nc"}, {}})); err != nil {
+		t.Fatal(err)
+	}
+	got, _ := os.ReadFile(filepath.Join(c.home, "out"))
+	if want := "conflict|2|docs|" + name + "|a b c (and 1 more)|"; string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if files, _ := os.ReadDir(c.home); len(files) != 1 {
+		t.Errorf("the name was executed and created files: %v", files)
+	}
+}
+
+func TestCommandFailures(t *testing.T) {
+	for want, c := range map[string]command{
+		"exit status 3: no display": shell(t, "echo no display >&2; exit 3", time.Minute),
+		"notify_timeout":            shell(t, "trap '' TERM; sleep 600", 100*time.Millisecond),
+		"not found":                 {args: []string{"lockstep-no-such-program"}, timeout: time.Minute},
+	} {
+		if err := c.run(t.Context(), newNotification(kindError, []event{{}})); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", c.args, err, want)
+		}
+	}
+}

@@ -1,0 +1,193 @@
+// Package webui serves the web interface and its HTTP API, as a client of control.Service.
+//
+// The static files contain no data and are public. Everything else needs the bearer token, or a
+// short-lived login code or content link that was obtained with it. There are no cookies, because
+// browsers send them to every port of a host. Synced content is never served with a type that a
+// browser would execute.
+package webui
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"embed"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+const (
+	// clientTimeout limits slow requests and idle connections.
+	clientTimeout = 30 * time.Second
+	// maxConnections keeps clients from using up the file descriptors that syncing needs.
+	maxConnections = 128
+
+	pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
+		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+	apiPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox"
+)
+
+//go:embed static
+var static embed.FS
+
+// staticTypes replaces the system's MIME database, which is often wrong about scripts on Windows.
+var staticTypes = map[string]string{
+	".html": "text/html; charset=utf-8",
+	".css":  "text/css; charset=utf-8",
+	".js":   "text/javascript; charset=utf-8",
+	".mjs":  "text/javascript; charset=utf-8",
+	".svg":  "image/svg+xml",
+	".png":  "image/png",
+}
+
+// Options configures a Server.
+type Options struct {
+	// Listen is HOST:PORT. If it is empty, the server uses DefaultPort on the loopback interface,
+	// or a free port if DefaultPort is zero or taken.
+	Listen      string
+	DefaultPort uint16
+	// PublicURL is the address under which a reverse proxy publishes the UI, if any. It ends in a
+	// slash, and has a lower-case host and no default port.
+	PublicURL string
+	// TokenFile stores the token. The first Login creates it.
+	TokenFile string
+	Node      control.Service
+	Log       *slog.Logger
+}
+
+// Server serves the web UI. It is safe for concurrent use.
+type Server struct {
+	listener net.Listener
+	addr     *net.TCPAddr
+	public   *url.URL // has no Host unless there is a proxy
+	auth     *authenticator
+	node     control.Service
+	log      *slog.Logger
+}
+
+// Listen opens the server's port. The caller must then call Run, which closes it.
+func Listen(o Options) (*Server, error) {
+	public, err := url.Parse(o.PublicURL)
+	if err != nil {
+		return nil, fmt.Errorf("serve the web UI: %w", err)
+	}
+	l, err := net.Listen("tcp", cmp.Or(o.Listen, "127.0.0.1:"+strconv.Itoa(int(o.DefaultPort))))
+	if err != nil && o.Listen == "" {
+		o.Log.Info("the web UI's default port is unavailable; using another", "error", err)
+		l, err = net.Listen("tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("serve the web UI: %w", err)
+	}
+	addr := l.Addr().(*net.TCPAddr)
+	o.Log.Debug("serving the web UI", "address", addr.String())
+	if !addr.IP.IsLoopback() {
+		o.Log.Warn("ui_listen is not a loopback address, and the web UI is not encrypted; use an SSH tunnel or an HTTPS proxy")
+	}
+	return &Server{listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile}, node: o.Node, log: o.Log}, nil
+}
+
+// Run serves requests until ctx is done. It returns an error only if the listener fails.
+func (s *Server) Run(ctx context.Context) error {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/", serveStatic)
+	registerAPI(mux, s.node, s.auth)
+	server := &http.Server{
+		Handler: s.protect(mux), ReadTimeout: clientTimeout, MaxHeaderBytes: 64 << 10,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),
+	}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	if err := server.Serve(netutil.LimitListener(s.listener, maxConnections)); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve the web UI: %w", err)
+	}
+	return nil
+}
+
+// Login is a control.UILoginFunc. It fails if the token file cannot be written.
+func (s *Server) Login(_ context.Context, r control.UILoginRequest) (control.UILogin, error) {
+	token, code, err := s.auth.issue(r.ResetToken)
+	if err != nil {
+		return control.UILogin{}, err
+	}
+	addr := *s.addr
+	if addr.IP.IsUnspecified() {
+		addr.IP = net.IPv4(127, 0, 0, 1)
+	}
+	base := cmp.Or(s.public.String(), "http://"+addr.String()+"/")
+	return control.UILogin{URL: base + "#token=" + token, OneTimeURL: base + "#code=" + code, Address: addr.String(), Token: token}, nil
+}
+
+// protect sets the security headers and rejects requests that other websites cause.
+func (s *Server) protect(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", apiPolicy)
+		h.Set("Cache-Control", "no-store")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("X-Frame-Options", "DENY")
+		const hint = "use the address from `lockstep ui`; behind a reverse proxy, set ui_url in config.toml"
+		switch {
+		case !s.allowsHost(r.Host):
+			newError(http.StatusForbidden, "this host name is not allowed", hint).write(w)
+		case !s.allowsOrigin(r):
+			newError(http.StatusForbidden, "requests from other origins are not allowed", hint).write(w)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// allowsHost prevents DNS rebinding, which needs a name that the attacker controls. It ignores the
+// port, which a tunnel may change.
+func (s *Server) allowsHost(hostPort string) bool {
+	host := strings.ToLower((&url.URL{Host: hostPort}).Hostname())
+	if host == "localhost" || host != "" && host == s.public.Hostname() {
+		return true
+	}
+	ip := net.ParseIP(host)
+	return ip != nil && (ip.IsLoopback() || !s.addr.IP.IsLoopback())
+}
+
+// allowsOrigin lets other origins, including other ports of this host, do nothing but link to the
+// page. Unlike http.CrossOriginProtection, it also covers GET requests.
+func (s *Server) allowsOrigin(r *http.Request) bool {
+	origin := r.Header.Get("Origin")
+	direct := r.Host != s.public.Host && origin == "http://"+r.Host
+	proxied := s.public.Host != "" && origin == s.public.Scheme+"://"+s.public.Host
+	if origin != "" && !direct && !proxied {
+		return false
+	}
+	site := r.Header.Get("Sec-Fetch-Site")
+	return site == "" || site == "none" || site == "same-origin" || r.URL.Path == "/"
+}
+
+func serveStatic(w http.ResponseWriter, r *http.Request) {
+	name := cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")
+	data, err := static.ReadFile("static/" + name)
+	if err != nil || r.Method != http.MethodGet && r.Method != http.MethodHead {
+		newError(http.StatusNotFound, "no such page or operation", "API calls use POST; see "+apiPrefix+"openapi.json").write(w)
+		return
+	}
+	h := w.Header()
+	h.Set("Content-Type", cmp.Or(staticTypes[path.Ext(name)], "text/plain; charset=utf-8"))
+	h.Set("Content-Security-Policy", pagePolicy)
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cache-Control", "no-cache")
+	h.Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256(data)))
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(data))
+}

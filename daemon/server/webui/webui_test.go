@@ -1,0 +1,160 @@
+package webui
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+var update = flag.Bool("update", false, "rewrite docs/openapi.yaml")
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOpenAPIIsCurrent(t *testing.T) {
+	const file = "../../../docs/openapi.yaml"
+	want, err := registerAPI(http.NewServeMux(), control.NewClient(""), nil).YAML()
+	must(t, err)
+	if *update {
+		must(t, os.WriteFile(file, want, 0o644))
+	}
+	if got, _ := os.ReadFile(file); !bytes.Equal(got, want) {
+		t.Errorf("%s is out of date; run: go test ./daemon/server/webui -run OpenAPI -update", file)
+	}
+}
+
+func TestCodesAndLinksExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &authenticator{file: filepath.Join(t.TempDir(), "token")}
+		_, code, err := a.issue(false)
+		must(t, err)
+		ticket := a.sign([]byte("data"))
+		time.Sleep(codeLifetime + time.Second)
+		if a.redeem(code) != "" {
+			t.Error("an expired code was accepted")
+		}
+		if data, ok := a.verify(ticket); !ok || string(data) != "data" {
+			t.Errorf("verify = %q, %v", data, ok)
+		}
+		time.Sleep(linkLifetime - codeLifetime)
+		if _, ok := a.verify(ticket); ok {
+			t.Error("an expired link was accepted")
+		}
+	})
+}
+
+func TestTruncatedTokenGrantsNothing(t *testing.T) {
+	for _, token := range []string{"", "A"} {
+		a := &authenticator{file: filepath.Join(t.TempDir(), "token")}
+		must(t, os.WriteFile(a.file, []byte(token), 0o600))
+		if _, ok := a.verify(a.sign(nil)); ok || a.allows("Bearer "+token) {
+			t.Errorf("the token %q gave access", token)
+		}
+	}
+}
+
+func FuzzContentTicket(f *testing.F) {
+	h := handlers{auth: &authenticator{file: filepath.Join(f.TempDir(), "token")}}
+	if _, _, err := h.auth.issue(false); err != nil {
+		f.Fatal(err)
+	}
+	f.Add(mac("", "99999999999.e30") + ".99999999999.e30")
+	f.Add(`{"version":{"target":{"rel":{"b64":"/w=="}}}}`)
+	f.Fuzz(func(t *testing.T, input string) {
+		if _, err := h.content(t.Context(), &contentRequest{input}); err == nil {
+			t.Error("a forged ticket was accepted")
+		}
+		_, _ = h.content(t.Context(), &contentRequest{h.auth.sign([]byte(input))}) // must not panic
+	})
+}
+
+func TestHostsOfPublicListener(t *testing.T) {
+	s := &Server{addr: &net.TCPAddr{IP: net.IPv4zero}, public: &url.URL{}}
+	for host, want := range map[string]bool{"192.0.2.1:7418": true, "[2001:db8::1]": true, "evil.example": false, "": false} {
+		if s.allowsHost(host) != want {
+			t.Errorf("allowsHost(%q) = %v", host, !want)
+		}
+	}
+}
+
+func TestStaticFilesAreRevalidated(t *testing.T) {
+	must(t, fs.WalkDir(static, "static", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		r := httptest.NewRequest("GET", strings.TrimPrefix(name, "static"), nil)
+		first, second := httptest.NewRecorder(), httptest.NewRecorder()
+		serveStatic(first, r)
+		h := first.Header()
+		r.Header.Set("If-None-Match", h.Get("ETag"))
+		serveStatic(second, r)
+		if first.Code != 200 || second.Code != 304 || h.Get("Cache-Control") != "no-cache" ||
+			path.Ext(name) == ".js" && !strings.HasPrefix(h.Get("Content-Type"), "text/javascript") {
+			t.Errorf("%s: got %d and then %d, with %v", name, first.Code, second.Code, h)
+		}
+		return nil
+	}))
+}
+
+// Each line number points at its text, and the lines that are not marked as changed are the same.
+func TestDiffDescribesBothSides(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var before, after []string
+		for i, op := range rapid.SliceOfN(rapid.IntRange(0, 12), 40, 80).Draw(t, "ops") {
+			if op != 7 {
+				before = append(before, fmt.Sprintln(i%9))
+			}
+			if op != 8 {
+				after = append(after, fmt.Sprintln(i%9))
+			}
+		}
+		c, err := diff(strings.Join(before, ""), strings.Join(after, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range slices.Backward(c.Lines) {
+			if l.Old > 0 && before[l.Old-1] != l.Text+"\n" || l.New > 0 && after[l.New-1] != l.Text+"\n" {
+				t.Fatalf("wrong line number: %+v", l)
+			}
+			switch l.Op {
+			case "delete":
+				before = slices.Delete(before, l.Old-1, l.Old)
+			case "insert":
+				after = slices.Delete(after, l.New-1, l.New)
+			}
+		}
+		if !slices.Equal(before, after) {
+			t.Fatalf("changes are missing from %+v", c.Lines)
+		}
+	})
+}
+
+func TestDiffLimit(t *testing.T) {
+	for _, n := range []int{0, maxCompareLines, maxCompareLines + 1} {
+		c, err := diff("", strings.Repeat("x\n", n))
+		if err != nil || len(c.Lines) != min(n, maxCompareLines) || c.More != (n > maxCompareLines) {
+			t.Errorf("%d lines: got %d, more = %v, error %v", n, len(c.Lines), c.More, err)
+		}
+	}
+}

@@ -1,0 +1,183 @@
+package doctor
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// healthyFacts describes a three-node cluster with no problems.
+func healthyFacts() Facts {
+	disk := Disk{Known: true, Free: 100 << 30, Type: "ext4"}
+	member := func(name, ip string) Member {
+		return Member{Name: name, Addresses: []string{ip + ":7417"}, Version: "1", Answered: true, LastSeen: time.Now(),
+			Connection: control.Connection{Route: control.RouteDirect, RTTS: 0.0012},
+			ClockKnown: true, Ahead: 20 * time.Millisecond, Within: 10 * time.Millisecond}
+	}
+	return Facts{
+		OS: "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
+		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
+			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true},
+		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
+			Files: &Files{Soft: 4096, Hard: 4096, Open: 60}},
+		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &vfs.Capabilities{Reflinks: true}}},
+		Members: []Member{member("b", "192.0.2.2"), member("c", "192.0.2.3")},
+		Remotes: []control.Remote{{Name: "s3", Writer: "b", State: control.RemoteCurrent}},
+	}
+}
+
+func TestHealthyCluster(t *testing.T) {
+	t.Parallel()
+	r := Run(healthyFacts())
+	if len(r.Findings) != len(checks)+1 || r.Problems() != 0 || !r.Running {
+		t.Errorf("got %d findings from %d checks, with %d problems", len(r.Findings), len(checks), r.Problems())
+	}
+	for _, f := range r.Findings { // one per check, plus one for the second member
+		if f.Level != control.LevelOK || f.Check == "" || f.Message == "" || f.Fix != "" {
+			t.Errorf("%+v", f)
+		}
+	}
+}
+
+func TestSmallEmptyDiskIsNotFull(t *testing.T) {
+	t.Parallel()
+	f := healthyFacts()
+	f.Folders[0].Disk = Disk{Known: true, Free: 45 << 20, Total: 48 << 20}
+	if got := checkDisk(f)[0]; got.Level != control.LevelOK {
+		t.Errorf("got %+v, want no warning", got)
+	}
+}
+
+// Each case introduces one fault and expects a finding with the right level and advice. Every
+// check must have a case.
+func TestFindings(t *testing.T) {
+	t.Parallel()
+	const (
+		note    = control.LevelNote
+		problem = control.LevelProblem
+		skipped = control.LevelSkipped
+	)
+	broken := errors.New("broken")
+	disconnect := func(cause reason.Code) func(*Facts) {
+		return func(f *Facts) {
+			f.Members[0].Connection = control.Connection{Route: control.RouteUnreachable, Cause: reason.New(cause)}
+		}
+	}
+	covered := map[string]bool{}
+	for _, c := range []struct {
+		check, name string
+		change      func(*Facts)
+		level       control.Level
+		subject     string
+		want        string // substring of the message, fix or command
+	}{
+		{"settings", "a bad key", func(f *Facts) { f.Home.Settings = broken }, problem, "", "config --sample"},
+		{"home", "none", func(f *Facts) { f.Home.Missing = true }, problem, "", "lockstep up PATH"},
+		{"home", "unreadable", func(f *Facts) { f.Home.Err = broken }, problem, "", "the user who owns /home/u/ls"},
+		{"home", "old format", func(f *Facts) { f.Home.Err = home.ErrOldFormat }, problem, "", "convert it"},
+		{"home", "open", func(f *Facts) { f.Home.Exposed = true }, problem, "", "chmod 700 '/home/u/ls'"},
+		{"home", "network", func(f *Facts) { f.Home.Disk.Type, f.Home.Disk.Network = "nfs4", true }, note, "", "nfs4"},
+		{"home", "full", func(f *Facts) { f.Home.Disk.Free = 20 << 20 }, problem, "", "20 MiB is free"},
+		{"home", "low", func(f *Facts) { f.Home.Disk.Free = 500 << 20 }, note, "", "500 MiB free"},
+		{"daemon", "not running", func(f *Facts) { f.Running = false }, problem, "", "lockstep up"},
+		{"daemon", "no node", func(f *Facts) { f.Running, f.Home.Missing = false, true }, skipped, "", "no node"},
+		{"files", "not reported", func(f *Facts) { f.Limits.Files = nil }, skipped, "", "not report"},
+		{"files", "few", func(f *Facts) { f.Limits.Files.Hard = 256 }, problem, "", "LimitNOFILE"},
+		{"files", "used up", func(f *Facts) { f.Limits.Files.Open = 4000 }, problem, "", "ulimit -n 16384"},
+		{"inotify", "not Linux", func(f *Facts) { f.OS = "darwin" }, skipped, "", "not applicable on darwin"},
+		{"inotify", "not reported", func(f *Facts) { f.Limits.Inotify = nil }, skipped, "", "not report"},
+		{"inotify", "too few watches", func(f *Facts) { f.Folders[0].Dirs = 700_000 }, problem, "",
+			"echo fs.inotify.max_user_watches=2097152 | sudo tee /etc/sysctl.d/90-lockstep-max_user_watches.conf && sudo sysctl --system"},
+		{"inotify", "near the limit", func(f *Facts) { f.Folders[0].Dirs = 90_000 }, note, "", "max_user_watches=1048576"},
+		{"inotify", "instances", func(f *Facts) { f.Limits.Inotify.OtherInstances = 128 }, problem, "", "max_user_instances=1024"},
+		{"watching", "unwatched directories", func(f *Facts) { f.Folders[0].Unwatched, f.Folders[0].WatchError = 7, "no space left" }, problem, "docs", "no space left"},
+		{"watching", "halted", func(f *Facts) { f.Folders[0].Halted = "gone" }, problem, "docs", "gone"},
+		{"disk", "unmounted", func(f *Facts) { f.Folders[0].Err = broken }, problem, "docs", "mount the disk"},
+		{"disk", "small and full", func(f *Facts) { f.Folders[0].Disk = Disk{Known: true, Free: 2 << 20, Total: 48 << 20} }, problem, "docs", "nearly full"},
+		{"disk", "too small for pending files", func(f *Facts) { f.Folders[0].PendingBytes = 200 << 30 }, problem, "docs", "need 200 GiB in /d, but only 100 GiB is free"},
+		{"disk", "not reported", func(f *Facts) { f.Folders[0].Disk.Known = false }, skipped, "docs", "not report"},
+		{"filesystem", "not probed", func(f *Facts) { f.Folders[0].FS = nil }, skipped, "docs", "cannot be tested"},
+		{"filesystem", "not writable", func(f *Facts) { f.Folders[0].FS, f.Folders[0].FSErr = nil, broken }, problem, "docs", "cannot create files in /d: broken"},
+		{"filesystem", "network", func(f *Facts) { f.Folders[0].Disk.Type, f.Folders[0].Disk.Network = "cifs", true }, note, "docs", "scan_interval"},
+		{"filesystem", "no leases", func(f *Facts) { f.Folders[0].FS.NoLeases = true }, note, "docs", "owner of the files"},
+		{"filesystem", "no exchange", func(f *Facts) { f.Folders[0].FS.NoExchange = true }, note, "docs", "moved aside"},
+		{"filesystem", "ignores case", func(f *Facts) { f.Folders[0].FS.IgnoresCase = true }, note, "docs", "second is blocked"},
+		{"filesystem", "normalizes Unicode", func(f *Facts) { f.Folders[0].FS.IgnoresNormalization = true }, note, "docs", "accents"},
+		{"names", "case", func(f *Facts) { f.Folders[0].Clashes = []Clash{{Paths: []string{"A", "a"}}} }, note, "docs", `"A" and "a"`},
+		{"names", "accents", func(f *Facts) { f.Folders[0].Clashes = []Clash{{Paths: []string{"\u00e9", "e\u0301"}, Unicode: true}} }, note, "docs", `"\u00e9" and "e\u0301"`},
+		{"names", "blocked here", func(f *Facts) {
+			f.Folders[0].FS.IgnoresCase = true
+			f.Folders[0].Clashes = make([]Clash, 9)
+		}, problem, "docs", "4 more"},
+		{"address", "loopback", func(f *Facts) { f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1" }, note, "", `set listen = "0.0.0.0:7417" in /home/u/ls/config.toml`},
+		{"address", "loopback without remote members", func(f *Facts) {
+			f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1"
+			f.Members = nil
+		}, note, "", "only from this machine"},
+		{"address", "advertises loopback", func(f *Facts) { f.Node.Advertise = "localhost:7417" }, note, "", `set advertise = "HOST:7417"`},
+		{"address", "listens on loopback", func(f *Facts) { f.Node.Listen = "127.0.0.1:7417" }, note, "", "forward"},
+		{"address", "moved", func(f *Facts) { f.Node.LocalIPs = []string{"198.51.100.7"} }, note, "", "it has 198.51.100.7"},
+		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
+		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
+		{"quorum", "removed", func(f *Facts) { f.Node.Removed, f.Node.Voters, f.Node.VotersOnline = true, 3, 1 }, skipped, "", "removed"},
+		{"reachability", "removed", func(f *Facts) { f.Node.Removed = true }, problem, "", "join again"},
+		{"reachability", "direct", func(*Facts) {}, control.LevelOK, "b", "direct (round trip: 1.2ms)"},
+		{"reachability", "relayed", func(f *Facts) {
+			f.Members[0].Connection = control.Connection{Route: control.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.New(reason.NoResponse)}
+		}, control.LevelOK, "b", "relayed via c (round trip: 80ms)"},
+		{"reachability", "hung", func(f *Facts) { f.Members[0].Answered = false }, note, "b", "did not answer"},
+		{"reachability", "stopped", disconnect(reason.PortClosed), note, "b", "nothing is listening"},
+		{"reachability", "moved", disconnect(reason.NoResponse), note, "b", "lockstep node set b address=HOST:PORT"},
+		{"reachability", "refused", disconnect(reason.NotRecognized), note, "b", "a member that it knows"},
+		{"clock", "ahead", func(f *Facts) { f.Members[1].Ahead = 5 * time.Second }, note, "c", "5s ahead of this machine's"},
+		{"clock", "behind", func(f *Facts) { f.Members[1].Ahead = -time.Hour }, problem, "c", "1h0m0s behind this machine's"},
+		{"clock", "not known", func(f *Facts) { f.Members[0].ClockKnown, f.Members[1].ClockKnown = false, false }, skipped, "", "no other node"},
+		{"version", "another", func(f *Facts) { f.Members[0].Version = "2" }, note, "b", "version 2"},
+		{"quorum", "none", func(f *Facts) {
+			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
+		}, problem, "", `any 1 of "b" and "c"`},
+		{"quorum", "election", func(f *Facts) { f.Node.Quorum = false }, note, "", "election"},
+		{"quorum", "no spare", func(f *Facts) { f.Node.VotersOnline, f.Node.Offline = 2, []string{"c"} }, note, "", "start c"},
+		{"quorum", "alone", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline, f.Members = 1, 1, nil }, note, "", "lockstep invite"},
+		{"quorum", "single voter", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline = 1, 1 }, note, "", "a is the only voter"},
+		{"quorum", "not known", func(f *Facts) { f.Node.Voters = 0 }, skipped, "", "not known"},
+		{"remotes", "denied", func(f *Facts) { f.Remotes[0].Cause = reason.New(reason.RemoteDenied) }, problem, "s3", "AWS_ACCESS_KEY_ID"},
+		{"remotes", "offline", func(f *Facts) { f.Remotes[0].State = control.RemoteOffline }, note, "s3", "recovery key"},
+	} {
+		covered[c.check] = true
+		f := healthyFacts()
+		c.change(&f)
+		hit := false
+		for _, x := range Run(f).Findings {
+			if x.Check == c.check && x.Level == c.level {
+				hit = hit || x.Subject == c.subject && strings.Contains(x.Message+" | "+x.Fix+" | "+x.Command, c.want)
+			}
+			if x.Level == problem && x.Fix == "" {
+				t.Errorf("%s, %s: problem has no fix: %+v", c.check, c.name, x)
+			}
+		}
+		if !hit {
+			t.Errorf("%s, %s: want a %s about %q containing %q, got %+v", c.check, c.name, c.level, c.subject, c.want, Run(f).Findings)
+		}
+	}
+	for _, c := range checks {
+		if !covered[c.name] {
+			t.Errorf("check %s has no test case", c.name)
+		}
+	}
+}
+
+// Checks that need the daemon are skipped when it is not running.
+func TestOffline(t *testing.T) {
+	t.Parallel()
+	r := Run(Facts{OS: "linux", Home: Home{Path: "/h"}})
+	if r.Running || r.Problems() != 1 {
+		t.Errorf("%+v", r)
+	}
+}

@@ -1,0 +1,76 @@
+package doctor
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
+)
+
+func ok(format string, args ...any) control.Finding {
+	return control.Finding{Level: control.LevelOK, Message: fmt.Sprintf(format, args...)}
+}
+
+func note(format string, args ...any) control.Finding {
+	return control.Finding{Level: control.LevelNote, Message: fmt.Sprintf(format, args...)}
+}
+
+func problem(format string, args ...any) control.Finding {
+	return control.Finding{Level: control.LevelProblem, Message: fmt.Sprintf(format, args...)}
+}
+
+func skipped(format string, args ...any) control.Finding {
+	return control.Finding{Level: control.LevelSkipped, Message: fmt.Sprintf(format, args...)}
+}
+
+// withFix returns f with advice on how to fix it.
+func withFix(f control.Finding, format string, args ...any) control.Finding {
+	f.Fix = fmt.Sprintf(format, args...)
+	return f
+}
+
+// withCommand returns f with a shell command that carries out its fix.
+func withCommand(f control.Finding, format string, args ...any) control.Finding {
+	f.Command = fmt.Sprintf(format, args...)
+	return f
+}
+
+// about returns f with the given subject.
+func about(subject string, f control.Finding) control.Finding {
+	f.Subject = subject
+	return f
+}
+
+func size(n uint64) string { return humanize.IBytes(n) }
+
+func count(n int) string { return humanize.Comma(int64(n)) }
+
+// orDefault returns found, or just f if found is empty.
+func orDefault(found []control.Finding, f control.Finding) []control.Finding {
+	if len(found) > 0 {
+		return found
+	}
+	return []control.Finding{f}
+}
+
+func join(names []string) string { return strings.Join(names, ", ") }
+
+func (h Home) settings() string { return filepath.Clean(conf.Path(h.Path)) }
+
+// shellQuote quotes s for a POSIX shell.
+func shellQuote(s string) string {
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// formatSkew rounds a clock difference for display.
+func formatSkew(d time.Duration) string {
+	if d < time.Minute {
+		return d.Round(100 * time.Millisecond).String()
+	}
+	return d.Round(time.Second).String()
+}

@@ -1,0 +1,162 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func checkDisk(f Facts) []control.Finding {
+	var out []control.Finding
+	for _, x := range f.Folders {
+		if x.Err != nil {
+			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %v", x.Err), "mount the disk, or put the directory back at %s", x.Root)))
+			continue
+		}
+		// Unlike a home directory, a folder can be on a very small disk.
+		pending := uint64(max(x.PendingBytes, 0))
+		hasRoom := x.Disk.Total > 0 && x.Disk.Free >= pending+x.Disk.Total/4
+		if low, bad := lowSpace(x.Disk, pending, x.Root); bad && !hasRoom {
+			out = append(out, about(x.Name, low))
+			continue
+		}
+		if !x.Disk.Known {
+			out = append(out, about(x.Name, skipped("this system does not report free space")))
+			continue
+		}
+		out = append(out, about(x.Name, ok("%s free at %s", size(x.Disk.Free), x.Root)))
+	}
+	return orDefault(out, ok("no folders"))
+}
+
+func checkFilesystem(f Facts) []control.Finding {
+	var out []control.Finding
+	for _, x := range f.Folders {
+		switch {
+		case x.Err != nil || x.FS == nil && x.FSErr == nil:
+			out = append(out, about(x.Name, skipped("the directory cannot be tested")))
+		case x.FSErr != nil:
+			out = append(out, about(x.Name, withFix(problem("cannot create files in %s: %v", x.Root, x.FSErr),
+				"check that the daemon's user owns the directory, and that the disk is writable and has free space")))
+		default:
+			out = append(out, features(f.OS, x)...)
+		}
+	}
+	return orDefault(out, ok("no folders"))
+}
+
+// features reports the limitations of a folder's filesystem and their effects.
+func features(os string, x Folder) (out []control.Finding) {
+	add := func(f control.Finding) { out = append(out, about(x.Name, f)) }
+	kind := x.Disk.Type
+	if kind == "" {
+		kind = "the filesystem"
+	}
+	if x.Disk.Network {
+		add(withFix(note("%s is on a network filesystem (%s), so changes made by other machines are found only by periodic scans", x.Root, kind),
+			"run Lockstep on the file server, or set a short scan_interval in config.toml"))
+	}
+	if lacks := present([]feature{
+		{x.FS.NoPermissions, "permissions"}, {x.FS.NoOwners, "owners"}, {x.FS.NoXattrs, "extended attributes"}, {x.FS.NoModTimes, "modification times"},
+	}); len(lacks) > 0 {
+		add(note("%s cannot store %s; other nodes keep theirs", kind, join(lacks)))
+	}
+	if lacks := present([]feature{
+		{x.FS.NoSymlinks, "symlinks"}, {x.FS.RestrictsCharacters, `names with any of "*:<>?\|`}, {x.FS.RestrictsEndings, "names that end in a dot or a space"},
+	}); len(lacks) > 0 {
+		add(withFix(note("%s cannot store %s; such paths are blocked on this node", kind, join(lacks)),
+			"change them on another node, or exclude them with the folder's `only` setting"))
+	}
+	if x.FS.CoarseTimes() && !x.FS.NoModTimes {
+		add(note("%s rounds times to %v, so edits wait that long, and a change to a file's time alone is not sent", kind, x.FS.Precision))
+	}
+	if x.FS.NoCTime {
+		add(withFix(note("%s does not record change times, so a scan misses an edit that keeps a file's size and time", kind),
+			"run `lockstep verify` to find such files"))
+	}
+	if x.FS.NoInodes {
+		add(note("%s has no stable inode numbers, so a move may be recorded as a deletion and a new file", kind))
+	}
+	if x.FS.NoExchange {
+		add(note("%s cannot swap files atomically, so a file is briefly moved aside while it is updated; an interrupted update is completed on restart", kind))
+	}
+	if os == "linux" && x.FS.NoLeases {
+		add(withFix(note("%s does not grant file leases to this user, so a file may be committed while a program still has it open", kind),
+			"run the daemon as the owner of the files"))
+	}
+	switch {
+	case x.FS.IgnoresCase && x.FS.IgnoresNormalization:
+		add(note("%s ignores case and the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
+	case x.FS.IgnoresCase:
+		add(note("%s ignores case in names; if two names collide, the second is blocked on this node", kind))
+	case x.FS.IgnoresNormalization:
+		add(note("%s ignores the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
+	}
+	supported := present([]feature{{!x.FS.NoExchange, "atomic exchange"}, {x.FS.Reflinks, "reflinks"}, {!x.FS.NoLeases, "leases"}})
+	if len(out) == 0 {
+		add(ok("%s supports %s", kind, join(supported)))
+	}
+	return out
+}
+
+type feature struct {
+	applies bool
+	name    string
+}
+
+// present returns the names of the features that apply.
+func present(features []feature) (names []string) {
+	for _, f := range features {
+		if f.applies {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
+// shownClashes is the maximum number of clashes listed in a finding.
+const shownClashes = 5
+
+func checkNames(f Facts) []control.Finding {
+	var out []control.Finding
+	for _, x := range f.Folders {
+		if len(x.Clashes) == 0 {
+			continue
+		}
+		blocked := x.FS != nil && (x.FS.IgnoresCase || x.FS.IgnoresNormalization)
+		var list []string
+		for i, c := range x.Clashes {
+			if i < shownClashes {
+				list = append(list, quoted(c))
+			}
+		}
+		more := ""
+		if n := len(x.Clashes) - shownClashes; n > 0 || x.MoreClashes {
+			more = fmt.Sprintf("; %d more", n)
+			if x.MoreClashes {
+				more = "; and many more"
+			}
+		}
+		what := fmt.Sprintf("these names differ only in case or in the encoding of accents, so they collide on macOS or Windows: %s%s", strings.Join(list, "; "), more)
+		finding := note("%s", what)
+		if blocked {
+			finding = problem("%s; this disk can store only one name from each group", what)
+		}
+		out = append(out, about(x.Name, withFix(finding, "rename the files so that their names are distinct")))
+	}
+	return orDefault(out, ok("no names differ only in case or in the encoding of accents"))
+}
+
+// quoted lists the names in c. It escapes characters that might look identical.
+func quoted(c Clash) string {
+	form := "%q"
+	if c.Unicode {
+		form = "%+q"
+	}
+	q := make([]string, len(c.Paths))
+	for i, p := range c.Paths {
+		q[i] = fmt.Sprintf(form, p)
+	}
+	return strings.Join(q, " and ")
+}

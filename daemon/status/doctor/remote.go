@@ -1,0 +1,30 @@
+package doctor
+
+import (
+	"cmp"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+func checkRemotes(f Facts) (out []control.Finding) {
+	if name := f.Node.Superseded; name != "" {
+		r := control.Superseded(name)
+		out = append(out, about(name, withFix(problem("%s", render.Message(r)), "%s", render.Hint(r))))
+	}
+	for _, r := range f.Remotes {
+		x := ok("its writer, %s, reports no failure", r.Writer)
+		switch {
+		case r.Cause != nil:
+			x = withFix(problem("%s", cmp.Or(r.Cause.Detail, render.Message(r.Cause))), "%s", render.Hint(r.Cause))
+			if r.Cause.Is(reason.RemoteFailed) && r.Writer == f.Node.Name {
+				x.Fix = "fix the cause; the upload is retried automatically"
+			}
+		case r.State == control.RemoteOffline:
+			x = withFix(note("its writer, %s, is offline", r.Writer), "start that node or, if it is lost, run `lockstep remote add` here with the recovery key")
+		}
+		out = append(out, about(r.Name, x))
+	}
+	return out
+}

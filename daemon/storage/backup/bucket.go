@@ -1,0 +1,282 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// maxLostNamed limits the lost versions that a recovery names.
+const maxLostNamed = 500
+
+// RecoverOptions configures Recover.
+type RecoverOptions struct {
+	Home string
+	// Remote has the bucket's location, credentials and recovery key. Its name is ignored.
+	Remote control.RemoteAddRequest
+	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the bucket's writer.
+	Name, Listen, Advertise string
+	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
+	// empty, folders get the paths that they had on the writer.
+	To string
+	// ReadOnly leaves the bucket to its present writer. The new node then has no remote.
+	ReadOnly bool
+	// Progress receives the bytes downloaded and their approximate total. Calls do not overlap.
+	Progress func(done, total int64)
+	// WriteFiles is called once the node exists. It must run the node until its folders are on disk.
+	WriteFiles func(RestoreResult) error
+}
+
+// recoveryNote is the content of home.Dir.BucketRecoveryFile.
+type recoveryNote struct {
+	URL    string        `json:"url"`
+	Result RestoreResult `json:"result"`
+}
+
+// Recover creates the only member of a cluster in an empty home directory from a bucket, and makes it
+// the bucket's writer. It refuses if a member is still running, unless o.ReadOnly is set. Lost
+// content is not an error; the result names it. In the result, paths are the folders' new roots.
+// After an interruption, the next call starts over or, if the node exists, calls o.WriteFiles again.
+func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
+	h := home.Dir(o.Home)
+	var note recoveryNote
+	if _, err := os.Lstat(h.ConfigFile()); err != nil || home.ReadJSON(h.BucketRecoveryFile(), &note) != nil || note.URL != home.NewRemote(o.Remote).URL {
+		r := newRestoreJob(RestoreOptions{Home: o.Home, Name: o.Name, Listen: o.Listen, Advertise: o.Advertise})
+		r.maxNamed = maxLostNamed
+		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
+			return r.result, recoverError(o.Remote.URL, err)
+		}
+		note.Result = r.result
+	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
+		err = errors.Join(h.ClearRestore(), recovery.Resume(ctx, h))
+		if release(); err != nil {
+			return note.Result, err
+		}
+	}
+	if err := o.WriteFiles(note.Result); err != nil {
+		return note.Result, err
+	}
+	return note.Result, atomicfile.Remove(h.BucketRecoveryFile())
+}
+
+func recoverError(url string, err error) error {
+	for cause, hint := range map[error]string{
+		bucket.ErrWrongKey:    "use the key that `lockstep remote add` printed for this bucket and prefix",
+		bucket.ErrUnreachable: "check --endpoint and the network, then run the command again",
+		bucket.ErrDenied:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only",
+		bucket.ErrNoBucket:    "check the URL and --endpoint",
+		bucket.ErrAhead:       "its cluster wrote it during the download; join that cluster, or add --read-only",
+		bucket.ErrNotFound:    "check the prefix",
+	} {
+		if errors.Is(err, cause) {
+			return control.Errorf(control.CodeFailed, "recover from %s: %w", url, err).WithHint("%s", hint)
+		}
+	}
+	return fmt.Errorf("recover from %s: %w", url, err)
+}
+
+// bucketSource fills the stores of a restoreJob from a bucket.
+type bucketSource struct {
+	job     *restoreJob
+	opts    RecoverOptions
+	folders []home.PendingFolder
+	skipped []string // snapshot objects that could not be loaded
+}
+
+func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
+	r, remote := b.job, home.NewRemote(b.opts.Remote)
+	access := remote.Access()
+	access.Dir, access.Fatal = s.path("index"), s.fatal
+	repo, err := bucket.Open(ctx, access)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		// The daemon takes over the index, which records what has to be uploaded again.
+		if err = errors.Join(err, repo.Close()); err == nil && !b.opts.ReadOnly {
+			dir := r.home.RemotesDir()
+			err = errors.Join(os.MkdirAll(dir, 0o700), os.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
+		}
+	}()
+	ident, err := transport.NewIdentity()
+	if err == nil {
+		err = transport.SaveIdentity(s.path("identity"), ident)
+	}
+	if err != nil {
+		return err
+	}
+	var paths map[string]string
+	load := func(st *store.Store) (err error) {
+		paths, err = b.loadMetadata(ctx, repo, st, ident)
+		return err
+	}
+	err = s.withMetadata(load, func(v *meta.View) error {
+		if err := b.planFolders(v, paths); err != nil {
+			return err
+		}
+		if !b.opts.ReadOnly { // before the download, which may take hours
+			if err := b.checkTakeOver(ctx, v, access, repo.Owner(), ident); err != nil {
+				return err
+			}
+		}
+		if err := b.download(ctx, repo, s); err != nil {
+			return err
+		}
+		if err := s.checkVersions(ctx, v); err != nil || b.opts.ReadOnly {
+			return err
+		}
+		return b.takeOver(ctx, v, remote, repo.Owner(), ident.ID())
+	})
+	if err != nil {
+		return err
+	}
+	for _, f := range b.folders { // the daemon takes this directory as proof that the disk is mounted
+		if err := os.MkdirAll(filepath.Join(f.Root, id.ReservedName), 0o700); err != nil {
+			return err
+		}
+	}
+	if err := home.WriteJSON(r.home.PendingFoldersFile(), b.folders); err != nil {
+		return err
+	}
+	return home.WriteJSON(r.home.BucketRecoveryFile(), recoveryNote{remote.URL, r.result})
+}
+
+// loadMetadata loads the newest snapshot and returns the writer's folder paths. The bucket has no
+// member's private key, so the new node is added as a member under ident.
+func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
+	r := b.job
+	db, release := st.Acquire()
+	defer release()
+	snapshot, skipped, err := repo.LoadSnapshot(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	r.info = archive.Info{Created: snapshot.Created, Cluster: repo.Owner().Cluster, Node: archive.Member{Name: snapshot.Node}}
+	r.result.Created, r.result.Node, r.result.Alone = snapshot.Created, snapshot.Node, true
+	b.skipped, r.result.Corruption = skipped, append(r.result.Corruption, skipped...)
+	c, err := r.config()
+	if err != nil {
+		return nil, err
+	}
+	self := meta.NodeRecord{
+		ID: ident.ID(), Name: c.Name, Address: c.Advertise, Added: time.Now(),
+		AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, r.info.Cluster, ident.ID()),
+	}
+	r.membership = &membership{remedy: cluster.Recover, nodes: []meta.NodeRecord{self}}
+	return snapshot.Paths, meta.AddSuccessor(db, self)
+}
+
+// planFolders chooses and creates an empty directory for each folder.
+func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error {
+	res := &b.job.result
+	err := eachFolder(v, func(f meta.Folder, head meta.Commit) error {
+		if f.Removed {
+			return nil // its history is recovered, so the removal can still be undone
+		}
+		root, err := b.createRoot(f.Name, paths[f.Name])
+		if err != nil {
+			return fmt.Errorf("folder %s: %w; choose a directory for the folders with --to", f.Name, err)
+		}
+		t, err := v.Totals(f.ID)
+		b.folders = append(b.folders, home.PendingFolder{ID: f.ID, Name: f.Name, Root: root})
+		res.Folders = append(res.Folders, RestoredFolder{Name: f.Name, Revision: uint64(head.Revision), Files: int64(t.Files), Size: int64(t.Bytes), Path: root})
+		return err
+	})
+	slices.SortFunc(res.Folders, func(a, b RestoredFolder) int { return cmp.Compare(a.Name, b.Name) })
+	return err
+}
+
+// createRoot returns the real path of an empty directory for a folder. It does not create the parent
+// of the former path, which may be a mount point.
+func (b *bucketSource) createRoot(name, former string) (string, error) {
+	root, mkdir := former, os.Mkdir
+	if b.opts.To != "" {
+		root, mkdir = filepath.Join(b.opts.To, name), os.MkdirAll
+	}
+	if !filepath.IsAbs(root) {
+		return "", errors.New("the bucket has no usable path for it")
+	}
+	if err := mkdir(root, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != id.ReservedName && e.Name() != "lost+found" }) {
+		return "", fmt.Errorf("%s is not empty", root)
+	}
+	return filepath.EvalSymlinks(root)
+}
+
+// checkTakeOver fails if a member of the cluster answers or the bucket cannot be written.
+func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access bucket.Options, owner bucket.Owner, ident *transport.Identity) error {
+	nodes, err := v.Nodes()
+	if err != nil {
+		return err
+	}
+	var members []archive.Member
+	for _, n := range nodes {
+		if n.ID != ident.ID() {
+			members = append(members, archive.Member{ID: n.ID, Name: n.Name, Address: n.Address})
+		}
+	}
+	if a, _ := b.job.probeOnce(ctx, ident, members); len(a.answered) > 0 {
+		return fmt.Errorf("the cluster still exists (reachable: %s); join it with a token from `lockstep invite`, or add --read-only to test the recovery", strings.Join(a.answered, ", "))
+	}
+	_, err = bucket.Claim(ctx, access, owner) // The owner stays the same.
+	return err
+}
+
+// takeOver makes the new node the bucket's writer, unless the bucket now has history that v lacks.
+func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.Remote, owner bucket.Owner, self id.Node) error {
+	access := remote.Access()
+	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
+	owner.Writer, owner.Node, owner.Skipped = rand.Text(), self, b.skipped
+	if _, err := bucket.Claim(ctx, access, owner); err != nil {
+		return err
+	}
+	remote.ID, remote.Name, remote.Writer = owner.ID, owner.Name, owner.Writer
+	return b.job.home.SaveRemotes([]home.Remote{remote})
+}
+
+func (b *bucketSource) download(ctx context.Context, repo *bucket.Repository, s *staging) error {
+	res, total := &b.job.result, repo.Bytes()
+	var mu sync.Mutex // guards res
+	corrupt, err := repo.Export(ctx, func(records []byte) error {
+		n, err := s.objects(ctx, records)
+		mu.Lock()
+		defer mu.Unlock()
+		res.Objects += uint64(n)
+		res.Bytes += int64(len(records))
+		b.opts.Progress(res.Bytes, total)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	res.Corruption = append(res.Corruption, corrupt[:min(len(corrupt), maxLostNamed)]...)
+	return s.chunks.Sync(ctx)
+}

@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
+)
+
+// File names in an archive must not be able to escape the restore directory.
+func TestRestoreRejectsUnsafeNames(t *testing.T) {
+	t.Parallel()
+	b := &staging{job: &restoreJob{home: "/home"}}
+	for name, want := range map[string]string{
+		"identity/key.pem":    "/home/restoring/identity/key.pem",
+		"meta/000012.sst":     "/home/restoring/state/000012.sst",
+		"meta/MANIFEST-00001": "/home/restoring/state/MANIFEST-00001",
+		"meta/../x":           "", "meta/..": "", "meta/.": "", "meta/": "", "meta/a/b": "", "meta/a\\b": "", "meta/c:x": "", "meta/a\x00": "",
+		"identity/../key.pem": "", "/etc/passwd": "", "config.toml": "", "node.json": "",
+	} {
+		got, ok := b.destination(name)
+		if ok != (want != "") || ok && got != filepath.FromSlash(want) {
+			t.Errorf("destination(%q) = %q, %v", name, got, ok)
+		}
+	}
+}
+
+// Cleanup removes an interrupted restore, but never a finished node or unrelated files.
+func TestClearRestore(t *testing.T) {
+	t.Parallel()
+	parts := []string{"identity", "meta", "local", "packs"}
+	for name, tt := range map[string]struct {
+		marked, node bool
+		left         string
+	}{
+		"interrupted": {marked: true}, "no restore in progress": {left: "identity local meta packs"},
+		"finished except for cleanup": {marked: true, node: true, left: "identity local meta node.json packs"},
+	} {
+		h := home.Dir(t.TempDir())
+		all := parts
+		if tt.marked {
+			all = append(all[:len(all):len(all)], "restoring")
+		}
+		for _, p := range all {
+			if err := os.Mkdir(h.Path(p), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if tt.node {
+			if err := h.SaveConfig(home.Config{Name: "a"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := h.ClearRestore(); err != nil {
+			t.Fatal(err)
+		}
+		left, err := os.ReadDir(string(h))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, e := range left {
+			names = append(names, e.Name())
+		}
+		if got := strings.Join(names, " "); got != tt.left {
+			t.Errorf("%s: remaining files are %q, want %q", name, got, tt.left)
+		}
+	}
+}
+
+// Restoring into an occupied home directory fails and releases the lock.
+func TestRestoreRefusesOccupiedHome(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{"node.json": "already contains a node", "photos": "is not empty"} {
+		h := home.Dir(t.TempDir())
+		if err := os.Mkdir(h.RestoreDir(), 0o700); err != nil { // left by an interrupted restore
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(h.Path(name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := startRestore(h); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with %s: %v, want %q", name, err, want)
+		}
+		release, err := h.Lock()
+		if err != nil {
+			t.Fatalf("with %s: %v", name, err)
+		}
+		release()
+	}
+}
+
+// Malformed JSON frames must not cause a panic.
+func FuzzRestoreFrames(f *testing.F) {
+	f.Add([]byte(`null`))
+	f.Add([]byte(`{"made":"2026-11-25T13:00:00Z","folders":[{"name":"docs"}]}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for _, kind := range []archive.Kind{archive.KindInfo, archive.KindTrailer} {
+			_ = new(restoreJob).handleFrame(t.Context(), archive.Part{Kind: kind, Payload: b})
+		}
+	})
+}

@@ -1,0 +1,159 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+const (
+	// minEviction is the number of bytes below which an eviction is not worth a scan of all history.
+	minEviction = 1 << 20
+	// minCache lets ordinary saves be packed before their commit, however small the cache is set.
+	minCache = 4 << 20
+	// After an eviction, the next one waits evictPause times as long as it took, up to thinInterval.
+	evictPause = 4
+)
+
+// cache estimates how much of the packs belongs to folders of which this node is not a keeper. All
+// folders share the packs, so it starts with their whole size and then follows writes and evictions.
+type cache struct {
+	size    int64 // the configured limit in bytes
+	evicted func()
+
+	mu      sync.Mutex
+	used    int64
+	written map[id.Folder]int64 // nil before the first measurement
+	kept    map[id.Folder]bool
+}
+
+// cacheState describes the folders of which this node is not a keeper.
+type cacheState struct {
+	used int64
+	// evictable lists those that have enough keepers. watermarks is the sum of theirs.
+	evictable  []id.Folder
+	watermarks id.Revision
+	// behind is true if the keepers lack recent changes, and low if a disk is close to its reserve.
+	behind, low bool
+}
+
+func (c *Collector) measureCache() (s cacheState, err error) {
+	cache := &c.cache
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	v := c.machine.View()
+	defer v.Close()
+	all, foldersErr := v.Folders()
+	packs, err := c.chunks.PackBytes()
+	if err := errors.Join(foldersErr, err); err != nil {
+		return s, err
+	}
+	written, kept := map[id.Folder]int64{}, map[id.Folder]bool{}
+	for _, f := range all {
+		coverage, space, synced := workspace.CoverageOf(v, f.ID, c.self), c.chunks.For(f.ID).Space(), c.folders.Engine(f.ID) != nil
+		written[f.ID], kept[f.ID] = space.Written, !coverage.IsCache()
+		if kept[f.ID] || f.Destroyed() {
+			continue
+		}
+		cache.used += space.Written - cache.written[f.ID]
+		if cache.kept[f.ID] || cache.written == nil && synced {
+			cache.used = packs
+		}
+		watermark, atHead := coverage.Watermark()
+		if watermark > 0 {
+			s.evictable, s.watermarks = append(s.evictable, f.ID), s.watermarks+watermark
+		}
+		s.behind, s.low = s.behind || synced && !atHead, s.low || space.Low
+	}
+	cache.written, cache.kept, s.used = written, kept, cache.used
+	return s, nil
+}
+
+// CacheRoom returns how many more bytes fit in the cache. It is negative if the cache is too large.
+func (c *Collector) CacheRoom() int64 {
+	s, _ := c.measureCache() // When in doubt, content is stored.
+	return max(c.cache.size, minCache) - s.used
+}
+
+// evictLoop empties the cache when it is three quarters full, or when a disk is close to its reserve.
+func (c *Collector) evictLoop(ctx context.Context) error {
+	applied, stop := c.machine.Watch()
+	defer stop()
+	var last cacheState // what the last eviction left
+	for pause := time.Second; ctxutil.Sleep(ctx, pause) == nil; {
+		start := time.Now()
+		s, err := c.measureCache()
+		due := len(s.evictable) > 0 && s.used >= minEviction && (s.low || s.used > c.cache.size/4*3) &&
+			(s.watermarks != last.watermarks || !s.behind && s.used >= last.used+minEviction) && !c.raft.Leader().IsZero()
+		if due && !c.running.TryAcquire(1) {
+			continue
+		} else if due {
+			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, control.GCRequest{}) })
+			c.running.Release(1)
+			last, _ = c.measureCache()
+			last.watermarks = s.watermarks
+		}
+		pause = time.Second + min(evictPause*time.Since(start), thinInterval)
+		if err != nil && ctx.Err() == nil {
+			last = cacheState{}
+			if !errors.Is(err, chunks.ErrCollecting) {
+				c.log.Warn("could not evict cached history", "error", err)
+				pause = max(pause, time.Minute)
+			}
+			continue
+		}
+		var again <-chan time.Time
+		if len(s.evictable) > 0 { // Other programs use the disk too, and replaced files are packed late.
+			again = time.After(thinInterval)
+		}
+		select {
+		case <-ctx.Done():
+		case <-applied:
+		case <-again:
+		}
+	}
+	return nil
+}
+
+// evict is like collect, but also frees what enough other keepers hold. That needs a leader, because
+// old watermarks may belong to keepers that have since lost their data.
+func (c *Collector) evict(ctx context.Context, r control.GCRequest) (chunks.CollectStats, []id.Digest, error) {
+	s, err := c.measureCache()
+	if err != nil || len(s.evictable) == 0 || c.raft.Leader().IsZero() {
+		return c.collect(ctx, r)
+	}
+	for _, f := range s.evictable {
+		e := c.folders.Engine(f)
+		if e == nil {
+			continue
+		}
+		info, err := e.Info()
+		s.behind = s.behind || err != nil || info.LocalChanges > 0
+		if err := e.Content().Index(ctx); err != nil && ctx.Err() == nil {
+			c.log.Warn("cannot index a folder's files, so their packed copies stay", "root", e.Root(), "error", err)
+		}
+	}
+	if _, err := c.pruner.quorum.Freshness(ctx, !r.DryRun); err != nil {
+		c.log.Info("not evicting cached history", "error", err)
+		return c.collect(ctx, r)
+	}
+	stats, lost, err := c.collect(ctx, r, s.evictable...)
+	if err == nil && !r.DryRun {
+		c.cache.evicted()
+		c.cache.mu.Lock()
+		defer c.cache.mu.Unlock()
+		if s.behind { // Otherwise all that can ever be evicted is gone.
+			s.used = min(s.used, max(0, stats.Freed))
+		}
+		c.cache.used = max(0, c.cache.used-s.used)
+	}
+	return stats, lost, err
+}

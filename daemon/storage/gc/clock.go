@@ -1,0 +1,174 @@
+package gc
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	trustedTimeKey = "time" // local note: trustedTime
+	// maxClockJump is the largest clock change that is trusted immediately. It allows for
+	// machines that are off overnight. Revisions can be pruned early by at most this much.
+	maxClockJump = 24 * time.Hour
+	// clockWait is the uptime after which a larger jump is trusted. It gives the user or NTP
+	// time to correct the clock.
+	clockWait = 24 * time.Hour
+)
+
+// trustedTime is a persistent estimate of the time that resists clock jumps.
+type trustedTime struct {
+	// Time is the last trusted reading, advanced by the uptime since.
+	Time time.Time `json:"time"`
+	// Pending is an untrusted reading, advanced likewise, or zero. Further forward jumps do not
+	// replace it, so a machine that runs only briefly each week still makes progress.
+	Pending time.Time `json:"shown,omitzero"`
+	// Waited is the uptime since Pending was first seen.
+	Waited time.Duration `json:"ran,omitempty"`
+}
+
+// advance returns the state after elapsed uptime, given the clock reading now. confirmed means
+// that a peer's clock shows at least now.
+func (k trustedTime) advance(elapsed time.Duration, now time.Time, confirmed bool) trustedTime {
+	trusted, pending, waited := k.Time.Add(elapsed), k.Pending.Add(elapsed), k.Waited+elapsed
+	switch {
+	case confirmed, k.Time.IsZero(), now.Sub(trusted).Abs() <= maxClockJump:
+		return trustedTime{Time: now}
+	case k.Pending.IsZero(), now.Before(pending.Add(-maxClockJump)):
+		return trustedTime{Time: trusted, Pending: now}
+	case now.Before(pending.Add(maxClockJump)):
+		pending = now
+	}
+	if waited >= clockWait {
+		return trustedTime{Time: pending}
+	}
+	return trustedTime{Time: trusted, Pending: pending, Waited: waited}
+}
+
+// ClockOptions holds the dependencies of a Clock.
+type ClockOptions struct {
+	Machine *meta.Machine
+	Local   *local.DB
+	Members *cluster.Members
+	Peers   *peers.Peers
+	Log     *slog.Logger
+}
+
+// Clock supplies the time against which revisions age. It keeps a system clock that jumps ahead
+// from causing history to be pruned early. It is safe for concurrent use.
+type Clock struct {
+	machine *meta.Machine
+	local   *local.DB
+	members *cluster.Members
+	peers   *peers.Peers
+	log     *slog.Logger
+
+	mu      sync.Mutex // guards the fields below
+	state   trustedTime
+	updated time.Time // monotonic time of the last update to state
+}
+
+// NewClock loads the trusted time. It must be called before Raft applies new
+// entries, because their timestamps may come from the wrong clock.
+func NewClock(o ClockOptions) (*Clock, error) {
+	c := &Clock{
+		machine: o.Machine,
+		local:   o.Local,
+		members: o.Members,
+		peers:   o.Peers,
+		log:     o.Log,
+	}
+	if err := c.load(); err != nil {
+		return nil, fmt.Errorf("load trusted time: %w", err)
+	}
+	return c, nil
+}
+
+// load restores the saved state, falling back to the time of the newest commit.
+func (c *Clock) load() error {
+	if found, err := home.ReadNote(c.local, trustedTimeKey, &c.state); errors.Is(err, home.ErrBadNote) {
+		c.log.Warn("ignoring unreadable record of the last trusted time", "error", err)
+		c.state = trustedTime{}
+	} else if found || err != nil {
+		return err
+	}
+	v := c.machine.View()
+	all, err := v.Folders()
+	for _, f := range all {
+		head, herr := v.Head(f.ID)
+		if err = errors.Join(err, herr); head.Revision > 0 && head.Time.After(c.state.Time) {
+			c.state.Time = head.Time
+		}
+	}
+	if err = errors.Join(err, v.Close()); err != nil || c.state.Time.IsZero() {
+		return err
+	}
+	return c.save(true)
+}
+
+func (c *Clock) save(sync bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	note, err := json.Marshal(c.state)
+	if err != nil {
+		return fmt.Errorf("encode trusted time: %w", err)
+	}
+	return c.local.SetNote(trustedTimeKey, note, sync)
+}
+
+// checkpoint updates and saves the state. It returns the notice from safeNow.
+func (c *Clock) checkpoint(now time.Time) (notice string) {
+	_, notice = c.safeNow(now)
+	if err := c.save(false); err != nil {
+		c.log.Warn("could not save the trusted time", "error", err)
+	}
+	return notice
+}
+
+// Bounds returns the earliest and the latest plausible value of the current time.
+func (c *Clock) Bounds() (earliest, latest time.Time) {
+	now := time.Now()
+	earliest, _ = c.safeNow(now)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state.Time.After(now) {
+		return earliest, c.state.Time
+	}
+	return earliest, now
+}
+
+// safeNow returns the earliest of now and the clocks of online peers. If no peer is online and
+// the clock has jumped ahead, it returns the trusted time and a notice for the user.
+func (c *Clock) safeNow(now time.Time) (at time.Time, notice string) {
+	ahead, confirmed := time.Duration(0), false
+	for _, m := range c.members.Nodes() {
+		if peer, ok := c.peers.Clock(m); ok && c.peers.Online(m) {
+			ahead, confirmed = min(ahead, peer.Ahead), true
+		}
+	}
+	at = now.Add(ahead).Round(0) // strip the monotonic reading so that jumps are visible
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	elapsed := time.Duration(0)
+	if !c.updated.IsZero() {
+		elapsed = max(0, now.Sub(c.updated))
+	}
+	c.state, c.updated = c.state.advance(elapsed, at, confirmed), now
+	k := c.state
+	if !k.Time.Before(at) {
+		return at, ""
+	}
+	return k.Time, fmt.Sprintf("the system clock is %d days ahead of the last trusted time and no other member is online to confirm it; "+
+		"for the next %s of uptime, revision ages are computed as of %s; correct the clock if it is wrong",
+		at.Sub(k.Time)/(24*time.Hour), render.Duration((clockWait - k.Waited).Round(time.Minute)), k.Time.Local().Format(time.DateOnly))
+}

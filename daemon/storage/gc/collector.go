@@ -1,0 +1,330 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// Repairer recovers lost manifests. It is implemented by *scrub.Repairer.
+type Repairer interface {
+	RepairNow(ctx context.Context) (missing int, err error)
+	Pause() (resume func())
+	LossAccepted()
+	AffectedVersions(ctx context.Context, ids []id.Digest) ([]string, error)
+	PeerSummary() string
+}
+
+// maxNamed limits the versions named in an error message.
+const maxNamed = 5
+
+// Options holds the dependencies of a Collector.
+type Options struct {
+	Machine  *meta.Machine
+	Local    *local.DB
+	Chunks   *chunks.Store
+	Raft     *raftnode.Node
+	Members  *cluster.Members
+	Peers    *peers.Peers
+	Folders  *folders.Manager
+	Marker   *Marker
+	Pruner   *Pruner
+	Repairer Repairer
+	Connect  func(context.Context) // establishes which peers are online
+	Log      *slog.Logger
+	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
+	CacheSize int64
+	// Evicted is called after each eviction.
+	Evicted func()
+}
+
+// Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
+// store allows only one collection at a time.
+type Collector struct {
+	self     id.Node
+	machine  *meta.Machine
+	local    *local.DB
+	chunks   *chunks.Store
+	raft     *raftnode.Node
+	members  *cluster.Members
+	peers    *peers.Peers
+	folders  *folders.Manager
+	marker   *Marker
+	pruner   *Pruner
+	repairer Repairer
+	connect  func(context.Context)
+	log      *slog.Logger
+	cache    cache
+	// running makes requests, erasures and evictions wait for each other instead of failing.
+	running *semaphore.Weighted
+}
+
+// New returns a Collector.
+func New(o Options) *Collector {
+	return &Collector{
+		self:     o.Members.Self(),
+		machine:  o.Machine,
+		local:    o.Local,
+		chunks:   o.Chunks,
+		raft:     o.Raft,
+		members:  o.Members,
+		peers:    o.Peers,
+		folders:  o.Folders,
+		marker:   o.Marker,
+		pruner:   o.Pruner,
+		repairer: o.Repairer,
+		connect:  o.Connect,
+		log:      o.Log,
+		running:  semaphore.NewWeighted(1),
+		cache:    cache{size: o.CacheSize, evicted: o.Evicted},
+	}
+}
+
+// GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
+// is lost, unless r.AcceptLoss is set and no member has a copy.
+// With r.Ended it calls destroyRemoved first.
+func (c *Collector) GC(ctx context.Context, r control.GCRequest, destroyRemoved func() error) (res control.GCResult, err error) {
+	if err := c.running.Acquire(ctx, 1); err != nil {
+		return res, err
+	}
+	defer c.running.Release(1)
+	if r.Ended && !r.DryRun {
+		if err := destroyRemoved(); err != nil {
+			return res, err
+		}
+	}
+	res.DryRun = r.DryRun
+	if !r.DryRun {
+		if err := c.pruner.catchUp(ctx); err != nil {
+			return res, err
+		}
+	}
+	if err := c.pruner.applyPolicies(ctx, &res); err != nil {
+		return res, err
+	}
+	if !r.DryRun {
+		if _, err := c.updateClones(ctx); err != nil {
+			if ctx.Err() != nil {
+				return res, context.Cause(ctx)
+			}
+			c.log.Warn("could not compact thin folders", "error", err)
+		}
+	}
+	first := r
+	first.AcceptLoss = false
+	stats, lost, err := c.evict(ctx, first)
+	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
+		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
+	}
+	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Remaining, stats.Live
+	unsure := errors.Is(err, chunks.ErrIncompleteMark)
+	if unsure && len(lost) == 0 {
+		return res, control.Errorf(control.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")
+	}
+	if err != nil && !unsure || len(lost) == 0 {
+		return res, err
+	}
+	affected, nerr := c.repairer.AffectedVersions(ctx, lost)
+	if !unsure {
+		res.Abandoned = affected
+		return res, nerr
+	}
+	versions := "some versions"
+	if len(affected) > 0 {
+		versions = strings.Join(affected[:min(len(affected), maxNamed)], ", ")
+	}
+	if len(affected) > maxNamed {
+		versions += " and others"
+	}
+	return res, control.Errorf(control.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
+		WithHint("it will be repaired automatically from any member that has it (%s); if none does, run `lockstep gc --accept-loss`", c.repairer.PeerSummary())
+}
+
+// collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
+// collection or, with r.AcceptLoss, were abandoned. Only Collector.evict passes folders to evict.
+func (c *Collector) collect(ctx context.Context, r control.GCRequest, evict ...id.Folder) (stats chunks.CollectStats, lost []id.Digest, err error) {
+	if err := c.marker.CheckReady(ctx); err != nil {
+		return stats, nil, err
+	}
+	resumeRepair := func() {}
+	defer func() { resumeRepair() }()
+	var leaseErr error
+	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, Mark: func(ctx context.Context, live *chunks.Marker) error {
+		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
+			resumeRepair = c.repairer.Pause()
+		}
+		exempt := liveset.Exemptions{}
+		for _, f := range evict {
+			exempt[f] = liveset.Exemption{EvictFrom: c.self}
+		}
+		if r.Ended && r.DryRun {
+			if err := c.exemptRemoved(exempt); err != nil {
+				return err
+			}
+		}
+		if r.DryRun {
+			if err := c.exemptPrunable(ctx, exempt); err != nil {
+				return err
+			}
+		}
+		err := c.marker.Mark(ctx, live, exempt)
+		lost = live.Lost()
+		if err != nil || r.DryRun {
+			return err
+		}
+		leaseErr = c.checkPeerLeases(ctx) // after marking, so that it covers every prune the mark saw
+		return leaseErr
+	}})
+	if leaseErr != nil {
+		return stats, nil, leaseErr
+	}
+	if err == nil && !r.DryRun {
+		err = c.collected()
+		c.log.Info("garbage collection finished", "objects", stats.Objects, "freed", stats.Freed, "kept", stats.Remaining, "needed", stats.Live)
+	}
+	return stats, lost, err
+}
+
+// exemptRemoved makes a dry run account for the history of folders that were removed from the
+// cluster and have stopped on this node.
+func (c *Collector) exemptRemoved(exempt liveset.Exemptions) (err error) {
+	v := c.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	all, err := v.Folders()
+	for _, f := range all {
+		if f.Removed && c.folders.Engine(f.ID) == nil {
+			exempt[f.ID] = liveset.Exemption{Removed: true}
+		}
+	}
+	return err
+}
+
+// exemptPrunable makes a dry run account for the revisions that a real run would prune first.
+func (c *Collector) exemptPrunable(ctx context.Context, exempt liveset.Exemptions) error {
+	for f := range c.folders.Engines() {
+		r, err := c.pruner.plan(ctx, f, "", nil)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err != nil || r.folder.Removed || len(r.plan.Drop) == 0 {
+			continue // applyPolicies reports policy errors
+		}
+		exempt[f] = liveset.Exemption{EvictFrom: exempt[f].EvictFrom, Drop: r.plan.Drop}
+	}
+	return nil
+}
+
+// checkPeerLeases returns an error if a peer is still reading pruned history. Unreachable peers
+// are ignored; otherwise no space could be freed while any machine is off.
+func (c *Collector) checkPeerLeases(ctx context.Context) error {
+	others := c.members.Nodes()
+	if len(others) == 0 {
+		return nil
+	}
+	c.connect(ctx)
+	index := max(c.machine.AppliedIndex(), c.raft.Committed().Index) // a prune is partly visible before it counts as applied
+	g, groupCtx := errgroup.WithContext(ctx)
+	for _, m := range others {
+		if !c.peers.Online(m) {
+			continue
+		}
+		g.Go(func() error {
+			read, ok, err := c.peers.ReadsPruned(groupCtx, m, index)
+			if err != nil && groupCtx.Err() == nil {
+				c.log.Info("could not ask peer whether it is reading pruned history", "node", c.members.Name(m), "error", err)
+			}
+			if !ok {
+				return context.Cause(ctx)
+			}
+			source := c.folders.Name(read.Folder)
+			if read.Revision != 0 {
+				source = fmt.Sprintf("%s@%d", source, read.Revision)
+			}
+			format := "nothing was freed: %s is still reading pruned history of %s and may need chunks from this node"
+			if read.Unsure {
+				format = "nothing was freed: %s is reading the history of %s and is too far behind to know whether it was pruned"
+			}
+			return control.Errorf(control.CodeFailed, format, c.members.Name(m), source).
+				WithHint("try again when the restore, cat, bisect or backup on that node has finished")
+		})
+	}
+	return g.Wait()
+}
+
+// collectAcceptingLoss repairs as many lost manifests as it can and collects without the rest.
+// It loops because a repaired manifest node may reference further lost ones.
+func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.CollectStats, _ []id.Digest, err error) {
+	for tried := make(map[id.Digest]bool); ; {
+		var miss []chunks.Lost
+		for _, d := range lost {
+			if !tried[d] {
+				tried[d] = true
+				miss = append(miss, chunks.Lost{Kind: chunks.Node, ID: d})
+			}
+		}
+		if len(miss) == 0 {
+			break
+		}
+		if err := c.chunks.Verifier().MarkLost(miss); err != nil {
+			return stats, nil, err
+		}
+		if _, err := c.repairer.RepairNow(ctx); err != nil {
+			return stats, nil, err
+		}
+		if stats, lost, err = c.collect(ctx, r); !errors.Is(err, chunks.ErrIncompleteMark) {
+			return stats, lost, err
+		}
+	}
+	if err := c.confirmUnrecoverable(ctx, lost); err != nil {
+		return stats, nil, err
+	}
+	r.AcceptLoss = true
+	stats, lost, err = c.collect(ctx, r)
+	if err == nil && !r.DryRun {
+		c.repairer.LossAccepted()
+	}
+	return stats, lost, err
+}
+
+// confirmUnrecoverable returns an error unless every peer confirms that it has none of the lost
+// manifest nodes.
+func (c *Collector) confirmUnrecoverable(ctx context.Context, lost []id.Digest) error {
+	for _, m := range c.members.Records() {
+		if m.ID == c.self {
+			continue
+		}
+		for part := range slices.Chunk(lost, peers.MaxBatch) {
+			want := make([]peers.Want, len(part))
+			for i, d := range part {
+				want[i] = peers.Want{Kind: chunks.Node, ID: d}
+			}
+			has, err := c.peers.Has(ctx, m.ID, want)
+			if err != nil {
+				return control.Errorf(control.CodeFailed, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
+					WithHint("start that node or, if it is gone for good, run `lockstep node rm %s` first", m.Name)
+			}
+			if slices.Contains(has, true) {
+				return control.Errorf(control.CodeFailed, "nothing was discarded: %s has some of the missing data", m.Name).
+					WithHint("it will be repaired automatically; try again in a minute")
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,282 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/retention"
+)
+
+const (
+	// pruneChanges limits the changes that one command examines, so that it occupies the state
+	// machine for well under a second. A larger revision is swept by follow-up commands.
+	pruneChanges = 20_000
+	// pruneRanges limits a command to about 10 KiB.
+	pruneRanges = 1000
+)
+
+// pruneJob is a retention plan for one folder.
+type pruneJob struct {
+	pruner     *Pruner
+	folder     meta.Folder
+	policy     retention.Policy
+	plan       retention.Plan
+	res        control.RetentionResult
+	maxChanges uint64 // pruneChanges, except in tests
+}
+
+// applyPolicy prunes the revisions that f's policy does not retain. For a dry run, or a folder
+// that is not on this node, it only reports the plan. Several members may run it concurrently.
+func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (control.RetentionResult, error) {
+	job, err := p.plan(ctx, f, "", nil)
+	if err == nil && !dry && p.folders.Engine(f) != nil {
+		err = job.apply(ctx)
+	}
+	return job.res, err
+}
+
+// plan evaluates f's policy, or trial if it is not empty. each may be nil. The job is non-nil
+// even on error.
+func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(control.RevisionDecision) error) (job *pruneJob, err error) {
+	job = &pruneJob{pruner: p, maxChanges: pruneChanges}
+	v := p.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	var ok bool
+	if job.folder, ok, err = v.Folder(f); err != nil || !ok {
+		return job, errors.Join(err, fmt.Errorf("there is no folder %s", f))
+	}
+	text := trial
+	if text == "" {
+		text = policyOf(job.folder)
+	}
+	if job.policy, err = retention.Parse(text); err != nil {
+		return job, policyError(text, err)
+	}
+	job.res = control.RetentionResult{Folder: job.folder.Name, Policy: job.policy.String(), DryRun: true}
+	head, err := v.Head(f)
+	if err != nil {
+		return job, err
+	}
+	h := retention.History{}
+	if h.Dropped, err = v.PrunedRanges(f); err != nil {
+		return job, err
+	}
+	job.res.Head, job.res.Gone = uint64(head.Revision), history.CountRevisions(h.Dropped)
+	if job.policy.Everything() && each == nil { // no need to read every revision
+		job.res.Kept = job.res.Head - job.res.Gone
+		return job, nil
+	}
+	if err := job.loadHistory(ctx, v, head.Revision, &h); err != nil {
+		return job, err
+	}
+	var now time.Time
+	now, job.res.Notice = p.clock.safeNow(time.Now())
+	job.plan, err = job.policy.Plan(now, h, func(x retention.Verdict) error {
+		job.count(x)
+		if each == nil {
+			return nil
+		}
+		return each(control.RevisionDecision{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
+	})
+	job.res.Kept, job.res.Dropped = job.plan.Keeps, job.plan.Drops
+	return job, err
+}
+
+// policyOf returns the text of f's policy.
+func policyOf(f meta.Folder) string {
+	if p := f.Options[retention.Option]; p != "" {
+		return p
+	}
+	return retention.Everything
+}
+
+// policyError converts an error from retention.Parse into a usage error with a hint.
+func policyError(text string, err error) error {
+	out := control.Errorf(control.CodeUsage, "retention=%q: %w", text, err)
+	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
+		out = out.WithHint("%s", bad.Hint)
+	}
+	return out
+}
+
+// loadHistory fills in h.Times, h.Saved and h.Pins.
+func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revision, h *retention.History) error {
+	f := job.folder.ID
+	h.Times, h.Saved = make([]int64, head), make([]int64, head)
+	err := v.Commits(f, head, 1, func(c meta.Commit) error {
+		h.Times[c.Revision-1], h.Saved[c.Revision-1] = c.Time.UnixNano(), c.SavedAt().UnixNano()
+		return context.Cause(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	tags, err := v.Tags(f)
+	if err != nil {
+		return err
+	}
+	tagged := make(map[id.Revision]bool)
+	for _, t := range tags {
+		h.Pins, tagged[t.Revision] = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name}), true
+	}
+	keepers, err := v.Keepers(f)
+	if err != nil {
+		return err
+	}
+	for _, k := range keepers { // A recovery needs this revision until the bucket has a later one.
+		if rev := k.Complete(); k.IsBucket() && rev > 0 && rev < head {
+			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "newest in remote " + k.Name})
+		}
+	}
+	pinned, err := v.ProtectedRevisions(f)
+	slices.Sort(pinned)
+	for _, rev := range slices.Compact(pinned) {
+		if rev > 0 && !tagged[rev] {
+			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "open conflict"})
+		}
+	}
+	return err
+}
+
+// tagPrefix starts the retention reason of a tagged revision.
+const tagPrefix = "tag "
+
+// count adds a verdict to the per-rule totals. Verdicts arrive newest first.
+func (job *pruneJob) count(x retention.Verdict) {
+	for _, reason := range x.Reasons {
+		if strings.HasPrefix(reason, tagPrefix) {
+			reason = "tags" // all tags share one total
+		}
+		i := slices.IndexFunc(job.res.Rules, func(x control.RetentionRule) bool { return x.Rule == reason })
+		if i < 0 {
+			i = len(job.res.Rules)
+			job.res.Rules = append(job.res.Rules, control.RetentionRule{Rule: reason})
+		}
+		rule := &job.res.Rules[i]
+		rule.Keeps++
+		rule.Oldest, rule.OldestTime = uint64(x.Revision), x.Time
+	}
+}
+
+// apply prunes the planned revisions in batches. Completed batches stay pruned if a later one
+// fails.
+func (job *pruneJob) apply(ctx context.Context) (err error) {
+	job.res.DryRun, job.res.Dropped = false, 0
+	if err := job.sweep(ctx); err != nil || len(job.plan.Drop) == 0 { // finish any interrupted prune first
+		return err
+	}
+	defer func() { err = errors.Join(err, job.updateResult()) }()
+	if _, err := job.engine(); err != nil {
+		return err
+	}
+	for remaining := job.plan.Drop; len(remaining) > 0; {
+		var c meta.PruneCmd
+		if c, remaining, err = job.nextBatch(remaining); err != nil {
+			return err
+		}
+		if err := job.submit(ctx, c); err != nil {
+			return err
+		}
+		if err := job.sweep(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sweep deletes the versions that earlier prune commands deferred. It works in batches so that
+// commits can interleave.
+func (job *pruneJob) sweep(ctx context.Context) error {
+	for {
+		v := job.pruner.machine.View()
+		until, more, err := v.Unswept(job.folder.ID, job.maxChanges)
+		if err = errors.Join(err, v.Close()); err != nil || !more {
+			return err
+		}
+		if err := job.submit(ctx, meta.PruneCmd{SweepUntil: until}); err != nil {
+			return err
+		}
+	}
+}
+
+func (job *pruneJob) engine() (*folder.Engine, error) {
+	if e := job.pruner.folders.Engine(job.folder.ID); e != nil {
+		return e, nil
+	}
+	return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", job.folder.Name).WithHint("apply its retention policy on a node that syncs it")
+}
+
+// submit commits c. The command names the planned policy, so it is refused if the policy has
+// changed.
+func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
+	e, err := job.engine()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if err := job.pruner.quorum.WaitLeader(ctx); err != nil {
+		return err
+	}
+	c.Folder, c.Policy = job.folder.ID, job.folder.Options[retention.Option]
+	out, err := e.Submit(ctx, c)
+	if err == nil && out.Kind == meta.Refused {
+		return control.Errorf(control.CodeFailed, "prune folder %q: %s", job.folder.Name, out.Reason)
+	}
+	return err
+}
+
+// updateResult counts the revisions pruned since the plan was made.
+func (job *pruneJob) updateResult() error {
+	v := job.pruner.machine.View()
+	pruned, err := v.PrunedRanges(job.folder.ID)
+	job.res.Dropped = history.CountRevisions(pruned) - job.res.Gone
+	job.res.Kept = job.res.Head - history.CountRevisions(pruned)
+	return errors.Join(err, v.Close())
+}
+
+// nextBatch splits the oldest revisions of drop off into one command.
+func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest []meta.RevisionRange, err error) {
+	v := job.pruner.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	changes := uint64(0)
+	for i, x := range drop {
+		for rev := x.First; rev <= x.Last; rev++ {
+			more, err := job.cost(v, rev)
+			if err != nil {
+				return c, nil, err
+			}
+			if changes += more; changes < job.maxChanges && i < pruneRanges {
+				continue
+			}
+			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), DeferSweep: more >= job.maxChanges}
+			rest = slices.Clone(drop[i:])
+			if rest[0].First = rev + 1; rest[0].First > x.Last {
+				rest = rest[1:]
+			}
+			return c, rest, nil
+		}
+	}
+	return meta.PruneCmd{Drop: drop}, nil, nil
+}
+
+// cost returns an upper bound on the paths that the state machine examines to prune rev: all
+// changes after it, up to the next retained revision. Counting stops at the batch limit.
+func (job *pruneJob) cost(v *meta.View, rev id.Revision) (changes uint64, err error) {
+	_, _, next, err := v.Retained(job.folder.ID, rev+1)
+	for at := rev + 1; err == nil && at <= next && changes < job.maxChanges; at++ {
+		var c meta.Commit
+		c, _, err = v.Commit(job.folder.ID, at)
+		changes += c.Changes
+	}
+	return changes, err
+}

@@ -1,0 +1,162 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history"
+)
+
+const (
+	policiesKey = "retain" // local note: map[id.Folder]seenPolicy
+	// pruneDelay gives peers time to connect after startup. pruneInterval is long because
+	// planning reads the header of every revision.
+	pruneDelay    = 5 * time.Minute
+	pruneInterval = 6 * time.Hour
+	// clockCheckInterval replaces pruneInterval while the clock is untrusted. Each pass saves
+	// the uptime, so even a machine that is powered off abruptly every hour eventually trusts
+	// its clock.
+	clockCheckInterval = 30 * time.Minute
+	// policyGrace is how long a new policy waits before it is applied automatically. It gives
+	// the user time to notice a mistake.
+	policyGrace = 24 * time.Hour
+)
+
+const (
+	// The pack size is checked every thinInterval. Thin folders are compacted when it has grown
+	// by thinGrowth bytes, and at least every pruneInterval.
+	thinInterval = 5 * time.Minute
+	thinGrowth   = 256 << 20
+)
+
+// Run applies retention policies, evicts and compacts thin folders in the background until
+// ctx is canceled. Failures are logged and retried on the next pass.
+func (c *Collector) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return c.pruneLoop(ctx) })
+	g.Go(func() error { return c.thinLoop(ctx) })
+	g.Go(func() error { return c.evictLoop(ctx) })
+	return g.Wait()
+}
+
+// pruneLoop periodically applies retention policies and collects the resulting garbage.
+func (c *Collector) pruneLoop(ctx context.Context) error {
+	next := time.NewTimer(pruneDelay)
+	defer next.Stop()
+	var collections sync.WaitGroup
+	defer collections.Wait()
+	var collecting atomic.Bool
+	warned := false
+	for {
+		select {
+		case <-ctx.Done():
+			c.pruner.clock.checkpoint(time.Now())
+			return nil
+		case <-next.C:
+		}
+		if err := c.pruner.pruneDue(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			c.log.Warn("could not apply retention policies", "error", err)
+		}
+		if collecting.CompareAndSwap(false, true) {
+			collections.Go(func() { // a collection may wait for a restore, which must not delay pruning
+				defer collecting.Store(false)
+				if err := c.collectPruned(ctx); err != nil && ctx.Err() == nil {
+					c.log.Warn("garbage collection failed", "error", err)
+				}
+			})
+		}
+		next.Reset(pruneInterval)
+		notice := c.pruner.clock.checkpoint(time.Now())
+		if notice != "" {
+			next.Reset(clockCheckInterval)
+			if !warned {
+				c.log.Warn("the system clock may be wrong", "notice", notice)
+			}
+		}
+		warned = notice != ""
+	}
+}
+
+const collectedKey = "collected" // local note: total number of pruned revisions at the last collection
+
+// collectPruned collects garbage if revisions were pruned since it last did.
+func (c *Collector) collectPruned(ctx context.Context) error {
+	v := c.machine.View()
+	all, err := v.Folders()
+	pruned, swept := uint64(0), true
+	for _, f := range all {
+		t, terr := history.PruneStateOf(v, f.ID)
+		pruned, swept, err = pruned+t.Revisions, swept && (f.Removed || !t.SweepPending()), errors.Join(err, terr)
+	}
+	if err = errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	note, err := c.local.Note(collectedKey)
+	if err != nil {
+		return err
+	}
+	if before, _ := strconv.ParseUint(string(note), 10, 64); pruned == before {
+		return nil
+	}
+	if _, _, err := c.collect(ctx, control.GCRequest{}); err != nil {
+		return fmt.Errorf("collect garbage after pruning: %w", err)
+	}
+	if !swept {
+		return nil // more versions will be swept, so collect again next time
+	}
+	return c.local.SetNote(collectedKey, strconv.AppendUint(nil, pruned, 10), false)
+}
+
+// thinLoop periodically frees the pack data that thin folders do not need.
+func (c *Collector) thinLoop(ctx context.Context) error {
+	ticker := time.NewTicker(thinInterval)
+	defer ticker.Stop()
+	var last time.Time
+	var size int64 // pack size after the last compaction
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+		now, err := c.chunks.PackBytes()
+		if err == nil && now < size+thinGrowth && time.Since(last) < pruneInterval {
+			size = min(size, now)
+			continue
+		}
+		if err == nil {
+			err = c.compactThin(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
+			c.log.Warn("could not compact thin folders", "error", err)
+		}
+		last = time.Now()
+		if size, err = c.chunks.PackBytes(); err != nil {
+			size = now
+		}
+	}
+}
+
+// compactThin updates clones and then frees pack data that they also store.
+func (c *Collector) compactThin(ctx context.Context) error {
+	_, terr := c.updateClones(ctx)
+	if errors.Is(terr, chunks.ErrCollecting) {
+		return nil // retry on the next pass
+	}
+	due, err := c.collectionDue()
+	if due {
+		if _, _, err = c.collect(ctx, control.GCRequest{}); err != nil {
+			err = fmt.Errorf("collect garbage of thin folders: %w", err)
+		}
+	}
+	return errors.Join(terr, err)
+}

@@ -1,0 +1,159 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// maxOffline is how long a keeper may be offline or suspended before it counts as gone.
+	maxOffline = 72 * time.Hour
+	// connectTime is how long peers get to connect after this node starts.
+	connectTime = time.Minute
+	// offlineNote is the local note that records since when each keeper has been unavailable.
+	offlineNote = "offline"
+)
+
+// health is what this node knows about a member.
+type health struct {
+	online    bool
+	suspended bool // the folder is paused or halted
+	uptime    int  // percent
+}
+
+// choose returns the keepers to assign, and those that can resign now. Uptime and short outages
+// never displace an active keeper, so the choice is stable.
+func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.Node) {
+	usable := func(k meta.Keeper) bool { return !k.NoRoom && !k.Gone }
+	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool {
+		return !k.Willing() || !k.Active && (k.NoRoom || !of(k.Writer).online)
+	})
+	slices.SortStableFunc(ranked, func(a, b meta.Keeper) int {
+		return cmp.Or(
+			prefer(usable(a), usable(b)),
+			prefer(a.Offer == meta.OfferFull, b.Offer == meta.OfferFull),
+			prefer(a.Active, b.Active),
+			prefer(!of(a.Writer).suspended, !of(b.Writer).suspended),
+			cmp.Compare(of(b.Writer).uptime, of(a.Writer).uptime),
+			cmp.Compare(b.Watermark, a.Watermark),
+		)
+	})
+	for _, k := range r.Keepers {
+		rank := slices.IndexFunc(ranked, func(other meta.Keeper) bool { return other.ID == k.ID })
+		switch chosen := rank >= 0 && (rank < r.Copies || k.Offer == meta.OfferFull); {
+		case chosen && !k.Active:
+			assign = append(assign, k.ID)
+		case !chosen && k.Active && r.CanResign(k.ID):
+			resign = append(resign, k.ID)
+		}
+	}
+	return assign, resign
+}
+
+// prefer sorts true before false.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// Suspended reports whether folder f is paused or halted on a member, which stops its keepers.
+func (s *Service) Suspended(member id.Node, f id.Folder) bool {
+	if member == s.self {
+		e := s.opts.Folders.Engine(f)
+		return e != nil && (e.Paused() || e.Halted())
+	}
+	h, _ := s.opts.Peers.Last(member)
+	return slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool { return st.Folder == f && (st.Paused || st.Halted) })
+}
+
+// reachable returns a function that reports whether a keeper's copies can be read now.
+func (s *Service) reachable() func(meta.Keeper) bool {
+	down := s.opts.BucketsDown()
+	return func(k meta.Keeper) bool { return s.opts.Peers.Online(k.Writer) && !slices.Contains(down, k.ID) }
+}
+
+// outages records since when keepers have been unavailable, by folder and keeper.
+type outages map[string]time.Time
+
+// lead chooses keepers while this node is the leader. Every node tracks outages, because any of them
+// may become the leader.
+func (s *Service) lead(ctx context.Context) error {
+	var saved outages
+	if _, err := home.ReadNote(s.opts.Local, offlineNote, &saved); err != nil {
+		return err
+	}
+	connected := time.Now().Add(connectTime)
+	return s.loop(ctx, s.review, func() (time.Duration, error) {
+		delay, since, reachable := never, outages{}, s.reachable()
+		err := s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
+			gone := map[id.Node]bool{}
+			for _, k := range r.Keepers {
+				if reachable(k) && !s.Suspended(k.Writer, f.ID) {
+					continue
+				}
+				key := f.ID.String() + "/" + k.ID.String()
+				since[key] = cmp.Or(saved[key], time.Now())
+				left := max(maxOffline-time.Since(since[key]), time.Until(connected))
+				gone[k.ID] = k.Gone || left <= 0
+				if !gone[k.ID] {
+					delay = min(delay, left)
+				} else if s.opts.Peers.Online(k.Writer) {
+					delay = min(delay, connectTime) // No event announces that a bucket works again.
+				}
+			}
+			if !s.opts.Raft.IsLeader() {
+				return nil
+			}
+			return s.reassign(ctx, f.ID, r, gone)
+		})
+		if err != nil || maps.Equal(since, saved) {
+			return delay, err
+		}
+		saved = since
+		note, err := json.Marshal(saved)
+		return delay, cmp.Or(err, s.opts.Local.SetNote(offlineNote, note, false))
+	})
+}
+
+// reassign commits the next change to a folder's keepers. That wakes lead, which calls it again.
+func (s *Service) reassign(ctx context.Context, f id.Folder, r meta.Replication, gone map[id.Node]bool) error {
+	for _, k := range r.Keepers {
+		if k.Gone != gone[k.ID] {
+			_, err := s.propose(ctx, meta.KeeperGone, f, meta.Keeper{ID: k.ID, Gone: gone[k.ID]})
+			return err
+		}
+	}
+	assign, resign := choose(r, s.health(f))
+	if len(assign) > 0 {
+		return s.proposeEach(ctx, meta.KeeperAssign, f, assign)
+	}
+	return s.proposeEach(ctx, meta.KeeperResign, f, resign)
+}
+
+func (s *Service) health(f id.Folder) func(id.Node) health {
+	return func(m id.Node) health { return health{s.opts.Peers.Online(m), s.Suspended(m, f), s.opts.Uptime(m)} }
+}
+
+// proposeEach ignores refusals. They mean that the state has changed, and the leader then chooses again.
+func (s *Service) proposeEach(ctx context.Context, op meta.KeeperOp, f id.Folder, keepers []id.Node) error {
+	for _, k := range keepers {
+		if _, err := s.propose(ctx, op, f, meta.Keeper{ID: k}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

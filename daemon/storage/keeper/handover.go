@@ -1,0 +1,208 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// CatchUp implements peers.Keeper.
+func (s *Service) CatchUp(ctx context.Context, only id.Folder, index uint64) error {
+	if err := s.opts.Raft.WaitApplied(ctx, index); err != nil {
+		return err
+	}
+	pending := map[*request]*worker{}
+	err := s.eachFolder(only, func(f meta.Folder, _ meta.Replication) error {
+		for _, w := range s.running() {
+			r, _ := w.requests.LoadOrStore(f.ID, &request{done: make(chan struct{})})
+			pending[r.(*request)] = w
+		}
+		return nil
+	})
+	s.Wake()
+	for r, w := range pending {
+		select {
+		case <-r.done:
+			err = cmp.Or(err, r.err)
+		case <-w.stopped:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return err
+}
+
+// Flush asks the keepers of all online members to catch up with folder f, or with all folders if f
+// is zero, and to commit their watermarks now. It does not block. The caller may ignore the channel,
+// which receives cap(results) results, one per member. The requests end with ctx.
+func (s *Service) Flush(ctx context.Context, f id.Folder) (results <-chan error) {
+	index := s.opts.Machine.AppliedIndex()
+	members := slices.DeleteFunc(s.opts.Members.Records(), func(m meta.NodeRecord) bool { return !s.opts.Peers.Online(m.ID) })
+	out := make(chan error, len(members))
+	for _, m := range members {
+		go func() {
+			var err error
+			if m.ID == s.self {
+				err = s.CatchUp(ctx, f, index)
+			} else {
+				err = s.opts.Peers.CatchUp(ctx, m.ID, f, index)
+			}
+			if err != nil {
+				err = fmt.Errorf("%s cannot store the latest versions: %w", m.Name, err)
+			}
+			out <- err
+		}()
+	}
+	return out
+}
+
+// SetLeaving starts or ends the departure of a member. Its keepers get successors, and no other
+// keeper can resign in their favour.
+func (s *Service) SetLeaving(ctx context.Context, member id.Node, leaving bool) error {
+	return s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) (err error) {
+		for _, k := range r.Keepers {
+			if err == nil && k.Writer == member && k.Leaving != leaving {
+				_, err = s.propose(ctx, meta.KeeperLeave, f.ID, meta.Keeper{ID: k.ID, Leaving: leaving})
+			}
+		}
+		return err
+	})
+}
+
+// Risk describes the history that could be lost with a member.
+type Risk struct {
+	// Folders has the sorted names of the folders with versions that no other reachable keeper holds.
+	Folders []string
+	// Cause is why a keeper could not store them, if that is known.
+	Cause error
+}
+
+// HandOver waits until reachable keepers hold all versions that a member may have. If the member is
+// online and leaving, it also waits for its successors. It returns what is left when they have all
+// tried, or when ctx is done.
+func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	heads := map[id.Folder]id.Revision{} // Later commits do not prolong the wait.
+	pending := func() bool {
+		risk.Folders = nil
+		reachable, needed := s.reachable(), false
+		err = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
+			heads[f.ID] = cmp.Or(heads[f.ID], r.Head)
+			r.Head = heads[f.ID]
+			r.Keepers = slices.DeleteFunc(r.Keepers, func(k meta.Keeper) bool { return k.Writer != member && (k.Leaving || !reachable(k)) })
+			needed = needed || slices.ContainsFunc(r.Keepers, func(k meta.Keeper) bool { return k.Leaving && reachable(k) && !r.CanResign(k.ID) })
+			sole, err := s.hasSoleCopy(ctx, member, f.ID, r)
+			if sole && !f.Removed {
+				risk.Folders = append(risk.Folders, f.Name)
+			}
+			return err
+		})
+		slices.Sort(risk.Folders)
+		return err == nil && (needed || len(risk.Folders) > 0)
+	}
+	if !pending() || s.opts.Raft.Leader().IsZero() {
+		return risk, err
+	}
+	for range 2 { // The first round may bring new offers, or show that a keeper has no room.
+		risk.Cause = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
+			assign, _ := choose(r, s.health(f.ID))
+			return s.proposeEach(ctx, meta.KeeperAssign, f.ID, assign)
+		})
+		results := s.Flush(ctx, id.Folder{})
+		for range cap(results) {
+			risk.Cause = cmp.Or(risk.Cause, <-results)
+			if _, stale := s.opts.Quorum.Freshness(ctx, true); !pending() || stale != nil {
+				return risk, err
+			}
+		}
+	}
+	return risk, err
+}
+
+// hasSoleCopy reports whether member may have a version up to r.Head that no other keeper holds.
+// Versions that are lost already do not count.
+func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, r meta.Replication) (bool, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	records := len(r.Keepers)
+	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool { return k.Writer == member })
+	if lane, err := v.Lane(member, f); err != nil || lane.Last == 0 && len(r.Keepers) == records {
+		return false, err // It has never synced the folder.
+	}
+	err := v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c, false) {
+			return nil
+		}
+		return errStop
+	})
+	if errors.Is(err, errStop) {
+		return true, nil
+	}
+	return false, err
+}
+
+// isLost reports whether no keeper holds c, and every member confirms that it lacks the same part of it.
+// If they have confirmed that before, those that do not answer now are skipped.
+func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool {
+	others := s.opts.Members.Nodes()
+	if !confirmed && slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.Online(m) }) {
+		return false
+	}
+	v := s.opts.Machine.View()
+	r, err := v.Replication(f)
+	if errors.Join(err, v.Close()) != nil || r.Claimed(c.Position) {
+		return false
+	}
+	for piece, err := range s.opts.Chunks.Assemble(ctx, workspace.FileOf(c.Content), nil) {
+		want := peers.Want{Kind: chunks.Chunk, ID: piece.ID}
+		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
+			want = peers.Want{Kind: missing.Kind, ID: missing.ID}
+		} else if err != nil || piece.Local {
+			continue
+		}
+		return !s.opts.Chunks.Detached(want.Kind, want.ID) && !slices.ContainsFunc(others, func(m id.Node) bool {
+			if !s.opts.Peers.Online(m) {
+				return !confirmed
+			}
+			has, err := s.opts.Peers.Has(ctx, m, []peers.Want{want})
+			if err != nil {
+				return !confirmed
+			}
+			return has[0]
+		})
+	}
+	return false
+}
+
+// detachTimeout limits how long Detach waits.
+const detachTimeout = 10 * time.Second
+
+// Detach lets the keepers catch up before this node stops syncing f, and reports whether enough of
+// them hold all of its history. If this node is one of them, it stays one until it can resign.
+func (s *Service) Detach(ctx context.Context, f id.Folder) (durable bool) {
+	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
+	defer cancel()
+	results := s.Flush(ctx, f)
+	for left := cap(results); ; left-- {
+		err := s.eachFolder(f, func(_ meta.Folder, r meta.Replication) error {
+			durable = r.Durable(r.Copies) == r.Head
+			return nil
+		})
+		if err != nil || durable || left == 0 || s.opts.Raft.Leader().IsZero() {
+			return durable
+		}
+		if <-results == nil {
+			_ = s.opts.Quorum.Barrier(ctx) // Without it, a new watermark may not be visible yet.
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// nodeTarget is this node's chunk store.
+type nodeTarget struct{ Options }
+
+func (t nodeTarget) Offer(f id.Folder) meta.Offer { return t.Folders.Offer(f) }
+
+func (t nodeTarget) Commit(ctx context.Context, _ id.Folder, _ id.Revision) error {
+	return t.Chunks.Sync(ctx)
+}
+
+func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content) ([]int, error) {
+	if err := failpoint.Hit("keeper/store"); err != nil {
+		return nil, err
+	}
+	c := copier{store: t.Chunks.For(f), puller: t.Peers, folder: f, users: map[id.Digest][]int{}, missing: map[int]bool{}}
+	err := c.copyAll(ctx, batch)
+	if workspace.IsDiskFull(err) {
+		err = fmt.Errorf("%w: %w", ErrNoRoom, err)
+	}
+	return slices.Sorted(maps.Keys(c.missing)), err
+}
+
+// copier packs one batch of versions, a window of chunks at a time.
+type copier struct {
+	store   *chunks.Store
+	puller  fetch.Puller
+	folder  id.Folder
+	window  []fetch.Want
+	size    int                 // of the window, in bytes
+	users   map[id.Digest][]int // the versions that need each chunk in the window
+	missing map[int]bool
+}
+
+func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
+	pullNodes := func(ctx context.Context, ids []id.Digest) error {
+		return fetch.PullNodes(ctx, c.store, c.puller, c.folder, nil, ids)
+	}
+	var roots []id.Digest
+	for _, x := range batch {
+		if !x.Manifest.IsZero() && !c.store.HasKind(chunks.Node, []id.Digest{x.Manifest})[0] {
+			roots = append(roots, x.Manifest)
+		}
+	}
+	if err := pullNodes(ctx, roots); err != nil {
+		return err
+	}
+	for i, x := range batch {
+		for row, err := range c.store.Rows(ctx, workspace.FileOf(x.Content), pullNodes) {
+			if errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt) {
+				c.missing[i], err = true, nil
+			} else if err == nil && !chunks.IsZero(row.ID, row.Len) {
+				err = c.add(ctx, i, row)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return c.flush(ctx)
+}
+
+func (c *copier) add(ctx context.Context, version int, row chunks.Row) error {
+	if c.users[row.ID] == nil {
+		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len})
+	}
+	c.users[row.ID] = append(c.users[row.ID], version)
+	if c.size += row.Len; c.size < batchBytes && len(c.window) < batchFiles {
+		return nil
+	}
+	// A live commit syncs the store too, and must not have to wait for much of this.
+	return errors.Join(c.flush(ctx), c.store.Sync(ctx))
+}
+
+// flush packs the window from this node's files where possible, and pulls the rest.
+func (c *copier) flush(ctx context.Context) error {
+	defer c.store.Lease()()
+	files := c.store.Reader()
+	defer files.Close()
+	var want []fetch.Want
+	for _, w := range c.window {
+		if err := c.store.EnsureStored(ctx, w.ID, files); errors.Is(err, chunks.ErrMissing) {
+			want = append(want, w)
+		} else if err != nil {
+			return err
+		}
+	}
+	missing, err := c.puller.Pull(ctx, c.folder, nil, want, func(i int, data []byte) error {
+		return c.store.Put(ctx, chunks.Chunk, want[i].ID, data)
+	})
+	for _, i := range missing {
+		for _, version := range c.users[want[i].ID] {
+			c.missing[version] = true
+		}
+	}
+	c.window, c.size = c.window[:0], 0
+	clear(c.users)
+	return err
+}

@@ -1,0 +1,198 @@
+package liveset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Exemptions lists the folders whose history need not be stored in full.
+type Exemptions map[id.Folder]Exemption
+
+// Exemption describes which of a folder's content may be collected.
+type Exemption struct {
+	// EvictFrom, if set, is this node. Unless it is a keeper, chunks that enough keepers hold are exempt.
+	EvictFrom id.Node
+	// Drop lists revisions to treat as already pruned, for a dry run.
+	Drop []meta.RevisionRange
+	// Removed exempts the folder's entire history.
+	Removed bool
+}
+
+func (e Exemptions) coverage(v *meta.View, f id.Folder) workspace.Coverage {
+	if e[f].EvictFrom.IsZero() {
+		return workspace.Coverage{}
+	}
+	return workspace.CoverageOf(v, f, e[f].EvictFrom)
+}
+
+// Mark marks the content referenced by the proposal queue, the local file records and the
+// history, except as listed in exempt.
+//
+// The queue is read first, so a proposal that commits during the scan is found in the history.
+// The caller must ensure that the history is complete.
+func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
+	if err := markQueue(ctx, live, l); err != nil {
+		return fmt.Errorf("scan proposal queue: %w", err)
+	}
+	if err := markRecords(ctx, live, l, m, exempt); err != nil {
+		return fmt.Errorf("scan local file records: %w", err)
+	}
+	return MarkHistory(ctx, live, m, exempt)
+}
+
+// MarkHistory marks the content of every version of every folder, including removed folders,
+// except as listed in exempt.
+func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exempt Exemptions) (err error) {
+	v := m.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	drop, coverage := map[id.Folder][]meta.RevisionRange{}, map[id.Folder]workspace.Coverage{}
+	for f, e := range exempt {
+		if coverage[f] = exempt.coverage(v, f); len(e.Drop) > 0 {
+			drop[f] = e.Drop
+		}
+	}
+	err = v.ContentsAfterPrune(drop, func(f id.Folder, x meta.Version) error {
+		if exempt[f].Removed {
+			return nil
+		}
+		e := x.Entry
+		if x.Lost.Kind == meta.File {
+			e = x.Lost
+		}
+		if e.Kind == meta.File && coverage[f].Covers(meta.Position{Revision: x.Revision, ID: x.ID}) {
+			return cmp.Or(ctx.Err(), ignoreMissing(live.Manifest(ctx, fileOf(e))))
+		}
+		return markEntry(ctx, live, e)
+	})
+	if err != nil {
+		return fmt.Errorf("scan history: %w", err)
+	}
+	return nil
+}
+
+// markEntry marks the content of e. Missing content is not an error, because a node that joins
+// late never receives old versions. If a manifest was lost to corruption, the store itself
+// aborts the collection after marking.
+func markEntry(ctx context.Context, live *chunks.Marker, e meta.Entry) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if e.Kind != meta.File {
+		return nil
+	}
+	return ignoreMissing(live.File(ctx, fileOf(e)))
+}
+
+func fileOf(e meta.Entry) chunks.File {
+	return chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, chunks.ErrMissing) {
+		return nil
+	}
+	return err
+}
+
+// markQueue marks the content of proposals that are not yet in the local history.
+func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
+	lanes, err := l.Lanes()
+	if err != nil {
+		return err
+	}
+	for _, lane := range lanes {
+		err := l.Queue(lane, 0, func(it local.Item) error {
+			body, err := meta.UnmarshalBody(it.Body)
+			if err != nil {
+				return err
+			}
+			cmd, err := body.Command()
+			if err != nil {
+				return err
+			}
+			return walkEntries(reflect.ValueOf(cmd), func(e meta.Entry) error { return markEntry(ctx, live, e) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// walkEntries calls fn for each new value in a command. It uses reflection so that a new
+// command type cannot be overlooked.
+func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
+	if !v.IsValid() {
+		return nil
+	}
+	switch e := v.Interface().(type) {
+	case meta.Entry:
+		return fn(e)
+	case entry.Entry:
+		return fn(meta.Flatten(e))
+	case entry.Change:
+		return fn(meta.Flatten(e.New))
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		if !v.IsNil() {
+			return walkEntries(v.Elem(), fn)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if !v.Type().Field(i).IsExported() {
+				continue
+			}
+			if err := walkEntries(v.Field(i), fn); err != nil {
+				return err
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		switch v.Type().Elem().Kind() {
+		case reflect.Struct, reflect.Pointer, reflect.Interface, reflect.Slice:
+		default:
+			return nil
+		}
+		for i := range v.Len() {
+			if err := walkEntries(v.Index(i), fn); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
+// may still have a version that was pruned from history. A current version is evicted only if the
+// chunk index can find it in its file.
+func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
+	v := m.View()
+	defer v.Close()
+	folders, err := l.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range folders {
+		coverage := exempt.coverage(v, f.ID)
+		err := l.Below(f.ID, "", func(_ id.Path, r local.Row) error {
+			if r.File != 0 && !r.Unpacked && coverage.CoversContent(r.ID, r.Hash) {
+				return ignoreMissing(live.Manifest(ctx, workspace.FileOf(r.Content)))
+			}
+			return markEntry(ctx, live, meta.Flatten(r.Entry))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

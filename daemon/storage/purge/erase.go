@@ -1,0 +1,162 @@
+package purge
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	erasedNote = "erased" // local note: the value of meta.Folder.Purges that is done, by folder
+	// patience is how long a folder gets to delete its own copies. After that, the node erases what it
+	// can and tells the user.
+	patience = 15 * time.Second
+	maxRetry = 5 * time.Minute
+)
+
+var errArchived = errors.New("an archived history still holds the content")
+
+// follow calls step with all folders: at once, when they change, and after the delay that it returned,
+// unless that is zero.
+func (s *Service) follow(ctx context.Context, step func(context.Context, []meta.Folder) time.Duration) error {
+	changed, stop := s.opts.Machine.WatchRecords()
+	defer stop()
+	for {
+		all, err := s.folders()
+		if err != nil {
+			return err
+		}
+		var due <-chan time.Time
+		if delay := step(ctx, all); delay > 0 {
+			due = time.After(delay)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-due:
+		}
+	}
+}
+
+func (s *Service) folders() ([]meta.Folder, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	return v.Folders()
+}
+
+func (s *Service) erased() map[id.Folder]uint64 {
+	done := map[id.Folder]uint64{}
+	_, _ = home.ReadNote(s.opts.Local, erasedNote, &done) // Without it, the work is only repeated.
+	return done
+}
+
+func (s *Service) saveNote(name string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return s.opts.Local.SetNote(name, data, true)
+}
+
+// Notice says why this node still has purged data, or is nil.
+func (s *Service) Notice() *reason.Reason { return s.notice.Load() }
+
+// eraser removes purged data from this node's disks.
+type eraser struct {
+	*Service
+	// goal holds the counters as of since. partial is true if a collection has run for them.
+	goal    map[id.Folder]uint64
+	since   time.Time
+	partial bool
+	// archives has the directory that was last found to hold purged content of a folder.
+	archives map[id.Folder]string
+}
+
+func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
+	err := e.erase(ctx, all)
+	if err == nil || ctx.Err() != nil {
+		e.notice.Store(nil)
+		return 0
+	}
+	waited := time.Since(e.since)
+	if (waited > patience || errors.Is(err, errArchived)) && e.notice.Swap(&reason.Reason{Code: reason.PurgePending, Detail: err.Error()}) == nil {
+		e.opts.Log.Warn("cannot erase all purged data yet", "error", err)
+	}
+	return min(max(waited/4, time.Second), maxRetry)
+}
+
+func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
+	done, goal, progress := e.erased(), map[id.Folder]uint64{}, false
+	for _, f := range all {
+		goal[f.ID] = f.Purges
+		if f.Purges == done[f.ID] {
+			continue
+		}
+		if err := cmp.Or(e.release(ctx, f), e.checkArchives(ctx, f)); err != nil {
+			waiting = fmt.Errorf("folder %q: %w", f.Name, err)
+		} else {
+			done[f.ID], progress = f.Purges, true
+		}
+	}
+	if !maps.Equal(goal, e.goal) {
+		e.goal, e.since, e.partial = goal, time.Now(), false
+	}
+	if !progress && (waiting == nil || e.partial || time.Since(e.since) < patience) {
+		return waiting
+	}
+	e.opts.Keepers.WaitBatch()
+	if err := e.opts.Collector.Erase(ctx); err != nil {
+		return err
+	}
+	e.partial = true
+	return cmp.Or(e.saveNote(erasedNote, done), waiting)
+}
+
+// release returns nil once the folder's directory can no longer put purged content back in the packs.
+func (e *eraser) release(ctx context.Context, f meta.Folder) error {
+	engine := e.opts.Folders.Engine(f.ID)
+	switch {
+	case engine == nil:
+		return nil
+	case f.Removed:
+		return errors.New("it has not stopped yet")
+	}
+	return engine.DropPurged(ctx)
+}
+
+// checkArchives returns an error while an archived history holds purged content. Only the user deletes those.
+func (e *eraser) checkArchives(ctx context.Context, f meta.Folder) (err error) {
+	if _, gone := os.Stat(e.archives[f.ID]); gone != nil {
+		e.archives[f.ID], err = e.opts.Collector.ArchiveWithPurged(ctx, f)
+	}
+	if dir := e.archives[f.ID]; dir != "" {
+		return fmt.Errorf("%w; delete %s once you need nothing else from it", errArchived, dir)
+	}
+	return err
+}
+
+// GC collects garbage. With r.Ended it first destroys the removed folders, so that no node frees
+// content that the cluster still counts on.
+func (s *Service) GC(ctx context.Context, r control.GCRequest) (control.GCResult, error) {
+	return s.opts.Collector.GC(ctx, r, func() error {
+		all, err := s.folders()
+		for _, f := range all {
+			if f.Restorable && err == nil {
+				err = s.destroy(ctx, f)
+			}
+		}
+		return err
+	})
+}

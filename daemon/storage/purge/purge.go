@@ -1,0 +1,240 @@
+// Package purge destroys history on purpose. It purges the content of files, and it restores, expires
+// and destroys folders that were removed from the cluster.
+//
+// The decision is a command in the log, which raises meta.Folder.Purges. Each node compares that
+// counter with the last one for which it has erased its own data, so a node that was offline or
+// crashed catches up by itself.
+package purge
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Options holds the dependencies of a Service.
+type Options struct {
+	Machine   *meta.Machine
+	Local     *local.DB
+	Members   *cluster.Members
+	Quorum    *cluster.Quorum
+	Proposer  *propose.Proposer
+	Folders   *folders.Manager
+	Collector *gc.Collector
+	Keepers   *keeper.Service
+	Clock     *gc.Clock
+	Log       *slog.Logger
+}
+
+// Service implements control.PurgeService. It is safe for concurrent use.
+type Service struct {
+	opts   Options
+	notice atomic.Pointer[reason.Reason]
+}
+
+// New returns a Service.
+func New(o Options) *Service { return &Service{opts: o} }
+
+// Run erases purged data and expires removed folders until ctx is done.
+func (s *Service) Run(ctx context.Context) error {
+	if s.opts.Folders.WaitReady(ctx) != nil {
+		return nil // shutting down
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.follow(ctx, (&eraser{Service: s, archives: map[id.Folder]string{}}).step) })
+	g.Go(func() error { return s.follow(ctx, s.expire) })
+	return g.Wait()
+}
+
+// Purge implements control.PurgeService. Even a dry run commits local changes first, and needs a quorum.
+func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res control.PurgeResult, err error) {
+	f, e, p, err := s.opts.Folders.Resolve(r.Target)
+	if err != nil {
+		return res, err
+	}
+	if p == "" {
+		return res, control.Errorf(control.CodeUsage, "purge: %s is a whole folder", r.Target).
+			WithHint("name a path in it, or run `lockstep folder rm %s --everywhere` and then `lockstep folder destroy %[1]s`", f.Name)
+	}
+	if err := s.catchUp(ctx, "purge", e); err != nil {
+		return res, err
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	pruned, err := history.PruneStateOf(v, f.ID)
+	if err != nil {
+		return res, err
+	}
+	if _, known, err := v.At(f.ID, p, ^id.Revision(0)); err != nil {
+		return res, err
+	} else if !known && pruned.Revisions == 0 {
+		return res, control.Errorf(control.CodeFailed, "purge: %q has no history in folder %q", string(p), f.Name).
+			WithHint("see `lockstep ls --deleted -R %s`", f.Name)
+	}
+	plan, err := v.PlanPurge(f.ID, p)
+	if err != nil {
+		return res, err
+	}
+	if len(plan.Current) > 0 && !r.KeepCurrent {
+		return res, control.Errorf(control.CodeFailed, "purge: %q still exists", string(plan.Current[0])).
+			WithHint("delete it or move it out of the folder first, or use --keep-current to purge only earlier content")
+	}
+	if len(plan.Versions) == 0 && len(plan.Elsewhere) > 0 {
+		return res, control.Errorf(control.CodeFailed, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0])).
+			WithHint("purge that path instead")
+	}
+	res = describe(f, p, plan)
+	if r.Plan != "" && r.Plan != res.Plan {
+		return res, control.Errorf(control.CodeFailed, "purge: %q has changed since the preview", string(p)).WithHint("nothing was purged; try again")
+	}
+	res.DryRun = r.DryRun
+	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
+		return res, err
+	}
+	if len(plan.Versions) == 0 { // The packs may still hold pruned versions.
+		return res, s.commit(ctx, "purge", meta.PurgeCmd{Folder: f.ID, Path: p})
+	}
+	for part := range slices.Chunk(plan.Versions, meta.MaxPurge) {
+		if err := s.commit(ctx, "purge", meta.PurgeCmd{Folder: f.ID, Path: p, Versions: part}); err != nil {
+			return res, err
+		}
+	}
+	return res, nil
+}
+
+func purgePath(folder string, p id.Path, versions int) control.PurgePath {
+	text, b64 := control.EncodePath(string(p))
+	return control.PurgePath{Folder: folder, Path: text, PathB64: b64, Versions: uint64(versions)}
+}
+
+// appendPaths adds paths to a list, in order, until it is full. It never returns nil.
+func appendPaths(list []control.PurgePath, folder string, versions map[id.Path]int) []control.PurgePath {
+	list = append([]control.PurgePath{}, list...)
+	for _, p := range slices.Sorted(maps.Keys(versions))[:min(len(versions), control.MaxPurgePaths-len(list))] {
+		list = append(list, purgePath(folder, p, versions[p]))
+	}
+	return list
+}
+
+func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) control.PurgeResult {
+	var selected []byte
+	for _, x := range plan.Versions {
+		selected = append(binary.AppendUvarint(selected, uint64(x.Revision)), x.ID[:]...)
+	}
+	elsewhere := map[id.Path]int{}
+	for _, p := range plan.Elsewhere {
+		elsewhere[p] = 0
+	}
+	res := control.PurgeResult{
+		PurgePath: purgePath(f.Name, p, len(plan.Versions)), Plan: id.Sum(selected).String(), Current: len(plan.Current),
+		Paths: len(plan.Paths), List: appendPaths(nil, f.Name, plan.Paths), Elsewhere: appendPaths(nil, f.Name, elsewhere),
+	}
+	for _, size := range plan.Contents {
+		res.Bytes += size
+	}
+	return res
+}
+
+// identical finds the versions that would keep some content of the plan in history.
+func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.PurgePlan) (list []control.PurgePath, err error) {
+	selected := make(map[meta.Position]bool, len(plan.Versions))
+	for _, p := range plan.Versions {
+		selected[p] = true
+	}
+	all, err := v.Folders()
+	for _, f := range all {
+		head, headErr := v.Head(f.ID)
+		tree, found := v.Entries(f.ID), map[id.Path]int{}
+		err = cmp.Or(err, headErr, v.Contents(f.ID, 0, head.Revision, func(c meta.Content) error {
+			if plan.Contents[c.Hash] != 0 && (f.ID != purged || !selected[c.Position]) {
+				p := tree.Path(c.ID)
+				if !tree.Head(c.ID).IsLive() { // Its directory may have moved since it was deleted.
+					p = tree.PathOf(tree.Get(c.Position).Location, c.Revision)
+				}
+				found[p]++
+			}
+			return cmp.Or(tree.Err(), ctx.Err())
+		}))
+		list = appendPaths(list, f.Name, found)
+	}
+	return list, err
+}
+
+// Purges implements control.PurgeService.
+func (s *Service) Purges(_ context.Context, r control.PurgesRequest) ([]control.Purge, error) {
+	if r.Folder != "" {
+		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
+			return nil, err
+		}
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	all, err := v.Folders()
+	out, erased := []control.Purge{}, s.erased()
+	for _, f := range all {
+		if r.Folder != "" && (f.Name != r.Folder || f.Removed) {
+			continue
+		}
+		records, err := v.Purges(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		for i, x := range records {
+			out = append(out, control.Purge{
+				PurgePath: purgePath(f.Name, x.Path, int(x.Versions)), Time: x.Time, Node: s.opts.Members.Name(x.Node),
+				Revision: uint64(x.Revision), Erased: uint64(i) < erased[f.ID],
+			})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b control.Purge) int { return a.Time.Compare(b.Time) })
+	return out, err
+}
+
+// catchUp commits the local changes of e, which may be nil, and waits for all that the cluster has committed.
+func (s *Service) catchUp(ctx context.Context, action string, e *folder.Engine) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	err := s.opts.Quorum.WaitLeader(ctx)
+	if err == nil && e != nil && !e.Paused() && !e.Halted() {
+		err = e.Flush(ctx)
+	}
+	if err == nil {
+		err = s.opts.Quorum.Barrier(ctx)
+	}
+	if err != nil {
+		return s.opts.Quorum.CommitError(action, err, "nothing was changed")
+	}
+	return nil
+}
+
+func (s *Service) commit(ctx context.Context, action string, cmd meta.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	out, err := s.opts.Proposer.Do(ctx, cmd)
+	if err != nil {
+		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
+	}
+	if out.Kind == meta.Refused {
+		return control.Errorf(control.CodeFailed, "%s: %s", action, out.Reason)
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package purge
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// gracePeriod is how long a removed folder can be restored.
+	gracePeriod    = 30 * 24 * time.Hour
+	expiryInterval = 6 * time.Hour
+	removalsNote   = "removals" // local note: removals
+)
+
+// RemovedFolders implements control.PurgeService.
+func (s *Service) RemovedFolders(context.Context) ([]control.RemovedFolder, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	all, err := v.Folders()
+	out := []control.RemovedFolder{}
+	for _, f := range all {
+		if f.Restorable {
+			x, headErr := s.describeRemoved(v, f)
+			out, err = append(out, x), cmp.Or(err, headErr)
+		}
+	}
+	slices.SortFunc(out, func(a, b control.RemovedFolder) int { return a.Removed.Compare(b.Removed) })
+	return out, err
+}
+
+func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (control.RemovedFolder, error) {
+	head, err := v.Head(f.ID)
+	return control.RemovedFolder{
+		Name: f.Name, ID: f.ID.String(), Path: s.opts.Folders.Removed()[f.ID].Root, HeadRevision: uint64(head.Revision),
+		Removed: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Expires: f.RemovedAt.Add(gracePeriod),
+	}, err
+}
+
+// findRemoved returns the restorable folder that r names.
+func (s *Service) findRemoved(ctx context.Context, action string, r control.RemovedFolderRequest) (f meta.Folder, res control.RemovedFolder, err error) {
+	if err := s.catchUp(ctx, action, nil); err != nil {
+		return f, res, err
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	all, err := v.Folders()
+	all = slices.DeleteFunc(all, func(f meta.Folder) bool { return !f.Restorable || f.Name != r.Name && f.ID.String() != r.Name })
+	switch {
+	case err != nil:
+		return f, res, err
+	case len(all) == 0:
+		return f, res, control.Errorf(control.CodeFailed, "%s: there is no removed folder %q", action, r.Name).WithHint("see `lockstep folder ls --removed`")
+	case len(all) > 1:
+		return f, res, control.Errorf(control.CodeFailed, "%s: %d removed folders are named %q", action, len(all), r.Name).
+			WithHint("use an ID from `lockstep folder ls --removed`")
+	}
+	res, err = s.describeRemoved(v, all[0])
+	res.DryRun = r.DryRun
+	return all[0], res, err
+}
+
+// FolderRestore implements control.PurgeService.
+func (s *Service) FolderRestore(ctx context.Context, r control.RemovedFolderRequest) (control.RemovedFolder, error) {
+	const action = "restore folder"
+	f, res, err := s.findRemoved(ctx, action, r)
+	if err != nil {
+		return res, err
+	}
+	res.Name = cmp.Or(r.As, f.Name)
+	if err := id.CheckName(res.Name); err != nil {
+		return res, control.Errorf(control.CodeUsage, "%s: %w", action, err)
+	}
+	if _, err := s.opts.Folders.ByName(res.Name); err == nil {
+		return res, control.Errorf(control.CodeFailed, "%s: another folder is named %q", action, res.Name).WithHint("choose a new name with --as")
+	}
+	if r.DryRun {
+		return res, nil
+	}
+	return res, s.commit(ctx, action, meta.FolderCmd{Op: meta.FolderRestore, ID: f.ID, Name: res.Name})
+}
+
+// FolderDestroy implements control.PurgeService.
+func (s *Service) FolderDestroy(ctx context.Context, r control.RemovedFolderRequest) (control.RemovedFolder, error) {
+	f, res, err := s.findRemoved(ctx, "destroy folder", r)
+	if err != nil || r.DryRun {
+		return res, err
+	}
+	return res, s.destroy(ctx, f)
+}
+
+func (s *Service) destroy(ctx context.Context, f meta.Folder) error {
+	const action = "destroy folder"
+	if err := s.catchUp(ctx, action, nil); err != nil { // Do not leave the command queued without a quorum.
+		return err
+	}
+	return s.commit(ctx, action, meta.FolderCmd{Op: meta.FolderDestroy, ID: f.ID, RemovedAt: f.RemovedAt})
+}
+
+// removal has the time of a removal in the log, and the time at which this node learned of it. The
+// grace period must have passed since both, because the leader's clock may have been behind.
+type removal struct {
+	At   time.Time `json:"at"`
+	Seen time.Time `json:"seen"`
+}
+
+type removals map[id.Folder]removal
+
+// update returns the current removals, and the folders that have expired. The present is between
+// earliest and latest.
+func (old removals) update(all []meta.Folder, earliest, latest time.Time) (next removals, expired []meta.Folder) {
+	next = removals{}
+	for _, f := range all {
+		if !f.Restorable {
+			continue
+		}
+		r := old[f.ID]
+		if !r.At.Equal(f.RemovedAt) {
+			r = removal{f.RemovedAt, latest}
+		}
+		if next[f.ID] = r; min(earliest.Sub(r.At), earliest.Sub(r.Seen)) >= gracePeriod {
+			expired = append(expired, f)
+		}
+	}
+	return next, expired
+}
+
+// expire destroys the folders whose grace period is over. It is harmless if several nodes do so.
+func (s *Service) expire(ctx context.Context, all []meta.Folder) time.Duration {
+	if !slices.ContainsFunc(all, func(f meta.Folder) bool { return f.Restorable }) {
+		return 0
+	}
+	var old removals
+	_, _ = home.ReadNote(s.opts.Local, removalsNote, &old) // Without it, the grace period starts again.
+	earliest, latest := s.opts.Clock.Bounds()
+	next, expired := old.update(all, earliest, latest)
+	var err error
+	if !maps.Equal(old, next) {
+		err = s.saveNote(removalsNote, next)
+	}
+	for _, f := range expired {
+		s.opts.Log.Info("destroying a removed folder after its grace period", "folder", f.Name, "removed", f.RemovedAt)
+		err = cmp.Or(s.destroy(ctx, f), err)
+	}
+	if err != nil && ctx.Err() == nil {
+		s.opts.Log.Warn("could not expire removed folders", "error", err)
+	}
+	return expiryInterval
+}

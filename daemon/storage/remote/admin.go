@@ -1,0 +1,264 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// adminTimeout limits adding and removing a remote.
+	adminTimeout = 45 * time.Second
+	// handOverTime is how long a removal waits for other keepers to catch up.
+	handOverTime = 10 * time.Second
+)
+
+// administer calls fn, which may start remotes under the context run. Calls do not overlap.
+func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	select {
+	case run := <-s.admin:
+		defer func() { s.admin <- run }()
+		return fn(ctx, run)
+	case <-ctx.Done():
+		return control.Errorf(control.CodeTimeout, "the node is not ready to change its remotes").WithHint("see `lockstep status`")
+	}
+}
+
+// awaitMetadata waits until this node has all committed metadata.
+func (s *Service) awaitMetadata(ctx context.Context, action string) error {
+	err := s.opts.Quorum.WaitLeader(ctx)
+	if err == nil {
+		err = s.opts.Quorum.Barrier(ctx)
+	}
+	if err != nil {
+		return s.opts.Quorum.CommitError(action, err, "try again")
+	}
+	return nil
+}
+
+// replace stops and forgets old, which may be nil, and starts the remotes in add.
+func (s *Service) replace(run context.Context, old *remote, add ...home.Remote) error {
+	all := slices.DeleteFunc(s.all(), func(r *remote) bool { return r == old })
+	configs := append([]home.Remote{}, add...)
+	for _, r := range all {
+		configs = append(configs, r.Remote)
+	}
+	if err := s.opts.Home.SaveRemotes(configs); err != nil {
+		return err
+	}
+	if old != nil {
+		old.stop()
+	}
+	for _, c := range add {
+		r := newRemote(s, c)
+		r.start(run)
+		all = append(all, r)
+	}
+	defer s.changed()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.remotes = all
+	return nil
+}
+
+// RemoteAdd implements control.Service.
+func (s *Service) RemoteAdd(ctx context.Context, req control.RemoteAddRequest) (res control.RemoteAddResult, err error) {
+	c := home.NewRemote(req)
+	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
+		return res, control.Errorf(control.CodeUsage, "add remote: %w", err)
+	}
+	if (c.AccessKey == "") != (c.SecretKey == "") {
+		return res, control.Errorf(control.CodeUsage, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+	}
+	res.Name, res.URL = c.Name, c.URL
+	err = s.administer(ctx, func(ctx, run context.Context) (err error) {
+		old := s.find(func(r *remote) bool { return r.Name == c.Name || r.Key == c.Key })
+		if err := s.checkAdd(ctx, c, old); err != nil {
+			return err
+		}
+		if res.Action, err = s.connect(ctx, &c, old); err != nil {
+			return connectError(c, err)
+		}
+		res.Versioned = bucket.Versioned(ctx, s.bucketOptions(c))
+		if res.Action == "created" {
+			res.Key = c.Key
+		}
+		if err := s.replace(run, old, c); err != nil {
+			return err
+		}
+		return s.withdrawSupersession(c.ID)
+	})
+	return res, err
+}
+
+// checkAdd returns the reason why c cannot be added or, if old is not nil, replace it.
+func (s *Service) checkAdd(ctx context.Context, c home.Remote, old *remote) error {
+	switch {
+	case old != nil && (old.Name != c.Name || old.URL != c.URL):
+		return control.Errorf(control.CodeFailed, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
+			WithHint("choose another, or run `lockstep remote rm %s` first", old.Name)
+	case old != nil:
+		return nil // Replacing credentials needs no quorum.
+	case len(s.all()) >= peers.MaxRemotes:
+		return control.Errorf(control.CodeFailed, "a node can write at most %d remotes", peers.MaxRemotes).WithHint("add this one on another node")
+	}
+	return s.awaitMetadata(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
+}
+
+// connect makes this node the bucket's writer, which also checks that it can read and write there.
+// It completes c and returns a control.RemoteAddResult.Action.
+func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (action string, err error) {
+	action, c.ID, c.Writer = "attached", id.Node(id.Sum([]byte(rand.Text()))), rand.Text()
+	if old != nil {
+		action, c.ID, c.Writer = "updated", old.ID, old.Writer
+		c.Key, c.Endpoint, c.Region = old.Key, cmp.Or(c.Endpoint, old.Endpoint), cmp.Or(c.Region, old.Region)
+	}
+	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
+	if c.Key == "" {
+		if c.Key, err = bucket.NewKey(); err != nil {
+			return "", err
+		}
+		return "created", bucket.Create(ctx, s.bucketOptions(*c), owner)
+	}
+	claimed, err := bucket.Claim(ctx, s.bucketOptions(*c), owner)
+	if old != nil && old.Endpoint == c.Endpoint && codeOf(err) == reason.RemoteGone {
+		return action, bucket.Create(ctx, s.bucketOptions(*c), owner)
+	}
+	c.ID = claimed.ID
+	return action, err
+}
+
+func connectError(c home.Remote, err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = bucket.ErrUnreachable
+	}
+	e := control.Errorf(control.CodeFailed, "add %s: %w", c.URL, err)
+	switch code := codeOf(err); {
+	case errors.Is(err, bucket.ErrExists):
+		return control.NewError(control.CodeFailed, reason.New(reason.RemoteInUse))
+	case errors.Is(err, bucket.ErrOtherCluster):
+		return e.WithHint("choose another prefix, or recover that cluster with `lockstep remote recover`")
+	case errors.Is(err, bucket.ErrProfile):
+		return e.WithHint("check AWS_PROFILE and the ~/.aws files of the daemon's user")
+	case code == reason.RemoteGone:
+		return e.WithHint("check the URL, and give a recovery key only for a prefix that is already in use")
+	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:
+		return e.WithHint("check the URL, --endpoint and --region")
+	default:
+		return e.WithHint("%s", render.Hint(reason.New(code)))
+	}
+}
+
+// RemoteRemove implements control.Service.
+func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequest) (res control.RemoteRemoveResult, err error) {
+	const action = "remove the remote"
+	err = s.administer(ctx, func(ctx, run context.Context) error {
+		r := s.find(func(r *remote) bool { return r.Name == req.Name })
+		if record := s.Supersession(); req.Force && record.Name != "" && record.Name == req.Name {
+			// The user continues with a separate cluster. The former writer may be gone.
+			res.Name = record.Name
+			if err := s.withdrawSupersession(record.Bucket); err != nil || r == nil {
+				return err
+			}
+		}
+		if r == nil {
+			return control.Errorf(control.CodeFailed, "this node has no remote %q", req.Name).
+				WithHint("run the command on the writer that `lockstep remote ls` shows")
+		}
+		res.Name, res.URL = r.Name, r.URL
+		err := s.awaitMetadata(ctx, action)
+		if err == nil && !req.Force {
+			err = r.handOver(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		r.stop()
+		if err = s.awaitMetadata(ctx, action); err == nil { // An offer may still have been queued.
+			err = s.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns)
+		}
+		if err == nil {
+			err = s.replace(run, r)
+		}
+		if err != nil {
+			r.start(run)
+			return err
+		}
+		return errors.Join(s.opts.Local.SetNote(r.note(), nil, false), os.RemoveAll(s.bucketOptions(r.Remote).Dir))
+	})
+	return res, err
+}
+
+// handOver waits briefly until other keepers hold all that the bucket does. While it is leaving, the
+// leader chooses successors and no keeper can resign in its favour.
+func (r *remote) handOver(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
+			defer cancel()
+			_ = r.s.change(ctx, meta.KeeperLeave, meta.Keeper{}, r.owns) // A restart also does this.
+		}
+	}()
+	if err := r.s.change(ctx, meta.KeeperLeave, meta.Keeper{Leaving: true}, r.owns); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	defer cancel()
+	before, err := view(r.s, foldersOf) // Later commits do not prolong the wait.
+	for _, f := range before {
+		successor := slices.ContainsFunc(f.Keepers, func(k meta.Keeper) bool { return k.ID != r.ID && k.Willing() })
+		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
+			if r.s.opts.Keepers.Flush(ctx, f.ID); !successor || ctxutil.Sleep(ctx, time.Second) != nil {
+				return control.Errorf(control.CodeFailed, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
+					WithHint("run `lockstep folder set %[1]s history=full` and `lockstep wait %[1]s --copies 2` on a node with enough space, or use --force", f.Name)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("check the copies of %s: %w", f.Name, err)
+		}
+	}
+	return err
+}
+
+var errSoleCopy = errors.New("no other keeper holds the version")
+
+// checkSoleCopy returns errSoleCopy if the bucket has a version up to f.Head that no other keeper holds.
+func (r *remote) checkSoleCopy(f folder) error {
+	v := r.s.opts.Machine.View()
+	defer v.Close()
+	others, err := v.Replication(f.ID)
+	own := others.Keeper(r.ID)
+	if err != nil || !r.owns(own) {
+		return err
+	}
+	others.Keepers = slices.DeleteFunc(others.Keepers, r.owns)
+	return v.Contents(f.ID, others.Durable(1), f.Head, func(c meta.Content) error {
+		root := peers.Want{Kind: chunks.Node, ID: c.Manifest}
+		if c.Manifest.IsZero() {
+			root = peers.Want{Kind: chunks.Chunk, ID: c.Hash}
+		}
+		// After corruption, the bucket holds more than its watermark says.
+		if !others.Covered(c.Position, 1) && (own.Holds(c.Position) || r.s.Holds(root)) {
+			return errSoleCopy
+		}
+		return nil
+	})
+}

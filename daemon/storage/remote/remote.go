@@ -1,0 +1,335 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// saveInterval is how long new versions wait for a snapshot, since every request costs money.
+	saveInterval = 5 * time.Minute
+	// checkInterval is the time between collections or, if nothing was saved, checks of the listing.
+	checkInterval = 24 * time.Hour
+	// settleDelay limits how often changes of the metadata are examined.
+	settleDelay = 500 * time.Millisecond
+	// minRetry and maxRetry bound the delay after a failure.
+	minRetry = time.Second
+	maxRetry = time.Minute
+	// openWait is how long after startup reads wait for a bucket to open.
+	openWait = 5 * time.Second
+)
+
+// errClaimed ends a session so that the next one finds out who the writer is.
+var errClaimed = errors.New("another node has claimed the bucket")
+
+// progress is what a remote remembers in the local store. Losing it only repeats work.
+type progress struct {
+	// Generation is the bucket.Repository.Generation to which the watermarks refer.
+	Generation string
+	// Snapshot describes the metadata that was uploaded at the time Saved.
+	Snapshot summary
+	Saved    time.Time
+	// Checked is the time of the last collection or check, and Requested that of the last gc command.
+	Checked, Requested time.Time
+	// Purges is the summary.Purges of the last collection.
+	Purges uint64
+}
+
+// collectNow reports whether the user is waiting for content to be deleted.
+func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.Purges != p.Snapshot.Purges }
+
+// remote is a bucket that this node writes.
+type remote struct {
+	home.Remote
+	s    *Service
+	stop func() // set by start; waits until the remote has stopped
+	// tried is closed once the first attempt to open the bucket has ended or has taken openWait.
+	tried    chan struct{}
+	setTried func()
+
+	mu       sync.Mutex
+	session  *session // nil while the bucket is not open
+	failure  error
+	progress progress
+}
+
+func newRemote(s *Service, c home.Remote) *remote {
+	r := &remote{Remote: c, s: s, tried: make(chan struct{})}
+	r.setTried = sync.OnceFunc(func() { close(r.tried) })
+	time.AfterFunc(openWait, r.setTried)
+	if found, err := home.ReadNote(s.opts.Local, r.note(), &r.progress); !found || err != nil {
+		r.progress = progress{Checked: time.Now()}
+	}
+	return r
+}
+
+func (r *remote) note() string { return "remote/" + r.Writer }
+
+func (r *remote) state() (progress, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.progress, r.failure
+}
+
+func (r *remote) update(change func(*progress)) error {
+	defer r.s.changed()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.progress)
+	note, err := json.Marshal(r.progress)
+	return cmp.Or(err, r.s.opts.Local.SetNote(r.note(), note, false))
+}
+
+// setFailure records why the bucket does not work, or nil.
+func (r *remote) setFailure(err error) {
+	r.mu.Lock()
+	old := r.failure
+	r.failure = err
+	r.mu.Unlock()
+	switch {
+	case codeOf(old) == codeOf(err):
+		return
+	case err == nil:
+		r.s.opts.Log.Info("the remote works again", "remote", r.Name)
+	default:
+		r.s.opts.Log.Warn("the remote has failed", "remote", r.Name, "error", err)
+	}
+	r.s.changed()
+}
+
+// owns matches this bucket's records, unless another node has taken them over.
+func (r *remote) owns(k meta.Keeper) bool { return k.ID == r.ID && k.Writer == r.s.self }
+
+// takenOver matches the records of this bucket that another node writes.
+func (r *remote) takenOver(k meta.Keeper) bool { return k.ID == r.ID && k.Writer != r.s.self }
+
+// void resets the watermarks, unless they already refer to the given generation.
+func (r *remote) void(ctx context.Context, generation string) error {
+	if p, _ := r.state(); p.Generation == generation {
+		return nil
+	}
+	if err := r.s.change(ctx, meta.KeeperVoid, meta.Keeper{}, r.owns); err != nil {
+		return err
+	}
+	return r.update(func(p *progress) { p.Generation = generation })
+}
+
+// isGone reports whether err means that nothing in the bucket can be read any more.
+func isGone(err error) bool {
+	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrNoBucket) || errors.Is(err, bucket.ErrWrongKey)
+}
+
+func (r *remote) start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	r.stop = func() { cancel(); running.Wait() }
+	running.Go(func() {
+		for delay := minRetry; ctx.Err() == nil; delay = min(2*delay, maxRetry) {
+			err := r.runSession(ctx)
+			if r.setTried(); ctx.Err() != nil {
+				return
+			}
+			// If one of these changes fails, the next round repeats it.
+			if r.setFailure(err); isGone(err) || errors.Is(err, bucket.ErrAhead) {
+				_ = r.void(ctx, "gone")
+			} else if errors.Is(err, bucket.ErrNotOwner) && r.s.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns) == nil {
+				return
+			}
+			_ = ctxutil.Sleep(ctx, delay)
+		}
+	})
+}
+
+// session is an open bucket. It lasts through outages, but not through the loss of the bucket or its index.
+type session struct {
+	r      *remote
+	repo   *bucket.Repository
+	target *target
+	ctx    context.Context
+	end    context.CancelCauseFunc
+	users  sync.WaitGroup
+	// These wake the loops that run checkRecords and maintain.
+	wakeCheck, wakeMaintain chan struct{}
+}
+
+// runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
+func (r *remote) runSession(ctx context.Context) error {
+	opts := r.s.bucketOptions(r.Remote)
+	opts.CheckOwner = r.checkOwner
+	repo, err := bucket.Open(ctx, opts)
+	if err != nil {
+		return err
+	}
+	defer repo.Close() // The index is only a cache.
+	x := &session{r: r, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
+	x.target = newTarget(x)
+	x.ctx, x.end = context.WithCancelCause(ctx)
+	defer x.users.Wait()
+	r.setSession(x)
+	defer r.setSession(nil)
+	r.setFailure(nil)
+	r.setTried()
+
+	if err = r.s.change(x.ctx, meta.KeeperClaim, meta.Keeper{}, r.takenOver); err == nil {
+		err = r.void(x.ctx, repo.Generation())
+	}
+	if err == nil {
+		x.users.Go(func() { x.loop(x.wakeCheck, x.checkRecords) })
+		x.users.Go(x.runMaintenance)
+		err = r.s.opts.Keepers.Keep(x.ctx, keeper.Config{ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval})
+	}
+	x.end(err)
+	return context.Cause(x.ctx)
+}
+
+func (r *remote) setSession(x *session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.session = x
+}
+
+// use calls fn with the session and a context that ends with it. It fails if there is no session.
+func (r *remote) use(ctx context.Context, fn func(context.Context, *session) error) error {
+	r.mu.Lock()
+	x, failure := r.session, r.failure
+	if x != nil {
+		x.users.Add(1)
+		defer x.users.Done()
+	}
+	r.mu.Unlock()
+	if x == nil {
+		return cmp.Or(failure, errors.New("the bucket is still being opened"))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(x.ctx, cancel)()
+	return fn(ctx, x)
+}
+
+// awaitOpen waits briefly for a bucket that is being opened for the first time.
+func (r *remote) awaitOpen(ctx context.Context) {
+	select {
+	case <-r.tried:
+	case <-ctx.Done():
+	}
+}
+
+// observe handles and returns the result of an operation. Even a successful one may have found corruption.
+func (x *session) observe(ctx context.Context, err error) error {
+	signal(x.wakeCheck)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	x.r.setFailure(err)
+	signal(x.wakeMaintain)
+	if isGone(err) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, bucket.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
+		x.end(err)
+	}
+	return err
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// loop calls step on wake, after the metadata has changed, and hourly in case a check is due.
+func (x *session) loop(wake chan struct{}, step func(context.Context) error) {
+	applied, stop := x.r.s.opts.Machine.Watch()
+	defer stop()
+	for delay := settleDelay; ctxutil.Sleep(x.ctx, delay) == nil; {
+		if err := step(x.ctx); err != nil {
+			_ = x.observe(x.ctx, err)
+			delay = min(2*delay, maxRetry)
+			continue
+		}
+		delay = settleDelay
+		select {
+		case <-x.ctx.Done():
+		case <-applied:
+		case <-wake:
+		case <-time.After(time.Hour):
+		}
+	}
+}
+
+// checkRecords keeps the keeper records truthful. It never waits for the bucket.
+func (x *session) checkRecords(ctx context.Context) error {
+	all, err := view(x.r.s, foldersOf)
+	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Keepers, x.r.takenOver) }) {
+		x.end(errClaimed)
+	}
+	generation := x.repo.Generation()
+	if p, _ := x.r.state(); err != nil || p.Generation == generation {
+		return err
+	}
+	_ = x.observe(ctx, bucket.ErrCorrupt)
+	defer x.catchUp()
+	return x.r.void(ctx, generation)
+}
+
+// catchUp lets the watermarks advance without waiting for saveInterval. It does not block.
+func (x *session) catchUp() {
+	x.users.Go(func() { _ = x.r.s.opts.Keepers.CatchUp(x.ctx, id.Folder{}, 0) }) // The target reports its failures.
+}
+
+func (x *session) runMaintenance() {
+	force := true // A daemon may never run for as long as saveInterval.
+	x.loop(x.wakeMaintain, func(ctx context.Context) error {
+		err := x.maintain(ctx, force)
+		force = err != nil
+		return err
+	})
+}
+
+// maintain does what the keeper's loop does not. It saves changes that create no revision, collects
+// garbage and finds out when a failure is over.
+func (x *session) maintain(ctx context.Context, force bool) error {
+	p, failure := x.r.state()
+	now, err := view(x.r.s, summarize)
+	if err != nil {
+		return err
+	}
+	due := p.collectNow() || time.Since(p.Checked).Abs() >= checkInterval
+	if !force && !due && failure == nil && now.Records == p.Snapshot.Records {
+		return nil
+	}
+	if failure != nil {
+		if err := x.repo.Ping(ctx); err != nil {
+			return err
+		}
+		if errors.Is(failure, bucket.ErrUnreachable) { // Reads need not wait for the upload.
+			x.r.setFailure(nil)
+		}
+	}
+	if _, err := x.target.save(ctx, false); err != nil {
+		return err
+	}
+	x.catchUp()
+	if p, _ = x.r.state(); p.collectNow() || due && p.Saved.After(p.Checked) {
+		err = x.target.collect(ctx)
+	} else if due {
+		if _, err = x.repo.Verify(ctx, false); err == nil {
+			err = x.r.update(func(p *progress) { p.Checked = time.Now() })
+		}
+	}
+	if err == nil {
+		x.r.setFailure(nil)
+	}
+	return x.observe(ctx, err)
+}

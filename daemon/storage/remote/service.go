@@ -1,0 +1,181 @@
+// Package remote makes S3 buckets keepers of every folder in the cluster.
+//
+// One member, the writer, has a bucket's key and credentials in its home directory. It uploads
+// content and metadata through package bucket, and serves other members' reads. The Raft log holds
+// only the bucket's random ID, its name and its watermarks.
+//
+// Nothing else in the node waits for a bucket, except a read of content that no member has.
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/manager"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Options holds the dependencies of a Service.
+type Options struct {
+	Cluster  id.Cluster
+	Home     home.Dir
+	Machine  *meta.Machine
+	Local    *local.DB
+	Chunks   *chunks.Store
+	Members  *cluster.Members
+	Quorum   *cluster.Quorum
+	Peers    *peers.Peers
+	Proposer *propose.Proposer
+	Folders  *folders.Manager
+	Keepers  *keeper.Service
+	Changed  func()      // called when the status has changed
+	Fatal    func(error) // see kv.Options
+	Log      *slog.Logger
+}
+
+// Service runs the remotes that this node writes. It is safe for concurrent use.
+type Service struct {
+	opts Options
+	self id.Node
+	// admin holds the context of Run. Taking it grants the right to start and stop remotes.
+	admin chan context.Context
+
+	mu      sync.Mutex
+	remotes []*remote
+
+	supersessionMu sync.Mutex
+	supersession   peers.Supersession
+}
+
+// New returns a Service for the remotes in the home directory. It does not use the network.
+func New(o Options) (*Service, error) {
+	s := &Service{opts: o, self: o.Members.Self(), admin: make(chan context.Context, 1)}
+	if _, err := home.ReadNote(o.Local, home.SupersessionNote, &s.supersession); err != nil {
+		return nil, fmt.Errorf("load whether the cluster is superseded: %w", err)
+	}
+	configs, err := o.Home.LoadRemotes()
+	for _, c := range configs {
+		s.remotes = append(s.remotes, newRemote(s, c))
+	}
+	return s, err
+}
+
+// Run runs the remotes until ctx is done. Their failures are retried, and reported by List.
+func (s *Service) Run(ctx context.Context) error {
+	if err := s.opts.Folders.WaitReady(ctx); err != nil {
+		return err
+	}
+	for _, r := range s.all() {
+		r.start(ctx)
+	}
+	// A bucket whose key is gone must not count as a copy.
+	err := s.change(ctx, meta.KeeperDrop, meta.Keeper{}, func(k meta.Keeper) bool {
+		return k.Writer == s.self && s.find(func(r *remote) bool { return r.ID == k.ID }) == nil
+	})
+	if err != nil && ctx.Err() == nil {
+		s.opts.Log.Warn("cannot drop the records of a removed remote", "error", err)
+	}
+	s.admin <- ctx
+	<-ctx.Done()
+	<-s.admin
+	for _, r := range s.all() {
+		r.stop()
+	}
+	return nil
+}
+
+func (s *Service) all() []*remote {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.remotes)
+}
+
+func (s *Service) find(match func(*remote) bool) *remote {
+	all := s.all()
+	if i := slices.IndexFunc(all, match); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+func (s *Service) changed() {
+	s.opts.Changed()
+	s.opts.Peers.Kick()
+}
+
+// folder is a folder whose history is retained.
+type folder struct {
+	meta.Folder
+	meta.Replication
+}
+
+func foldersOf(v *meta.View) (out []folder, err error) {
+	all, err := v.Folders()
+	for _, f := range slices.DeleteFunc(all, meta.Folder.Destroyed) {
+		r, err := v.Replication(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, folder{f, r})
+	}
+	return out, err
+}
+
+// view calls read with the current metadata.
+func view[T any](s *Service, read func(*meta.View) (T, error)) (T, error) {
+	v := s.opts.Machine.View()
+	out, err := read(v)
+	return out, errors.Join(err, v.Close())
+}
+
+// change applies op with the fields of arg to the matching records of buckets. A refusal means that
+// the record has gone or has another writer. Without a quorum, change blocks until ctx is done.
+func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper, match func(meta.Keeper) bool) error {
+	all, err := view(s, foldersOf)
+	for _, f := range all {
+		for _, k := range f.Keepers {
+			if err == nil && k.IsBucket() && match(k) {
+				arg.ID = k.ID
+				_, err = s.opts.Proposer.Do(ctx, meta.KeeperCmd{Op: op, Folder: f.ID, Keeper: arg})
+			}
+		}
+	}
+	return err
+}
+
+func (s *Service) bucketOptions(c home.Remote) bucket.Options {
+	o := c.Access()
+	o.Dir, o.CheckHeads = filepath.Join(s.opts.Home.RemotesDir(), c.ID.String()), s.checkHeads
+	o.Local, o.Throttle, o.Log, o.Fatal = s.opts.Chunks, s.opts.Peers.WaitUpload, s.opts.Log, s.opts.Fatal
+	return o
+}
+
+// checkHeads returns bucket.ErrAhead if the cluster's history does not contain heads.
+func (s *Service) checkHeads(ctx context.Context, heads bucket.Heads) error {
+	check := func() error {
+		v := s.opts.Machine.View()
+		defer v.Close()
+		return heads.Check(v)
+	}
+	if check() == nil {
+		return nil
+	}
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil { // Only this node may be behind.
+		return err
+	}
+	return check()
+}

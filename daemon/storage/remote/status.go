@@ -1,0 +1,144 @@
+package remote
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// codeOf classifies a failure. It returns "" for nil.
+func codeOf(err error) reason.Code {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, bucket.ErrUnreachable):
+		return reason.RemoteUnreachable
+	case errors.Is(err, bucket.ErrDenied), errors.Is(err, bucket.ErrProfile):
+		return reason.RemoteDenied
+	case errors.Is(err, bucket.ErrWrongKey):
+		return reason.RemoteWrongKey
+	case errors.Is(err, bucket.ErrAhead):
+		return reason.RemoteAhead
+	case isGone(err):
+		return reason.RemoteGone
+	case errors.Is(err, bucket.ErrCorrupt):
+		return reason.RemoteCorrupt
+	case errors.Is(err, bucket.ErrNotOwner), errors.Is(err, errClaimed):
+		return reason.RemoteTakenOver
+	}
+	return reason.RemoteFailed
+}
+
+// States describes this node's remotes for its heartbeat. It does not wait for them.
+func (s *Service) States() (out []peers.RemoteState) {
+	sizes := map[*remote]int64{}
+	s.eachOpen(func(x *session) { sizes[x.r] = x.repo.Bytes() })
+	for _, r := range s.all() {
+		p, failure := r.state()
+		out = append(out, peers.RemoteState{
+			ID: r.ID, Name: r.Name, Bytes: sizes[r], Saved: p.Saved, Records: p.Snapshot.Records, Collecting: p.collectNow(), Problem: codeOf(failure),
+		})
+	}
+	return out
+}
+
+// statesOf returns what a member last reported, if it is online.
+func (s *Service) statesOf(m id.Node) []peers.RemoteState {
+	if m == s.self {
+		return s.States()
+	}
+	if h, _ := s.opts.Peers.Last(m); s.opts.Peers.Online(m) {
+		return h.Remotes
+	}
+	return nil
+}
+
+// LacksRecords reports whether k is a bucket that is known to lack a tag, or another change that
+// watermarks do not cover.
+func (s *Service) LacksRecords(k meta.Keeper) bool {
+	for _, st := range s.statesOf(k.Writer) {
+		if st.ID == k.ID {
+			now, err := view(s, summarize)
+			return err != nil || now.Records != st.Records
+		}
+	}
+	return false
+}
+
+// Down returns the IDs of the cluster's buckets that have failed, are not open or have no online writer.
+// It may repeat them.
+func (s *Service) Down() (out []id.Node) {
+	all, _ := view(s, foldersOf) // The keepers report unreadable metadata.
+	for _, f := range all {
+		for _, k := range f.Keepers {
+			works := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == "" && st.Bytes > 0 }
+			if k.IsBucket() && !slices.ContainsFunc(s.statesOf(k.Writer), works) {
+				out = append(out, k.ID)
+			}
+		}
+	}
+	return out
+}
+
+// hasQueued reports whether this node has saves in f that are not committed, and therefore in no bucket.
+func (s *Service) hasQueued(f folder) bool {
+	e := s.opts.Folders.Engine(f.ID)
+	if e == nil {
+		return false
+	}
+	info, err := e.Info()
+	return err == nil && info.QueuedSaves > 0
+}
+
+// List describes the remotes of all members, sorted by name. It sends no request.
+func (s *Service) List() (out []control.Remote, err error) {
+	all, err := view(s, foldersOf)
+	listed := map[id.Node]bool{}
+	describe := func(k meta.Keeper) control.Remote {
+		listed[k.ID] = true
+		r := control.Remote{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: control.RemoteOffline}
+		for _, f := range all {
+			if !f.Removed {
+				r.Behind += uint64(f.Head - f.Keeper(k.ID).Complete())
+			}
+		}
+		return r
+	}
+	for _, m := range s.opts.Members.Records() {
+		for _, st := range s.statesOf(m.ID) {
+			k := meta.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID}
+			r := describe(k)
+			r.State, r.Bytes, r.Saved = control.RemoteCurrent, st.Bytes, st.Saved
+			if st.Problem != "" {
+				r.State, r.Cause = control.RemoteFailed, reason.New(st.Problem)
+			} else if now, _ := view(s, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
+				r.State = control.RemoteBehind
+			}
+			if own := s.find(func(own *remote) bool { return own.owns(k) }); own != nil {
+				r.URL = own.URL
+				if _, failure := own.state(); failure != nil && r.Cause != nil {
+					r.Cause.Detail = failure.Error()
+				}
+			}
+			out = append(out, r)
+		}
+	}
+	for _, f := range all {
+		for _, k := range f.Keepers {
+			if k.IsBucket() && !listed[k.ID] {
+				out = append(out, describe(k))
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b control.Remote) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Writer, b.Writer))
+	})
+	return out, err
+}

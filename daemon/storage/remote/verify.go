@@ -1,0 +1,92 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/node/service"
+)
+
+// Storage extends the node's gc and verify commands to the buckets that it writes.
+type Storage struct {
+	Remotes   *Service
+	Collector api.Collector
+	Verifier  api.Verifier
+}
+
+// GC collects the node's garbage, and then that of the buckets in the background.
+func (s Storage) GC(ctx context.Context, req control.GCRequest) (control.GCResult, error) {
+	res, err := s.Collector.GC(ctx, req)
+	if err != nil || req.DryRun {
+		return res, err
+	}
+	for _, r := range s.Remotes.all() {
+		err = cmp.Or(err, r.update(func(p *progress) { p.Requested = time.Now() }))
+	}
+	s.Remotes.eachOpen(func(x *session) { signal(x.wakeMaintain) })
+	return res, err
+}
+
+// Verify verifies the node. Unless req names a folder, it then downloads and checks the buckets.
+func (s Storage) Verify(ctx context.Context, req control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+	res, err := s.Verifier.Verify(ctx, req, emit)
+	if err != nil || req.Folder != "" {
+		return res, err
+	}
+	for _, r := range s.Remotes.all() {
+		if err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: "remote " + r.Name}}); err != nil {
+			return res, err
+		}
+		var found []control.VerifyProblem
+		r.awaitOpen(ctx)
+		err := r.use(ctx, func(ctx context.Context, x *session) (err error) {
+			found, err = x.verify(ctx, req.Repair)
+			return err
+		})
+		if err != nil {
+			found = append(found, control.VerifyProblem{Message: "it cannot be checked: " + err.Error(), Note: "see `lockstep remote ls`"})
+		} else {
+			res.Remotes++
+		}
+		for _, p := range found {
+			p.Part, p.Pack = control.PartRemote, r.Name
+			if res.Problems++; !p.Repaired {
+				res.Unrepaired++
+			}
+			if err := emit(control.VerifyItem{Problem: &p}); err != nil {
+				return res, err
+			}
+		}
+	}
+	return res, context.Cause(ctx)
+}
+
+// verify checks every object. What was lost is always uploaded again; with repair, verify waits for that.
+func (x *session) verify(ctx context.Context, repair bool) (found []control.VerifyProblem, err error) {
+	watched, stop := x.watch(ctx)
+	corrupt, err := x.repo.Verify(watched, true)
+	stop()
+	if x.observe(ctx, err) != nil || len(corrupt) == 0 {
+		return nil, err
+	}
+	if x.r.s.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
+		err = x.checkRecords(ctx)
+	}
+	p := control.VerifyProblem{Note: "its content is uploaded again if a node has it"}
+	if repair && err == nil {
+		var missing int
+		if missing, err = x.target.save(ctx, true); missing > 0 {
+			p.Note = fmt.Sprintf("no online node has the content of some versions (%d)", missing)
+		} else if err == nil {
+			p.Repaired, p.Note = true, "uploaded its content again"
+		}
+	}
+	for _, name := range corrupt {
+		p.Message = fmt.Sprintf("the object %s is missing or corrupt", name)
+		found = append(found, p)
+	}
+	return found, err
+}

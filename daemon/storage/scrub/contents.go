@@ -1,0 +1,464 @@
+package scrub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// maxSeen limits the set of digests used to skip duplicate checks.
+const maxSeen = 1 << 17
+
+// contentCheck verifies that the content of a folder's versions is available. It is normal for
+// old versions to exist only on peers, because a joining node receives only current ones.
+type contentCheck struct {
+	v              *verification
+	f              meta.Folder
+	view           *meta.View
+	replication    meta.Replication
+	seen           map[id.Digest]bool
+	batch          []missingObject
+	authors        map[id.Node]*meta.NodeRecord // nil for former members
+	remote         map[id.Node]int              // per peer, the versions for which it has the missing chunks
+	offline        map[id.Node]int              // per unreachable peer, the versions that it may have
+	toRepair       []repairItem
+	unresponsive   map[id.Node]bool // peers that failed to answer and are not asked again
+	fetch          chunks.Fetch     // if nil, missing manifests are not fetched
+	firstDiscarded id.Path          // first version found to be discarded under --accept-loss
+}
+
+// incomplete is a version with objects that are missing on this node.
+type incomplete struct {
+	file   chunks.File
+	path   id.Path
+	rev    id.Revision
+	author id.Node
+	own    bool // this node should have all of the content
+
+	source   id.Node          // a peer that has one of the missing objects
+	answered map[id.Node]bool // if some object was on no peer, the peers that answered; otherwise nil
+}
+
+// missingObject is an object that an incomplete version needs. last marks the version's final
+// one.
+type missingObject struct {
+	peers.Want
+	version *incomplete
+	last    bool
+}
+
+// repairItem is an incomplete version that counts as a problem.
+type repairItem struct {
+	*incomplete
+	from string // name of an online peer that has it, or ""
+}
+
+func newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
+	replication, err := view.Replication(f.ID)
+	return &contentCheck{
+		v: v, f: f, view: view, replication: replication, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
+		remote: make(map[id.Node]int), offline: make(map[id.Node]int), unresponsive: make(map[id.Node]bool),
+	}, err
+}
+
+func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err error) {
+	if f.Removed || v.s.folders.Engine(f.ID) == nil {
+		return nil
+	}
+	view := v.s.machine.View()
+	defer func() { err = errors.Join(err, view.Close()) }()
+	c, err := newContentCheck(v, view, f)
+	if err != nil {
+		return err
+	}
+	head, err := view.Head(f.ID)
+	if err != nil {
+		return err
+	}
+	err = view.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return c.checkVersion(ctx, x)
+	})
+	if err == nil {
+		err = c.queryPeers(ctx)
+	}
+	if err == nil {
+		err = c.repairAndReport(ctx)
+	}
+	c.reportRemote()
+	return err
+}
+
+// acceptedLoss reports whether a member used history=thin --accept-loss for f in home format 1, where
+// that could discard the last copy of a version.
+func acceptedLoss(f meta.Folder) bool {
+	for key, value := range f.Options {
+		if strings.HasPrefix(key, "thin.") && strings.HasSuffix(value, " loses") {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckRestorable returns an error if rolling p back to target needs content that no member
+// has. No node could sync the resulting head. Content that an offline member may have counts as
+// available. It checks only folders that are known to lack some versions.
+func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
+	c, err := newContentCheck(&verification{s: s, repairBatch: math.MaxInt}, view, f)
+	if err != nil || !acceptedLoss(f) && !slices.ContainsFunc(c.replication.Keepers, func(k meta.Keeper) bool { return len(k.Missing) > 0 }) {
+		return err
+	}
+	c.fetch = c.pullNodes // a node that discards a version keeps its manifest
+	err = view.Compare(f.ID, p, target, head, func(then, now meta.Version) error {
+		if then.Entry.Content == now.Entry.Content {
+			return ctx.Err()
+		}
+		then.Lost = meta.Entry{} // rollbacks do not restore conflict losers
+		return cmp.Or(ctx.Err(), c.checkVersion(ctx, then))
+	})
+	if err == nil {
+		err = c.queryPeers(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	count := c.v.res.Abandoned
+	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
+		if l.from == "" {
+			count, c.firstDiscarded = count+1, cmp.Or(c.firstDiscarded, l.path)
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	path, _ := control.EncodePath(string(p))
+	files, _ := control.EncodePath(string(c.firstDiscarded))
+	if count > 1 {
+		files += fmt.Sprintf(" and %d more", count-1)
+	}
+	return control.Errorf(control.CodeFailed, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
+		path, files, target).WithHint("roll back the other paths individually, or use `lockstep restore` to recover what is available")
+}
+
+// checkVersion adds the missing objects of x to the batch.
+func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
+	c.v.res.Versions++
+	e := x.Entry
+	if x.Lost.Kind != meta.Absent {
+		e = x.Lost // a conflict loser without a conflict copy
+	}
+	if e.Kind != meta.File || e.Size == 0 || x.Purged || !c.firstVisit(e.Content) {
+		return nil
+	}
+	var l *incomplete
+	for w, err := range c.missing(ctx, folder.FileOf(e), c.v.only != nil) {
+		if err == nil && l == nil {
+			l, err = c.newIncomplete(x, e)
+		}
+		if err == nil && len(c.batch) == peers.MaxBatch {
+			err = c.queryPeers(ctx)
+		}
+		if err != nil || l == nil {
+			return err
+		}
+		c.batch = append(c.batch, missingObject{Want: w, version: l})
+	}
+	if l != nil {
+		c.batch[len(c.batch)-1].last = true
+	}
+	return nil
+}
+
+// pullNodes implements chunks.Fetch.
+func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
+	return fetch.PullNodes(ctx, c.v.s.chunks, c.v.s.peers, c.f.ID, nil, ids)
+}
+
+// missing yields the objects of f that are not stored locally, stopping at the first missing
+// manifest node. With read it also verifies each chunk, which is needed when the pack step is
+// skipped.
+func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
+	return func(yield func(peers.Want, error) bool) {
+		var buf []byte
+		for p, err := range c.v.s.chunks.Assemble(ctx, f, c.fetch) {
+			if err == nil && read && (p.ID == f.Content || c.firstVisit(p.ID)) { // checkVersion has already marked a single-chunk file as seen
+				if buf, err = c.v.s.chunks.Get(ctx, p.ID, chunks.Chunk, buf); err == nil {
+					p.Local, err = true, c.v.pace(ctx, int64(p.Len))
+				}
+			}
+			w := peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len}
+			if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
+				w.Kind, w.ID, p.Local, err = missing.Kind, missing.ID, false, nil
+			}
+			if (err != nil || !p.Local) && !yield(w, err) {
+				return
+			}
+		}
+	}
+}
+
+// firstVisit marks d as seen and reports whether it was new. The set is bounded, so repeats are
+// possible.
+func (c *contentCheck) firstVisit(d id.Digest) bool {
+	if c.seen[d] {
+		return false
+	}
+	if len(c.seen) >= maxSeen {
+		clear(c.seen)
+	}
+	c.seen[d] = true
+	return true
+}
+
+// newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket.
+func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete, error) {
+	commit, ok, err := c.view.Commit(c.f.ID, x.Revision)
+	if err != nil || !ok {
+		return nil, err
+	}
+	own, err := c.view.SameNode(c.v.s.self, commit.Node)
+	// An author needs the content only until a keeper has it, and not for a rename or rollback.
+	at := meta.Position{Revision: x.Revision, ID: x.ID}
+	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.f)
+	own = own || c.replication.Keeper(c.v.s.self).Holds(at)
+	for _, k := range c.replication.Keepers {
+		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.
+			c.v.res.InRemotes++
+			return nil, err
+		}
+	}
+	return &incomplete{file: folder.FileOf(e), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
+}
+
+// queryPeers asks the online peers about the batch and classifies the versions that it
+// completes.
+func (c *contentCheck) queryPeers(ctx context.Context) error {
+	batch := c.batch
+	c.batch = nil
+	if len(batch) == 0 {
+		return nil
+	}
+	want := make([]peers.Want, len(batch))
+	for i, l := range batch {
+		want[i] = l.Want
+	}
+	source, answered := make([]id.Node, len(batch)), make(map[id.Node]bool)
+	for _, m := range c.v.s.members.Records() {
+		if m.ID == c.v.s.self || !c.v.s.peers.Online(m.ID) || c.unresponsive[m.ID] {
+			continue
+		}
+		has, err := c.v.s.peers.Has(ctx, m.ID, want)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err != nil {
+			c.v.s.log.Warn("could not ask peer for missing chunks", "node", m.Name, "error", err)
+			c.unresponsive[m.ID] = true
+			continue
+		}
+		answered[m.ID] = true
+		for i := range has {
+			if has[i] && source[i].IsZero() {
+				source[i] = m.ID
+			}
+		}
+	}
+	for i, p := range batch {
+		l := p.version
+		l.source = cmp.Or(l.source, source[i])
+		if source[i].IsZero() {
+			l.answered = answered
+		}
+		if !p.last {
+			continue
+		}
+		if err := c.classify(l); err != nil {
+			return err
+		}
+		if len(c.toRepair) >= cmp.Or(c.v.repairBatch, c.v.s.repairBatch, maxLost) {
+			if err := c.repairAndReport(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// classify decides whether l is a problem, after peers were asked about all of its missing
+// objects.
+func (c *contentCheck) classify(l *incomplete) error {
+	source, answered := l.source, l.answered
+	if answered != nil {
+		source = id.Node{}
+	}
+	switch {
+	case l.own && !source.IsZero():
+		c.toRepair = append(c.toRepair, repairItem{l, c.v.s.members.Name(source)})
+	case !source.IsZero():
+		c.remote[source]++
+		return nil
+	case !l.own:
+		author, err := c.author(l.author)
+		if err != nil {
+			return err
+		}
+		if author != nil && author.ID != c.v.s.self && !answered[author.ID] {
+			c.offline[author.ID]++
+			return nil
+		}
+		if m, ok := c.unansweredKeeper(l); ok {
+			c.offline[m]++
+			return nil
+		}
+		if acceptedLoss(c.f) {
+			c.v.res.Abandoned++
+			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
+			return nil
+		}
+		fallthrough
+	default:
+		c.toRepair = append(c.toRepair, repairItem{incomplete: l})
+	}
+	return nil
+}
+
+// unansweredKeeper returns a peer that has not answered and whose watermark has reached l.
+func (c *contentCheck) unansweredKeeper(l *incomplete) (id.Node, bool) {
+	for _, k := range c.replication.Keepers {
+		if k.Writer != c.v.s.self && k.Watermark >= l.rev && !l.answered[k.Writer] {
+			return k.Writer, true
+		}
+	}
+	return id.Node{}, false
+}
+
+// author returns the current member record of n, following rejoins, or nil if it was removed.
+func (c *contentCheck) author(n id.Node) (*meta.NodeRecord, error) {
+	if r, ok := c.authors[n]; ok {
+		return r, nil
+	}
+	for _, m := range c.v.s.members.Records() {
+		same, err := c.view.SameNode(m.ID, n)
+		if err != nil {
+			return nil, err
+		}
+		if same {
+			c.authors[n] = &m
+			return &m, nil
+		}
+	}
+	c.authors[n] = nil
+	return nil, nil
+}
+
+// repairAndReport hands the problem versions to the Repairer and reports them. With --repair it
+// waits for the outcome.
+func (c *contentCheck) repairAndReport(ctx context.Context) error {
+	items := c.toRepair
+	c.toRepair = nil
+	if len(items) == 0 {
+		return nil
+	}
+	tried := make(map[id.Digest]bool)
+	for again := true; again; {
+		var err error
+		if again, err = c.recoverObjects(ctx, items, tried); err != nil {
+			return err
+		}
+	}
+	for _, l := range items {
+		p := control.VerifyProblem{Part: control.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
+		p.Path, p.PathB64 = control.EncodePath(string(l.path))
+		p.Repaired = c.v.repair
+		for range c.missing(ctx, l.file, false) { //nolint:errcheck // An error also means that it is not repaired.
+			p.Repaired = false
+			break
+		}
+		switch {
+		case p.Repaired:
+			p.Note = "recovered the content"
+		case l.from != "":
+			p.Note = fmt.Sprintf("it is being fetched from %s", l.from)
+		default:
+			p.Note = fmt.Sprintf("no member has a copy (%s)", c.v.s.repairer.PeerSummary())
+		}
+		if err := c.v.report(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recoverObjects records the missing objects as lost. With --repair it also searches the packs,
+// in case the index is wrong, and runs a repair pass. It then returns true, because a recovered
+// manifest may reveal more missing objects.
+func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, tried map[id.Digest]bool) (again bool, err error) {
+	if c.v.repair {
+		c.fetch = c.pullNodes
+		defer func() { c.fetch = nil }()
+	}
+	var lost []chunks.Lost
+	wanted := make(map[id.Digest]bool)
+	for _, l := range items {
+		for w, err := range c.missing(ctx, l.file, false) {
+			if err != nil {
+				return false, err
+			}
+			if len(lost) == maxLost {
+				break
+			}
+			if !tried[w.ID] {
+				tried[w.ID], wanted[w.ID], lost = true, true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
+			}
+		}
+	}
+	s := c.v.s.chunks
+	if len(lost) == 0 || !c.v.repair {
+		return false, errors.Join(s.Verifier().MarkLost(lost), s.Sync(ctx)) // persist any fetched manifests
+	}
+	c.v.setActivity("searching packs for missing chunks")
+	if _, err := s.Verifier().Reindex(ctx, func(_ chunks.Kind, d id.Digest) bool { return wanted[d] }, c.v.pace); err != nil {
+		return false, err
+	}
+	if err := s.Verifier().MarkLost(lost); err != nil {
+		return false, err
+	}
+	_, err = c.v.s.repairer.RepairNow(ctx)
+	return true, err
+}
+
+// reportRemote adds the counts of versions stored only on peers to the result.
+func (c *contentCheck) reportRemote() {
+	add := func(n id.Node, online bool, count int) {
+		name := c.v.s.members.Name(n)
+		for i := range c.v.res.Elsewhere {
+			if e := &c.v.res.Elsewhere[i]; e.Node == name && e.Online == online {
+				e.Versions += count
+				return
+			}
+		}
+		c.v.res.Elsewhere = append(c.v.res.Elsewhere, control.VerifyElsewhere{Node: name, Online: online, Versions: count})
+	}
+	for n, count := range c.remote {
+		add(n, true, count)
+	}
+	for n, count := range c.offline {
+		add(n, false, count)
+	}
+	slices.SortFunc(c.v.res.Elsewhere, func(a, b control.VerifyElsewhere) int { return strings.Compare(a.Node, b.Node) })
+}

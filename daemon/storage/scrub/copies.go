@@ -1,0 +1,40 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// maxListed limits the under-replicated versions that are named for each folder.
+const maxListed = 5
+
+// countCopies records the versions of f that too few keepers hold.
+func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err error) {
+	view := v.s.machine.View()
+	defer func() { err = errors.Join(err, view.Close()) }()
+	r, err := view.Replication(f.ID)
+	if err != nil || f.Removed {
+		return err
+	}
+	out := control.UnderReplicated{Folder: f.Name, Copies: r.Copies}
+	err = view.Contents(f.ID, r.Durable(r.Copies), r.Head, func(c meta.Content) error {
+		if r.Covered(c.Position, r.Copies) {
+			return ctx.Err()
+		}
+		if out.Versions, out.Bytes = out.Versions+1, out.Bytes+c.Size; len(out.Oldest) == maxListed {
+			return ctx.Err()
+		}
+		p, err := view.PathOf(f.ID, c.Position)
+		text, _ := control.EncodePath(string(p))
+		out.Oldest = append(out.Oldest, fmt.Sprintf("%s@%d", text, c.Revision))
+		return err
+	})
+	if out.Versions > 0 {
+		v.res.UnderReplicated = append(v.res.UnderReplicated, out)
+	}
+	return err
+}

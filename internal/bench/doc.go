@@ -1,0 +1,82 @@
+// Bench is benchmark support and is not part of the product. It compares Lockstep
+// with cp, rsync, Unison, Syncthing, git and restic, where installed, and with the
+// lower bound in package floor. Run it on Linux from the repository root:
+//
+//	go run ./internal/bench -dir /var/tmp -json results.jsonl
+//	go run ./internal/bench -dir /var/tmp -json results.jsonl -resume
+//	go run ./internal/bench -workloads W1,W4 -tools cp,lockstep -scale 0.01
+//	go run ./internal/bench -report results.jsonl
+//
+// With -report, bench measures nothing. It draws docs/images/performance.svg and
+// prints a Markdown table, using the medians of all runs in the file.
+//
+// # Workloads
+//
+//	W1   initial sync of GOROOT/src
+//	W2   initial sync of a 1 GiB random file
+//	W3   one byte inserted at the start of that file
+//	W4   latency of creating and overwriting a 4 KiB file
+//	W4b  latency of creating such files during W7b
+//	W5   rename of a directory with 5,000 files
+//	W5b  rename of a directory with 100 files, and of one with 100,000
+//	W6   CPU and memory during 30 idle seconds, after 10 to settle
+//	W7   time from a restart to the first synced change, with 100,000 files
+//	W7b  initial sync of those 100,000 files of 1 KiB
+//	W8   metadata changes committed per second by three voters
+//	W9   W1 and W2 with three receivers
+//	W10  rollback of 10,000 changed files
+//	W11  1 MiB appended to a 4 GiB file, on XFS
+//	W11b the same on ext4
+//	W12  a 128 MiB file, and small edits during it, at 50 Mbit/s and 80 ms
+//	W12b the same through a relay
+//	W13  traffic between two idle nodes
+//	W13b traffic between twelve idle nodes
+//	W14  upload of the W1 data to SeaweedFS, and its restore from there alone
+//	W15  the same for the W2 data
+//
+// These run only if -workloads names them, and once unless -runs is given:
+//
+//	W16  a million files: first sync, restart, rename, delete and rollback
+//	W17  cost of a commit in one cluster of 3, 10, 20 and then 30 nodes
+//
+// # Method
+//
+// All nodes share one machine. Runs use fresh directories and alternate between
+// tools, except that W8, W11 and W11b do all of a tool's runs together. The table shows
+// the median, the range and the ratio to the floor, or to cp where there is no
+// floor. The floor of W11 is the time to hash the file, which is measured along
+// with cp. Slow third-party tools get fewer runs (see -patience).
+// The tool_*.go files describe each tool's settings.
+//
+// Completion is determined from the disks, never by asking a tool. Bench polls one
+// path every 2 ms until all have matched, waits for the tool to become quiet, and
+// then compares file types, modes, mtimes and contents. A mismatch fails the run.
+// W4 and W7 instead read a single file every 0.2 ms. The metrics are:
+//
+//   - Wall time, up to the newest ctime in the verified tree, which can be one
+//     kernel tick early. For one-shot tools it ends when the tool and "sync -f" exit.
+//   - CPU time of all nodes and their children, excluding kernel writeback. It is
+//     reported until arrival and until the tool is quiet, meaning that it has used
+//     under 2% of a core per node for a second.
+//   - Peak RSS of the largest process.
+//   - Bytes on the loopback device in both directions, including headers.
+//
+// W14 and W15 time the commands instead, and then compare the restored tree. They
+// need weed on PATH, and do not count the CPU time or memory of that server.
+//
+// W4b creates a file every 97 ms, whether or not the earlier ones have arrived.
+// It does so for four idle seconds, and then until the large tree has arrived.
+//
+// W16 compares the CPU time per file of its first sync with the median of three
+// first syncs of 10,000 files. Each phase resets the peak RSS, counts until the
+// nodes are quiet, and may take 30 minutes. The deletion includes the local rm -r
+// and "lockstep folder allow". The rollback ends when both disks are complete.
+//
+// W17 creates 50 files on a follower, one at a time, and subtracts the rates of an
+// idle period. It reads the leader's bytes from its TCP sockets with ss. They
+// include any content that the leader serves, and exclude TCP and IP headers.
+//
+// As root, bench uses private network, mount and PID namespaces and a journaled
+// ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,
+// W13b and the loopback byte counts.
+package main

@@ -1,0 +1,166 @@
+package deptest
+
+import (
+	"go/ast"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// rule restricts the imports of the packages within prefix.
+type rule struct {
+	prefix string
+	except []string // packages within prefix to which the rule does not apply
+	forbid []string // package prefixes, of this module or of others
+	allow  []string // exceptions to forbid
+	tests  bool     // whether the rule also applies to test files
+	reason string
+}
+
+// testSupport lists the packages that exist for tests and benchmarks. The demo is among them
+// because it drives real processes with the test harness.
+var testSupport = []string{
+	"internal/test/testutil", "internal/vfs/vfstest", "daemon/api/apitest", "internal/bench", "cli/demo",
+	"meta/rules/rulestest",
+}
+
+var layers = []rule{
+	{prefix: "", except: testSupport, forbid: append([]string{"testing"}, testSupport...), allow: []string{"cli/demo"},
+		reason: "product code must not depend on test support"},
+	{prefix: "daemon", except: []string{"daemon/node"}, forbid: []string{"daemon/node"},
+		reason: "components must not depend on the package that wires them together"},
+	{prefix: "internal", tests: true, except: []string{"internal/test/testutil"},
+		forbid: []string{"meta", "chunks", "watcher", "daemon", "cli"},
+		reason: "shared utilities must not depend on their users"},
+	{prefix: "meta", tests: true, forbid: []string{"chunks", "watcher", "daemon", "cli"},
+		reason: "replicated metadata is independent of file content and local state"},
+	{prefix: "chunks", tests: true, forbid: []string{"meta", "watcher", "daemon", "cli"},
+		reason: "the chunk store only maps hashes to content"},
+	{prefix: "watcher", tests: true, forbid: []string{"meta", "chunks", "daemon", "cli"},
+		reason: "the watcher only reports changes"},
+	{prefix: "daemon", tests: true, except: []string{"internal/test/e2e"}, forbid: []string{"cli"},
+		reason: "commands talk to the daemon, not the other way round"},
+	{prefix: "cli", forbid: []string{"meta", "chunks", "watcher", "daemon"},
+		allow:  []string{"daemon/api", "daemon/node"},
+		reason: "commands use only the control API and daemon/node"},
+	{prefix: "cli/lockstep", forbid: []string{"daemon", "internal"},
+		reason: "the binary is a few lines around package cli"},
+	{prefix: "daemon/api", forbid: []string{"meta", "chunks", "watcher", "daemon"},
+		allow:  []string{"daemon/api"},
+		reason: "the control API must not depend on its implementation"},
+}
+
+// pure lists the packages that must be deterministic and do no I/O of their own.
+var pure = []rule{
+	{prefix: "daemon/folder/reconcile",
+		forbid: []string{"os", "net", "time", "math/rand", "crypto/rand", "sync", "log", "io", "internal/kv",
+			"chunks", "watcher", "daemon", "github.com/hashicorp/raft"},
+		allow:  []string{"daemon/folder/reconcile"},
+		reason: "reconciliation is a pure function"},
+	{prefix: "meta/retention",
+		forbid: []string{"os", "net", "math/rand", "crypto/rand", "sync", "log", "io", "internal/kv", "chunks", "watcher", "daemon",
+			"github.com/hashicorp/raft"},
+		allow:  []string{"meta/retention"},
+		reason: "retention planning is a pure function"},
+	{prefix: "meta", except: []string{"meta/store", "meta/raftnode"},
+		forbid: []string{"os", "net", "math/rand", "crypto/rand", "internal/vfs", "internal/failpoint", "meta/store", "meta/raftnode",
+			"github.com/hashicorp/raft"},
+		reason: "applying a command must give the same state on every node"},
+	{prefix: "internal/id", forbid: []string{"os", "net", "time", "math/rand"},
+		reason: "identity types are values"},
+}
+
+// Calls that read a clock. Types and arithmetic of package time are fine.
+var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
+
+// clockless packages may use time values but must not read the clock.
+var clockless = map[string]string{
+	"meta":           "reading a clock would make replicas diverge",
+	"meta/retention": "the caller supplies a trusted time",
+}
+
+func TestImports(t *testing.T) {
+	t.Parallel()
+	for _, r := range slices.Concat(layers, pure) {
+		for _, s := range sources(t) {
+			if s.test && !r.tests || !within(s.pkg, r.prefix) || withinAny(s.pkg, r.except) {
+				continue
+			}
+			for _, imp := range s.imports {
+				if withinAny(imp, r.forbid) && !withinAny(imp, r.allow) {
+					t.Errorf("%s imports %s: %s", s.path, imp, r.reason)
+				}
+			}
+		}
+	}
+}
+
+// A renamed package must not silently escape its rule.
+func TestRulesNameExistingPackages(t *testing.T) {
+	t.Parallel()
+	have := map[string]bool{"": true}
+	for _, s := range sources(t) {
+		for p := s.pkg; ; {
+			have[p] = true
+			i := strings.LastIndexByte(p, '/')
+			if i < 0 {
+				break
+			}
+			p = p[:i]
+		}
+	}
+	for _, r := range slices.Concat(layers, pure) {
+		if !have[r.prefix] {
+			t.Errorf("a rule is for package %s, which does not exist", r.prefix)
+		}
+	}
+}
+
+func TestClockless(t *testing.T) {
+	t.Parallel()
+	for _, s := range sources(t) {
+		reason := clockless[s.pkg]
+		if reason == "" || s.test {
+			continue
+		}
+		eachCall(s, "time", func(name string, at ast.Node) {
+			if slices.Contains(clocks, name) {
+				t.Errorf("%v: time.%s: %s", s.fset.Position(at.Pos()), name, reason)
+			}
+		})
+	}
+}
+
+func TestOnlyMainExits(t *testing.T) {
+	t.Parallel()
+	for _, s := range sources(t) {
+		if s.file.Name.Name == "main" || s.test {
+			continue
+		}
+		eachCall(s, "os", func(name string, at ast.Node) {
+			if name == "Exit" {
+				t.Errorf("%v: os.Exit outside a main package: deferred work would be skipped", s.fset.Position(at.Pos()))
+			}
+		})
+		eachCall(s, "log", func(name string, at ast.Node) {
+			if strings.HasPrefix(name, "Fatal") || strings.HasPrefix(name, "Panic") {
+				t.Errorf("%v: log.%s outside a main package: return an error", s.fset.Position(at.Pos()), name)
+			}
+		})
+	}
+}
+
+// eachCall calls f for each use of a name of the package imported as pkg.
+func eachCall(s source, pkg string, f func(name string, at ast.Node)) {
+	if !slices.Contains(s.imports, pkg) {
+		return
+	}
+	ast.Inspect(s.file, func(n ast.Node) bool {
+		if sel, ok := n.(*ast.SelectorExpr); ok {
+			if x, ok := sel.X.(*ast.Ident); ok && x.Name == pkg {
+				f(sel.Sel.Name, n)
+			}
+		}
+		return true
+	})
+}

@@ -1,0 +1,467 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// versionSet maps "path@revision" to the content that the test wrote.
+type versionSet map[string]string
+
+// write commits a new version of a file and records it.
+func (k versionSet) write(t *testing.T, ctx context.Context, n *harness.Node, path, content string) {
+	t.Helper()
+	writeFile(t, n, path, []byte(content))
+	lockstep(t, ctx, n, 0, "wait", folderName)
+	k[fmt.Sprintf("%s@%d", path, versions(t, ctx, n, path)[0].Revision)] = content
+}
+
+// check verifies that n can read every recorded version.
+func (k versionSet) check(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	for name, want := range k {
+		if got := lockstep(t, ctx, n, 0, "cat", folderName+":"+name).Stdout; got != want {
+			t.Errorf("%s: %s has wrong content (%d bytes)", n.Name, name, len(got))
+		}
+	}
+}
+
+// fill creates a short history with edits, a rename and a deletion.
+func (k versionSet) fill(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	for v := range 4 {
+		for _, f := range []string{"f", "dir/g"} {
+			k.write(t, ctx, n, f, strings.Repeat(fmt.Sprintf("%s, version %d\n", f, v), 20_000))
+		}
+	}
+	k.write(t, ctx, n, "gone", "deleted later")
+	must(t, os.Remove(treePath(n, "gone")))
+	must(t, os.Rename(treePath(n, "dir/g"), treePath(n, "dir/h")))
+	lockstep(t, ctx, n, 0, "wait", folderName, "--all")
+}
+
+// startWriteLoad rewrites files on n continuously until stop is called.
+func startWriteLoad(t *testing.T, n *harness.Node) (stop func()) {
+	t.Helper()
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for i := 0; ; i++ {
+			select {
+			case <-done:
+				return
+			default:
+			}
+			if err := os.WriteFile(treePath(n, fmt.Sprintf("load%d", i%20)), fmt.Appendf(nil, "%d", i), 0o644); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	return sync.OnceFunc(func() { close(done); wg.Wait() })
+}
+
+// A backup taken while another node is writing can replace a lost node. The replacement joins
+// as a new member, pulls newer changes and commits nothing stale. The same backup is also
+// enough to recover from the loss of the whole cluster.
+func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	saved := make(versionSet)
+	saved.fill(t, ctx, a)
+	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
+
+	stop := startWriteLoad(t, a)
+	defer stop()
+	lockstep(t, ctx, b, 0, "backup", file)
+	if st, err := os.Stat(file); err != nil || st.Mode().Perm() != 0o600 {
+		t.Errorf("stat backup = %v, %v; want mode 0600", st, err)
+	}
+	lockstep(t, ctx, b, 1, "backup", file) // The file already exists.
+	stop()
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+	newer := make(versionSet)
+	newer.write(t, ctx, a, "f", "newer than the backup")
+	must(t, os.Remove(treePath(a, "dir/h")))
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+
+	r, err := c.NewNode("r")
+	must(t, err)
+	checkRestoreFails(t, ctx, r, "is still running", "restore-backup", file) // The restored node would replace b.
+	must(t, b.Stop(ctx))
+	checkRestoreFails(t, ctx, r, "the cluster still exists", "restore-backup", file, "--i-know-the-others-are-gone")
+	must(t, r.Init(ctx, "restore-backup", file))
+	must(t, r.Start(ctx))
+	waitNotice(t, ctx, r, "restored from the backup")
+	want := snapshot(t, a)
+	lockstep(t, ctx, r, 0, "folder", "add", r.Tree, "--name", folderName)
+	must(t, harness.WaitTree(ctx, want, a, r))
+	lockstep(t, ctx, r, 0, "wait", folderName, "--all")
+	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
+		t.Errorf("unexpected conflicts: %+v", got)
+	}
+	if d := harness.Diff(want, snapshot(t, a)); len(d) > 0 {
+		t.Errorf("the restored node committed stale data: %s", harness.Summary(d))
+	}
+
+	must(t, a.Stop(ctx)) // Force r to read from its own store.
+	saved.check(t, ctx, r)
+	newer.check(t, ctx, r)
+	must(t, r.Stop(ctx))
+
+	s, err := c.NewNode("s")
+	must(t, err)
+	must(t, s.Init(ctx, "restore-backup", file, "--i-know-the-others-are-gone"))
+	must(t, s.Start(ctx))
+	addFolder(t, ctx, s)
+	saved.check(t, ctx, s)
+	for name, origin := range map[string]string{"f": "f", "dir/h": "dir/g"} {
+		got, err := os.ReadFile(treePath(s, name))
+		if err != nil || !strings.HasPrefix(string(got), origin+", version 3") {
+			t.Errorf("%s = %.20q, %v; want version 3", name, got, err)
+		}
+	}
+	writeFile(t, s, "new", []byte("written after the restore"))
+	lockstep(t, ctx, s, 0, "wait", folderName)
+}
+
+// checkRestoreFails checks that a command fails with the given message and leaves no node in
+// the home directory.
+func checkRestoreFails(t *testing.T, ctx context.Context, n *harness.Node, wantText string, args ...string) {
+	t.Helper()
+	r, err := n.Run(ctx, args...)
+	must(t, err)
+	if r.Code == 0 || !strings.Contains(r.Stderr, wantText) {
+		t.Fatalf("lockstep %q: exit %d, %s; want %q", args, r.Code, r.Stderr, wantText)
+	}
+	left, err := os.ReadDir(n.Home)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+	for _, e := range left {
+		if e.Name() != "lock" {
+			t.Errorf("lockstep %q left %s in the home directory", args, e.Name())
+		}
+	}
+}
+
+// A corrupt backup is rejected wherever the corruption is, and --partial restores the intact
+// parts.
+func TestRestoreCorruptBackup(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 1)
+	a := c.Nodes[0]
+	saved := make(versionSet)
+	saved.fill(t, ctx, a)
+	file := filepath.Join(filepath.Dir(a.Home), "backup")
+	lockstep(t, ctx, a, 0, "backup", file)
+	must(t, a.Stop(ctx))
+	lockstep(t, ctx, a, 0, "restore-backup", "--dry-run", file)
+	data, err := os.ReadFile(file)
+	must(t, err)
+	r, err := c.NewNode("r")
+	must(t, err)
+	for name, b := range map[string][]byte{
+		"flipped at the beginning": withFlippedBit(data, 100), "flipped in the middle": withFlippedBit(data, len(data)/2),
+		"flipped near the end": withFlippedBit(data, len(data)-50), "truncated": data[:len(data)*2/3],
+	} {
+		bad := file + ".bad"
+		must(t, os.WriteFile(bad, b, 0o600))
+		t.Log(name)
+		checkRestoreFails(t, ctx, r, "corrupt", "restore-backup", "--dry-run", bad)
+		checkRestoreFails(t, ctx, r, "--partial", "restore-backup", bad)
+	}
+	must(t, os.WriteFile(file+".bad", withFlippedBit(data, 100), 0o600)) // Corrupt the first of the two metadata copies.
+	must(t, r.Init(ctx, "restore-backup", file+".bad", "--partial"))
+	must(t, r.Start(ctx))
+	addFolder(t, ctx, r)
+	saved.check(t, ctx, r)
+	must(t, c.WaitEqual(ctx))
+}
+
+func withFlippedBit(b []byte, at int) []byte {
+	out := append([]byte(nil), b...)
+	out[at] ^= 1
+	return out
+}
+
+// Killing a backup or restore at any failpoint loses nothing and leaves no partial result that
+// looks complete. Running the command again succeeds.
+func TestKillDuringBackupAndRestore(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 1)
+	a := c.Nodes[0]
+	saved := make(versionSet)
+	saved.fill(t, ctx, a)
+	file := filepath.Join(filepath.Dir(a.Home), "backup")
+	for _, point := range []string{"backup/state", "backup/packs"} {
+		must(t, a.Stop(ctx))
+		must(t, a.Start(ctx, failpoint.Env+"="+point+"=kill"))
+		if r, err := a.Run(ctx, "backup", file); err != nil || r.Code == 0 {
+			t.Errorf("%s: %+v, %v", point, r, err)
+		}
+		if left, _ := filepath.Glob(filepath.Join(filepath.Dir(file), "*backup*")); len(left) > 0 {
+			t.Errorf("%s: leftover files %q", point, left)
+		}
+		must(t, a.Kill())
+		must(t, a.Start(ctx))
+		if _, err := os.Lstat(filepath.Join(a.Home, "backing-up")); err == nil {
+			t.Errorf("%s: the backup's temporary directory was not removed", point)
+		}
+	}
+	lockstep(t, ctx, a, 0, "backup", file)
+	must(t, a.Stop(ctx))
+
+	r, err := c.NewNode("r")
+	must(t, err)
+	points := []string{"chunks.pack.written", "chunks.pack.synced", "chunks.index.written", "restore/made"}
+	for i := range 4 {
+		points = append(points, fmt.Sprintf("restore/moved=kill@%d", i+1))
+	}
+	for _, point := range points {
+		if !strings.Contains(point, "=") {
+			point += "=kill"
+		}
+		killRestore(t, ctx, r, point, file)
+		if strings.HasPrefix(point, "restore/made") { // The restore is complete at this failpoint.
+			must(t, r.Start(ctx))
+			waitNotice(t, ctx, r, "recovered the cluster as its only member")
+			saved.check(t, ctx, r)
+			must(t, r.Stop(ctx))
+			must(t, os.RemoveAll(r.Home))
+		}
+	}
+	must(t, r.Init(ctx, "restore-backup", file))
+	must(t, r.Start(ctx))
+	addFolder(t, ctx, r)
+	saved.check(t, ctx, r)
+	must(t, c.WaitEqual(ctx))
+}
+
+// killRestore runs restore-backup and checks that the given failpoint kills it.
+func killRestore(t *testing.T, ctx context.Context, n *harness.Node, point string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(ctx, binary, append([]string{"--home", n.Home, "restore-backup"}, args...)...)
+	cmd.Env = append(os.Environ(), failpoint.Env+"="+point)
+	out, err := cmd.CombinedOutput()
+	if st, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); err == nil || !ok || !st.Signaled() {
+		t.Fatalf("%s: not killed: %v\n%s", point, err, out)
+	}
+}
+
+// A node that joined late may lack old versions. Its backup fetches them from peers and lists
+// those that no online peer has. With a token, the backup can be restored while the original
+// node is still running.
+func TestBackupOfLateJoiner(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 1)
+	a := c.Nodes[0]
+	saved := make(versionSet)
+	saved.fill(t, ctx, a)
+	b, err := c.Add(ctx, "b")
+	must(t, err)
+	must(t, b.Stop(ctx))
+	must(t, b.Start(ctx, failingKeeper))
+	addFolder(t, ctx, b)
+	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
+	lockstep(t, ctx, b, 0, "backup", file)
+	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
+
+	r, err := c.NewNode("r")
+	must(t, err)
+	killRestore(t, ctx, r, "restore/moved=kill@4", file, "--join", token, "--name", r.Name, "--listen", "127.0.0.1:0")
+	must(t, r.Init(ctx, "restore-backup", file, "--join", token)) // The killed attempt used the token, but a retry may reuse it.
+	must(t, r.Start(ctx))
+	addFolder(t, ctx, r, "--all")
+	must(t, c.WaitEqual(ctx))
+	if nodes, err := a.Client().Nodes(ctx); err != nil || len(nodes) != 3 {
+		t.Errorf("unexpected members: %+v, %v", nodes, err)
+	}
+	must(t, harness.Until(ctx, "the backup's redundant metadata to be removed", func() error {
+		if left, _ := filepath.Glob(filepath.Join(r.Home, "branch-*")); len(left) > 0 {
+			return fmt.Errorf("%q still exists", left)
+		}
+		return nil
+	}))
+	must(t, a.Stop(ctx))
+	must(t, b.Stop(ctx))
+	saved.check(t, ctx, r)
+	must(t, r.Stop(ctx))
+
+	must(t, b.Start(ctx))
+	result := lockstep(t, ctx, b, 5, "backup", file, "--force")
+	old := fmt.Sprintf("%s:f@%d", folderName, versions(t, ctx, b, "f")[1].Revision)
+	if !strings.Contains(result.Stderr, "7 versions") || !strings.Contains(result.Stderr, old) {
+		t.Errorf("backup does not list the missing versions: %s", result.Stderr)
+	}
+	s, err := c.NewNode("s")
+	must(t, err)
+	must(t, b.Stop(ctx))
+	if err := s.Init(ctx, "restore-backup", file, "--i-know-the-others-are-gone"); err == nil || !strings.Contains(err.Error(), "exit 5") {
+		t.Errorf("restore of an incomplete backup returned %v, want exit 5", err)
+	}
+	must(t, s.Start(ctx)) // Everything else was restored.
+	addFolder(t, ctx, s)
+	must(t, c.WaitEqual(ctx))
+}
+
+// If both metadata copies in a backup are corrupt, its file contents are still usable with
+// another member's metadata.
+func TestRestoreBackupWithCorruptMetadata(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	saved := make(versionSet)
+	saved.fill(t, ctx, b)
+	file := filepath.Join(filepath.Dir(b.Home), "b.backup")
+	lockstep(t, ctx, b, 0, "backup", file)
+	data, err := os.ReadFile(file)
+	must(t, err)
+	second := bytes.LastIndex(data, []byte(`{"program"`)) // Truncate at the second copy.
+	must(t, os.WriteFile(file, withFlippedBit(data, 4000)[:second], 0o600))
+	must(t, b.Stop(ctx))
+	r, err := c.NewNode("r")
+	must(t, err)
+	checkRestoreFails(t, ctx, r, "the metadata is incomplete", "restore-backup", file)
+	must(t, r.Init(ctx, "restore-backup", file, "--partial"))
+	must(t, r.Start(ctx))
+	lockstep(t, ctx, r, 0, "folder", "add", r.Tree, "--name", folderName)
+	must(t, harness.WaitTree(ctx, snapshot(t, a), r))
+	lockstep(t, ctx, r, 0, "wait", folderName, "--all")
+	must(t, a.Stop(ctx))
+	saved.check(t, ctx, r)
+}
+
+// A node loses its home directory but keeps its files, which become stale. After a restore,
+// files that match a version in history are updated or deleted without a commit, even if that
+// version is newer than the backup. Offline edits and pruned versions are preserved. Pruned
+// versions look like new work, so `folder add` shows a plan and requires --prefer.
+func TestRestoreBackupWithStaleFiles(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	const offline = "without a daemon"
+	for _, tt := range []struct {
+		name, policy                          string
+		older, deletedThere, onlyHere, differ int
+		want                                  map[string][]string // each file's content, followed by that of its conflict copies
+	}{
+		{"all history", "all", 2, 2, 0, 2,
+			map[string][]string{"same": {"1"}, "old": {"3"}, "since": {"3"}, "edited": {"1", offline}, "both": {"3", offline}}},
+		{"pruned history", "last=1", 0, 0, 2, 4,
+			map[string][]string{"same": {"1"}, "old": {"3", "1"}, "since": {"3", "2"}, "edited": {"1", offline}, "both": {"3", offline},
+				"gone": {"1"}, "short-lived": {"2"}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 2*time.Minute)
+			c := startCluster(t, ctx, 2)
+			a, b := c.Nodes[0], c.Nodes[1]
+			lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention="+tt.policy)
+			file := loseHome(t, ctx, c, a, b, offline)
+			lockstep(t, ctx, a, 0, "folder", "retention", folderName, "--apply")
+			head, err := a.Folder(ctx, folderName)
+			must(t, err)
+
+			must(t, b.Init(ctx, "restore-backup", file))
+			must(t, b.Start(ctx))
+			waitNotice(t, ctx, b, "restored from the backup")
+			add := []string{"folder", "add", b.Tree, "--name", folderName}
+			if tt.onlyHere > 0 {
+				if stderr := lockstep(t, ctx, b, 1, add...).Stderr; !strings.Contains(stderr, "may be old versions") || !strings.Contains(stderr, "short-lived: only on this node") {
+					t.Errorf("without --prefer: %s", stderr)
+				}
+				if now, err := a.Folder(ctx, folderName); err != nil || now.HeadRevision != head.HeadRevision {
+					t.Fatalf("head changed without confirmation: %+v, %v", now, err)
+				}
+				add = append(add, "--prefer", "both")
+			}
+			for _, dry := range []string{"--dry-run=true", "--dry-run=false"} {
+				p := decode[control.FolderAddResult](t, lockstep(t, ctx, b, 0, append(add, "--json", dry)...).Stdout).Plan
+				if p == nil || [...]int{p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyHere.Count, p.Different.Count} !=
+					[...]int{1, tt.older, tt.deletedThere, tt.onlyHere, tt.differ} {
+					t.Errorf("%s: unexpected plan %+v", dry, p)
+				}
+			}
+			lockstep(t, ctx, b, 0, "wait", folderName, "--all")
+			must(t, c.WaitEqual(ctx))
+			if got := contents(t, a); !maps.EqualFunc(got, tt.want, slices.Equal) {
+				t.Errorf("the folder has %q, want %q", got, tt.want)
+			}
+			for name, want := range tt.want {
+				if got, err := os.ReadFile(treePath(a, name)); err != nil || string(got) != want[0] {
+					t.Errorf("%s has wrong content: %q, %v", name, got, err)
+				}
+			}
+			if got := conflicts(t, ctx, b); len(got) != tt.differ {
+				t.Errorf("unexpected conflicts: %+v", got)
+			}
+			unchanged := []string{"same", "old", "since"}
+			if tt.onlyHere == 0 {
+				unchanged = append(unchanged, "gone", "short-lived")
+			}
+			for _, name := range unchanged {
+				if newest := versions(t, ctx, a, name)[0].Revision; newest > head.HeadRevision {
+					t.Errorf("revision %d changes %s, which the user did not modify", newest, name)
+				}
+			}
+		})
+	}
+}
+
+// loseHome backs up b, commits more versions and deletes b's home directory. It then edits both
+// trees independently and returns the path of the backup.
+func loseHome(t *testing.T, ctx context.Context, c *harness.Cluster, a, b *harness.Node, offline string) (backup string) {
+	t.Helper()
+	for _, name := range []string{"same", "old", "since", "gone", "edited", "both"} {
+		writeFile(t, a, name, []byte("1"))
+	}
+	waitSynced(t, ctx, c, a)
+	backup = filepath.Join(filepath.Dir(b.Home), "b.backup")
+	lockstep(t, ctx, b, 0, "backup", backup)
+	for _, name := range []string{"since", "short-lived"} { // These versions are newer than the backup.
+		writeFile(t, a, name, []byte("2"))
+	}
+	waitSynced(t, ctx, c, a)
+	waitIdle(t, ctx, c)
+
+	must(t, b.Stop(ctx))
+	must(t, os.RemoveAll(b.Home))
+	for _, name := range []string{"edited", "both"} {
+		writeFile(t, b, name, []byte(offline))
+	}
+	for _, name := range []string{"old", "since", "both"} {
+		writeFile(t, a, name, []byte("3"))
+	}
+	for _, name := range []string{"gone", "short-lived"} {
+		must(t, os.Remove(treePath(a, name)))
+	}
+	lockstep(t, ctx, a, 0, "wait", folderName)
+	return backup
+}

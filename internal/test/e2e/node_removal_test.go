@@ -1,0 +1,366 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// noHeartbeats is an environment setting that suppresses a node's periodic heartbeats.
+const noHeartbeats = "LOCKSTEP_FAILPOINTS=peers/heartbeat=error"
+
+// dryRunRemove runs `node rm --dry-run` on n to find the data that only other has.
+func dryRunRemove(t *testing.T, ctx context.Context, n *harness.Node, other string) control.NodeRemoveResult {
+	t.Helper()
+	return decode[control.NodeRemoveResult](t, lockstep(t, ctx, n, 0, "node", "rm", other, "--dry-run", "--json").Stdout)
+}
+
+// `node rm` accounts for commits that the target made after its last heartbeat.
+func TestRemoveNodeWithRecentCommits(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	writeFile(t, a, "x", []byte("1"))
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+	restartAll(t, ctx, c, noHeartbeats)
+	lockstep(t, ctx, b, 0, "folder", "pause", folderName)
+	writeFile(t, a, "y", []byte("2"))
+	lockstep(t, ctx, a, 0, "wait", folderName)
+	if got := dryRunRemove(t, ctx, b, "a"); len(got.Only) != 1 {
+		t.Errorf("dry run does not report that only a has y: %+v", got)
+	}
+	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
+	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
+	lockstep(t, ctx, b, 0, "wait", folderName)
+	lockstep(t, ctx, b, 0, "node", "rm", "a")
+	if got := snapshot(t, b); len(got) != 2 {
+		t.Errorf("b has %v", got)
+	}
+}
+
+// A removed node's versions stay readable after the remaining node overwrites them. This
+// includes a renamed file whose original revision has been pruned.
+func TestOverwriteRenamedFileAfterNodeRemoval(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	files := map[string]string{"small": string(randomBytes(2, 20_000)), "moved": string(randomBytes(1, 1_000_000))}
+	for name, text := range files {
+		writeFile(t, a, name, []byte(text))
+	}
+	waitSynced(t, ctx, c, a)
+	must(t, os.Rename(treePath(b, "moved"), treePath(b, "large")))
+	waitSynced(t, ctx, c, b)
+	lockstep(t, ctx, b, 0, "tag", "then", folderName)
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "retention=last=1")
+	lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--apply")
+	lockstep(t, ctx, b, 0, "node", "rm", "a")
+	must(t, a.Kill())
+	waitPacked(t, ctx, b, 1_020_000)
+	for _, name := range []string{"small", "large"} {
+		writeFile(t, b, name, []byte("2"))
+	}
+	lockstep(t, ctx, b, 0, "wait", folderName)
+	for now, then := range map[string]string{"small": "small", "large": "moved"} {
+		if got := lockstep(t, ctx, b, 0, "cat", folderName+":"+now+"@then").Stdout; got != files[then] {
+			t.Errorf("%s has wrong content (%d bytes)", now, len(got))
+		}
+	}
+}
+
+// A node that joins late or has been offline pulls only the latest version of a file. Removing
+// the author first re-replicates the older versions.
+func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
+	t.Parallel()
+	for name, joinsLate := range map[string]bool{"joined late": true, "was offline": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 2*time.Minute)
+			nodes := 2
+			if joinsLate {
+				nodes = 1
+			}
+			c := startCluster(t, ctx, nodes)
+			a := c.Nodes[0]
+			writeFile(t, a, "x", []byte("0"))
+			lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+			if !joinsLate {
+				must(t, c.Nodes[1].Stop(ctx))
+			}
+			for _, text := range []string{"1", "2", "3"} {
+				writeFile(t, a, "x", []byte(text))
+				lockstep(t, ctx, a, 0, "wait", folderName)
+			}
+			if joinsLate {
+				n, err := c.Add(ctx, "b")
+				must(t, err)
+				must(t, errors.Join(n.Stop(ctx), n.Start(ctx, failingKeeper)))
+				addFolder(t, ctx, n)
+			} else {
+				must(t, c.Nodes[1].Start(ctx, failingKeeper))
+			}
+			b := c.Nodes[1]
+			waitSynced(t, ctx, c, a)
+
+			if got := dryRunRemove(t, ctx, b, "a"); !slices.Equal(got.History, []string{folderName}) || len(got.Only) != 0 {
+				t.Errorf("dry run for a = %+v, want only old versions at risk", got)
+			}
+			checkFails(t, ctx, b, 1, []string{"may exist only on a", "--force"}, "node", "rm", "a")
+			if got := dryRunRemove(t, ctx, a, "b"); len(got.History)+len(got.Only) != 0 {
+				t.Errorf("dry run for b = %+v, want nothing at risk", got)
+			}
+			must(t, errors.Join(b.Stop(ctx), b.Start(ctx)))
+			waitSynced(t, ctx, c, a)
+			got := decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
+			if len(got.History)+len(got.Only) != 0 {
+				t.Errorf("node rm = %+v, want nothing lost", got)
+			}
+			waitRoles(t, ctx, b, map[string]string{"b": "voter"})
+			must(t, a.Kill())
+			checkVersions(t, ctx, b, "x", "3", "2", "1", "0")
+		})
+	}
+}
+
+// A member that syncs only part of a folder does not count as a replica when another member is
+// removed.
+func TestRemoveLastFullReplicaIsRefused(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	writeFile(t, a, "docs/x", []byte("1"))
+	writeFile(t, a, "big/y", []byte("2"))
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+	only := func() []string {
+		t.Helper()
+		return decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).Only
+	}
+	if got := only(); len(got) != 0 {
+		t.Errorf("b has a full copy, but folders %v are reported as only on a\n%s\n%s", got, lockstep(t, ctx, b, 0, "status", "--json").Stdout, lockstep(t, ctx, a, 0, "status", "--json").Stdout)
+	}
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "only=/docs")
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+	if got := only(); len(got) != 1 || got[0] != folderName {
+		t.Errorf("folders only on a = %v, want the folder that b syncs partially", got)
+	}
+	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
+}
+
+// The daemon running `node rm` is killed after demoting the target, either before or after
+// re-replicating its versions. The target remains a working member. Running the command again
+// completes the removal and loses no version.
+func TestKillDuringNodeRemoval(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for _, point := range []string{"node/remove", "node/removing"} {
+		t.Run(path.Base(point), func(t *testing.T) {
+			t.Parallel()
+			testKillDuringNodeRemoval(t, point)
+		})
+	}
+}
+
+func testKillDuringNodeRemoval(t *testing.T, point string) {
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	writeFile(t, gone, "x", []byte("0"))
+	waitSynced(t, ctx, c, gone)
+	write := func(versions ...string) {
+		for _, text := range versions {
+			writeFile(t, gone, "x", []byte(text))
+			lockstep(t, ctx, gone, 0, "wait", folderName)
+		}
+	}
+	must(t, a.Stop(ctx))
+	write("1", "2", "3")
+	must(t, a.Start(ctx, failpoint.Env+"="+point+"=kill@1"))
+	waitSynced(t, ctx, c, gone)
+	if r, err := a.Run(ctx, "node", "rm", gone.Name); err != nil || r.Code == 0 {
+		t.Fatalf("node rm: exit %d, %v; want failure because the daemon is killed\n%s%s", r.Code, err, r.Stdout, r.Stderr)
+	}
+	must(t, waitExit(ctx, a))
+	must(t, a.Kill()) // Kill reaps the exited process.
+	st, err := b.Client().Status(ctx, control.StatusRequest{})
+	if err != nil || len(st.Cluster.Nodes) != 3 {
+		t.Errorf("members after the kill: %+v, %v", st.Cluster.Nodes, err)
+	}
+	write("4", "5")
+
+	must(t, a.Start(ctx))
+	waitSynced(t, ctx, c, gone)
+	lockstep(t, ctx, a, 0, "node", "rm", gone.Name)
+	must(t, gone.Kill())
+	st, err = a.Client().Status(ctx, control.StatusRequest{})
+	if err != nil || len(st.Cluster.Nodes) != 2 {
+		t.Errorf("members at the end: %+v, %v", st.Cluster.Nodes, err)
+	}
+	for _, n := range []*harness.Node{a, b} {
+		all := versions(t, ctx, n, "x")
+		if len(all) != 6 {
+			t.Errorf("%s has %d versions, want 6", n.Name, len(all))
+		}
+		for i, v := range all {
+			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:x@%d", folderName, v.Revision)).Stdout; got != strconv.Itoa(len(all)-1-i) {
+				t.Errorf("revision %d on %s is %q", v.Revision, n.Name, got)
+			}
+		}
+	}
+}
+
+// slowReplication delays the re-replication of each batch, to simulate a large folder.
+const slowReplication = failpoint.Env + "=keeper/store=slow,keeper/arrival=error"
+
+// writeTagged writes a few files on n, syncs them and tags the revision "then".
+func writeTagged(t *testing.T, ctx context.Context, n *harness.Node) harness.Tree {
+	t.Helper()
+	for i := range 5 {
+		writeFile(t, n, fmt.Sprint("f", i), randomBytes(byte(i), 1000+50_000*i))
+	}
+	lockstep(t, ctx, n, 0, "wait", folderName, "--all")
+	lockstep(t, ctx, n, 0, "tag", "then", folderName)
+	return snapshot(t, n)
+}
+
+// checkSurvivesOverwrite overwrites all files in place and checks that the revision tagged
+// "then" can still be restored.
+func checkSurvivesOverwrite(t *testing.T, ctx context.Context, n *harness.Node, tagged harness.Tree) {
+	t.Helper()
+	for p := range tagged {
+		writeFile(t, n, p, []byte("overwritten"))
+	}
+	lockstep(t, ctx, n, 0, "wait", folderName)
+	checkRestore(t, ctx, n, "then", tagged)
+}
+
+// When `node rm` returns, a remaining node has stored the current versions that the removed
+// node wrote or kept for a thin peer. The node that runs the command need not sync the folder.
+func TestOverwriteAfterNodeRemoval(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for _, thin := range []bool{false, true} {
+		t.Run(fmt.Sprint("thin ", thin), func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 3*time.Minute)
+			c := startCluster(t, ctx, 2)
+			remaining, leaving := c.Nodes[0], c.Nodes[1]
+			must(t, remaining.Stop(ctx))
+			must(t, remaining.Start(ctx, slowReplication))
+			other, err := c.Add(ctx, "c")
+			must(t, err)
+			must(t, c.WaitVoters(ctx, 3))
+			var tagged harness.Tree
+			if thin {
+				tagged = writeTagged(t, ctx, remaining)
+				lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "history=thin", "copies=1")
+				waitKeepers(t, ctx, remaining, leaving.Name)
+				if got := runGC(t, ctx, remaining).Needed; got > 5000 {
+					t.Fatalf("%d bytes were not evicted", got)
+				}
+				checkFails(t, ctx, other, 1, []string{"history=auto"}, "node", "rm", leaving.Name)
+				lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "history=auto")
+			} else {
+				tagged = writeTagged(t, ctx, leaving)
+			}
+			must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, other, 3) }))
+			lockstep(t, ctx, other, 0, "node", "rm", leaving.Name)
+			must(t, leaving.Kill())
+			checkSurvivesOverwrite(t, ctx, remaining, tagged)
+		})
+	}
+}
+
+// `node rm --force` does not wait for re-replication, and status reports the history that is
+// still at risk.
+func TestForcedRemovalReportsPendingReplication(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	remaining, leaving := c.Nodes[0], c.Nodes[1]
+	must(t, remaining.Stop(ctx))
+	must(t, remaining.Start(ctx, failingKeeper))
+	writeTagged(t, ctx, leaving)
+	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
+	if r := lockstep(t, ctx, remaining, 1, "node", "rm", leaving.Name); !strings.Contains(r.Stderr, "cannot store the latest versions") {
+		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
+	}
+	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name, "--force")
+	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "history from revision 1 on has 0 of 1 confirmed copies") {
+		t.Errorf("status:\n%s", out)
+	}
+}
+
+// If the remaining node has uncommitted edits or deletions, only the departing node has the
+// committed versions. The removal must fetch them.
+func TestRemoveNodeWithUncommittedLocalChanges(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	remaining, leaving := c.Nodes[0], c.Nodes[1]
+	tagged := writeTagged(t, ctx, leaving)
+	lockstep(t, ctx, remaining, 0, "folder", "pause", folderName)
+	writeFile(t, remaining, "f3", []byte("overwritten"))
+	must(t, os.Remove(treePath(remaining, "f4")))
+	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
+	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name)
+	must(t, leaving.Kill())
+	checkRestore(t, ctx, remaining, "then", tagged)
+}
+
+// A folder whose disk is missing does not count as a replica.
+func TestRemoveNodeWithHaltedFolder(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	remaining, leaving := c.Nodes[0], c.Nodes[1]
+	writeTagged(t, ctx, leaving)
+	must(t, os.Rename(remaining.Tree, remaining.Tree+".away"))
+	must(t, harness.Until(ctx, "the folder to halt", func() error {
+		st, err := remaining.Folder(ctx, folderName)
+		if err == nil && st.State != control.StateHalted {
+			err = fmt.Errorf("state is %s", st.State)
+		}
+		return err
+	}))
+	checkFails(t, ctx, remaining, 1, []string{"may have the only up-to-date copy"}, "node", "rm", leaving.Name)
+}
+
+// If the other keeper has died, another node takes over.
+func TestRemoveNodeWhenReplicationTargetDies(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	successor, other, leaving := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	lockstep(t, ctx, other, 0, "node", "demote", successor.Name)
+	for _, n := range []*harness.Node{successor, leaving} {
+		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=full")
+	}
+	waitKeepers(t, ctx, other, successor.Name, leaving.Name)
+	must(t, successor.Kill())
+	tagged := writeTagged(t, ctx, leaving)
+	lockstep(t, ctx, other, 0, "node", "rm", leaving.Name)
+	must(t, leaving.Kill())
+	checkSurvivesOverwrite(t, ctx, other, tagged)
+}

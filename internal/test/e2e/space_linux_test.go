@@ -1,0 +1,124 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+const smallDisk = 128 << 20
+
+// startOnSmallDisk starts two nodes. The first has dir on a disk of smallDisk bytes.
+func startOnSmallDisk(t *testing.T, dir func(*harness.Node) string) (context.Context, *harness.Cluster) {
+	testutil.SkipUnlessExtended(t)
+	requireRoot(t)
+	t.Parallel()
+	ctx, c := testContext(t, 5*time.Minute), newCluster(t)
+	a, err := c.NewNode("a")
+	must(t, err)
+	must(t, os.MkdirAll(dir(a), 0o700))
+	must(t, syscall.Mount("tmpfs", dir(a), "tmpfs", 0, fmt.Sprint("mode=0700,size=", smallDisk)))
+	t.Cleanup(func() { syscall.Unmount(dir(a), syscall.MNT_DETACH) })
+	must(t, errors.Join(os.MkdirAll(a.Tree, 0o755), a.Init(ctx, "init"), a.Start(ctx)))
+	_, err = c.Add(ctx, "b")
+	must(t, err)
+	return ctx, c
+}
+
+func freeBytes(t *testing.T, dir string) int64 {
+	var st syscall.Statfs_t
+	must(t, syscall.Statfs(dir, &st))
+	return int64(st.Bavail) * int64(st.Bsize)
+}
+
+// A folder that is larger than the home's disk syncs, and its node is a keeper for as long as the
+// packs on the folder's disk are there.
+func TestSmallSystemDisk(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return n.Home })
+	a, b := c.Nodes[0], c.Nodes[1]
+	data := newDisk(t, c, "data", "500M")
+	data.mount(a.Tree)
+	for i := range 45 {
+		writeFile(t, a, fmt.Sprint("photos/", i), randomBytes(byte(i), 3<<20))
+	}
+	must(t, c.Share(ctx, folderName))
+	twoCopies := func() { lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "2", "--timeout", "2m") }
+	waitSynced(t, ctx, c, a)
+	twoCopies()
+	lockstep(t, ctx, a, 0, "tag", "first", folderName)
+	first := snapshot(t, a)
+
+	must(t, harness.Until(ctx, "the disk to be idle", func() error { return syscall.Unmount(a.Tree, 0) }))
+	waitStorageNotice(t, ctx, a, "is not available")
+	waitReplication(t, ctx, b, func(r control.Replication) bool { return r.CompleteCopies == 1 })
+	must(t, errors.Join(a.Kill(), a.Start(ctx)))
+	data.mount(a.Tree)
+	twoCopies()
+
+	must(t, os.RemoveAll(treePath(a, string(chunks.FolderPacks))))
+	for i := range 45 {
+		writeFile(t, a, fmt.Sprint("photos/", i), []byte("overwritten"))
+	}
+	twoCopies()
+
+	// The packs do not fit in the home directory, so they wait for the folder to be added again.
+	lockstep(t, ctx, a, 0, "folder", "rm", folderName)
+	waitStorageNotice(t, ctx, a, "was left in")
+	addFolder(t, ctx, a)
+	twoCopies()
+	must(t, b.Stop(ctx))
+	checkRestore(t, ctx, a, "first", first)
+	if free := freeBytes(t, a.Home); free < smallDisk/5 {
+		t.Errorf("only %d bytes of the system disk are free", free)
+	}
+}
+
+// At the reserve, local changes are still committed, and incoming files wait. Everything catches up
+// by itself once there is space.
+func TestSyncAtTheReserve(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return filepath.Dir(n.Home) })
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, c.Share(ctx, folderName))
+	fill := filepath.Join(filepath.Dir(a.Home), "fill")
+	must(t, writeRandom(fill, zeros{}, freeBytes(t, a.Home)-smallDisk/5-4<<20))
+	waitStorageNotice(t, ctx, a, "no room for the history")
+	first := randomBytes(1, 1<<20)
+	writeFile(t, a, "replaced", first)
+	writeFile(t, a, "kept", randomBytes(2, 1<<20))
+	waitSynced(t, ctx, c, a)
+	waitUnprotected(t, ctx, a, true)
+
+	writeFile(t, b, "replaced", []byte("small enough"))
+	waitSynced(t, ctx, c, b)
+	writeFile(t, b, "large", randomBytes(3, 8<<20))
+	must(t, harness.Until(ctx, "the large file to be refused", func() error {
+		f, err := a.Folder(ctx, folderName)
+		if err == nil && (len(f.Blocked) != 1 || !strings.Contains(f.Blocked[0].Reason, "free_space_reserve")) {
+			err = fmt.Errorf("blocked: %+v", f.Blocked)
+		}
+		return err
+	}))
+	if free := freeBytes(t, a.Home); free < smallDisk/5 {
+		t.Errorf("only %d bytes are free", free)
+	}
+
+	must(t, os.Remove(fill))
+	must(t, c.WaitEqual(ctx))
+	waitUnprotected(t, ctx, a, false)
+	must(t, b.Stop(ctx))
+	old := fmt.Sprintf("%s:replaced@%d", folderName, versions(t, ctx, a, "replaced")[1].Revision)
+	if lockstep(t, ctx, a, 0, "cat", old).Stdout != string(first) {
+		t.Error("the replaced version has wrong content")
+	}
+}
