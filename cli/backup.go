@@ -72,17 +72,17 @@ func runBackup(ctx context.Context, a *app, name string, force bool) error {
 	return a.reportBackup(a.Out, f.path, res)
 }
 
-func (a *app) streamBackup(ctx context.Context, svc control.Service, w io.Writer) (control.BackupResult, error) {
+func (a *app) streamBackup(ctx context.Context, svc api.Service, w io.Writer) (api.BackupResult, error) {
 	bar := a.progress("backup")
 	defer bar.stop()
-	return svc.Backup(ctx, control.BackupRequest{}, func(i control.BackupInfo) io.Writer {
+	return svc.Backup(ctx, api.BackupRequest{}, func(i api.BackupInfo) io.Writer {
 		bar.set(position{totalBytes: i.Bytes})
 		return io.MultiWriter(w, bar)
 	})
 }
 
 // reportBackup prints a summary to w. It returns an error if the backup is missing versions.
-func (a *app) reportBackup(w io.Writer, name string, res control.BackupResult) error {
+func (a *app) reportBackup(w io.Writer, name string, res api.BackupResult) error {
 	if a.json && w == a.Out {
 		if err := printJSON(w, res); err != nil {
 			return err
@@ -99,7 +99,7 @@ func (a *app) reportBackup(w io.Writer, name string, res control.BackupResult) e
 		fmt.Fprintf(a.Err, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
 	}
 	if res.Missing > 0 {
-		return control.Errorf(control.CodeProblems, "the backup is missing %s that no online node has, including %s",
+		return api.Errorf(api.CodeProblems, "the backup is missing %s that no online node has, including %s",
 			plural(res.Missing, "version", "versions"), printable(strings.Join(res.Names, ", "))).
 			WithHint("everything else was backed up; run the command again when more nodes are online")
 	}
@@ -275,7 +275,7 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 		err = a.printRestored(res)
 	}
 	if err == nil && res.Incomplete > 0 {
-		return control.Errorf(control.CodeProblems, "restore-backup: the backup is missing %s, including %s",
+		return api.Errorf(api.CodeProblems, "restore-backup: the backup is missing %s, including %s",
 			plural(res.Incomplete, "version", "versions"), printable(strings.Join(res.Names, ", "))).
 			WithHint("all other versions are present")
 	}

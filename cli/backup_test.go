@@ -17,9 +17,9 @@ import (
 func TestBackupFile(t *testing.T) {
 	w := newFixture(t)
 	text, fail := "one", error(nil)
-	w.fake.OnBackup = func(start func(control.BackupInfo) io.Writer) (control.BackupResult, error) {
-		_, err := io.WriteString(start(control.BackupInfo{}), text)
-		return control.BackupResult{Folders: []control.BackupFolder{{Name: "docs", Revision: 7}}}, errors.Join(err, fail)
+	w.fake.OnBackup = func(start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
+		_, err := io.WriteString(start(api.BackupInfo{}), text)
+		return api.BackupResult{Folders: []api.BackupFolder{{Name: "docs", Revision: 7}}}, errors.Join(err, fail)
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "it")

@@ -129,26 +129,26 @@ func runBisect(ctx context.Context, a *app, o bisectOptions) (err error) {
 type bisector struct {
 	ctx     context.Context
 	a       *app
-	svc     control.Service
+	svc     api.Service
 	command []string
 	scratch *restore.Scratch
 	res     bisectResult
 }
 
 // revision resolves a REV argument to a commit.
-func (b *bisector) revision(t control.Target, text string) (c control.ShowCommit, err error) {
-	r := control.ShowRequest{Target: t, Limit: 1}
+func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err error) {
+	r := api.ShowRequest{Target: t, Limit: 1}
 	if r.Rev, err = ParseRev(text, b.a.Now()); err != nil {
 		return c, err
 	}
-	err = b.svc.Show(b.ctx, r, func(it control.ShowItem) error {
+	err = b.svc.Show(b.ctx, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			c = *it.Commit
 		}
 		return nil
 	})
 	if err == nil && c.Queued != "" && text == "head" { // Only committed revisions are searched.
-		_, err = b.svc.Log(b.ctx, control.LogRequest{Target: control.Target{Folder: c.Folder}, Before: control.FirstQueued - 1, Limit: 1}, func(e control.LogEntry) error {
+		_, err = b.svc.Log(b.ctx, api.LogRequest{Target: api.Target{Folder: c.Folder}, Before: api.FirstQueued - 1, Limit: 1}, func(e api.LogEntry) error {
 			c.LogCommit = *e.Commit
 			return nil
 		})
@@ -165,8 +165,8 @@ var errStopLog = errors.New("reached the oldest requested revision")
 
 // retainedRevisions lists the retained revisions from good to bad inclusive, oldest first.
 func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error) {
-	r := control.LogRequest{Target: control.Target{Folder: b.res.Folder}}
-	_, err = b.svc.Log(b.ctx, r, func(e control.LogEntry) error {
+	r := api.LogRequest{Target: api.Target{Folder: b.res.Folder}}
+	_, err = b.svc.Log(b.ctx, r, func(e api.LogEntry) error {
 		if e.Commit.Revision <= bad {
 			revs = append(revs, e.Commit.Revision)
 		}
@@ -232,7 +232,7 @@ func (b *bisector) search(s *bisect.Search) error {
 		b.printStep(s)
 		if v != end.want {
 			last := b.res.Steps[len(b.res.Steps)-1]
-			return control.Errorf(control.CodeFailed, "bisect: expected %s@%d to be %s, but the command exited with code %d", b.res.Folder, end.rev, end.want, last.Exit).
+			return api.Errorf(api.CodeFailed, "bisect: expected %s@%d to be %s, but the command exited with code %d", b.res.Folder, end.rev, end.want, last.Exit).
 				WithHint("check that the command works in a copy of the folder, or choose another --%s revision", end.want)
 		}
 	}
@@ -320,7 +320,7 @@ func (b *bisector) print() error {
 		err = b.printCulprit()
 	}
 	if err == nil && len(r.Suspects) > 1 {
-		err = control.Errorf(control.CodeFailed, "bisect: the first bad revision is one of %s; only the last could be tested", joinNumbers(r.Suspects)).
+		err = api.Errorf(api.CodeFailed, "bisect: the first bad revision is one of %s; only the last could be tested", joinNumbers(r.Suspects)).
 			WithHint("see `lockstep diff %s@%d @%d`", r.Folder, r.Good, r.Bad)
 	}
 	return err
@@ -333,7 +333,7 @@ func (b *bisector) printCulprit() error {
 		return nil // the caller returns an error that lists the candidates
 	}
 	fmt.Fprintf(b.a.Out, "%s@%d is the first bad revision\n\n", r.Folder, r.Bad)
-	if err := runShow(b.ctx, b.a, control.ShowRequest{Target: control.Target{Folder: r.Folder}, Rev: revNumber(r.Bad)}); err != nil {
+	if err := runShow(b.ctx, b.a, api.ShowRequest{Target: api.Target{Folder: r.Folder}, Rev: revNumber(r.Bad)}); err != nil {
 		return err
 	}
 	if r.Dropped > 0 {

@@ -14,10 +14,10 @@ import (
 )
 
 // treeFile returns the tree listing item for a file.
-func treeFile(path, text string, rev uint64) (it control.TreeItem) {
+func treeFile(path, text string, rev uint64) (it api.TreeItem) {
 	sum := blake3.Sum256([]byte(text))
 	it.Path = path
-	it.State = &control.PathState{Kind: "file", Mode: "0644", Revision: rev, Size: int64(len(text)), MTime: &treeTime, Content: fmt.Sprintf("%x", sum)}
+	it.State = &api.PathState{Kind: "file", Mode: "0644", Revision: rev, Size: int64(len(text)), MTime: &treeTime, Content: fmt.Sprintf("%x", sum)}
 	return it
 }
 
@@ -37,27 +37,27 @@ func TestBisectFetchesDifferences(t *testing.T) {
 	}
 	text := func(file int, at uint64) string { return fmt.Sprintf("%d at %d", file, version(file, at)) }
 	w := newFixture(t)
-	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs"}}, nil }
-	w.fake.OnShow = func(r control.ShowRequest, emit func(control.ShowItem) error) error {
+	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs"}}, nil }
+	w.fake.OnShow = func(r api.ShowRequest, emit func(api.ShowItem) error) error {
 		rev := r.Rev.Number
-		if r.Rev.Kind == control.RevHead {
+		if r.Rev.Kind == api.RevHead {
 			rev = head
 		}
-		return emit(control.ShowItem{Commit: &control.ShowCommit{Folder: "docs", LogCommit: control.LogCommit{Revision: rev}}})
+		return emit(api.ShowItem{Commit: &api.ShowCommit{Folder: "docs", LogCommit: api.LogCommit{Revision: rev}}})
 	}
-	w.fake.OnLog = func(_ control.LogRequest, emit func(control.LogEntry) error) (f control.Freshness, err error) {
+	w.fake.OnLog = func(_ api.LogRequest, emit func(api.LogEntry) error) (f api.Freshness, err error) {
 		for rev := uint64(head); rev > 0 && err == nil; rev-- {
-			err = emit(control.LogEntry{Commit: &control.LogCommit{Revision: rev}})
+			err = emit(api.LogEntry{Commit: &api.LogCommit{Revision: rev}})
 		}
 		return f, err
 	}
 	var mu sync.Mutex // guards fetches
 	var fetches []int // number of files fetched per step
-	w.fake.OnTree = func(r control.TreeRequest, emit func(control.TreeItem) error) error {
+	w.fake.OnTree = func(r api.TreeRequest, emit func(api.TreeItem) error) error {
 		mu.Lock()
 		fetches = append(fetches, 0)
 		mu.Unlock()
-		if err := emit(control.TreeItem{Info: &control.TreeInfo{Folder: "docs", Revision: r.Rev.Number, Kind: "directory"}}); err != nil {
+		if err := emit(api.TreeItem{Info: &api.TreeInfo{Folder: "docs", Revision: r.Rev.Number, Kind: "directory"}}); err != nil {
 			return err
 		}
 		for i := range files {
@@ -65,9 +65,9 @@ func TestBisectFetchesDifferences(t *testing.T) {
 				return err
 			}
 		}
-		return emit(control.TreeItem{End: true})
+		return emit(api.TreeItem{End: true})
 	}
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		mu.Lock()
 		fetches[len(fetches)-1]++
 		mu.Unlock()
@@ -75,7 +75,7 @@ func TestBisectFetchesDifferences(t *testing.T) {
 		if _, err := fmt.Sscan(string(r.Target.Rel), &file); err != nil {
 			return err
 		}
-		_, err := io.WriteString(start(control.CatInfo{}), text(file, r.Rev.Number))
+		_, err := io.WriteString(start(api.CatInfo{}), text(file, r.Rev.Number))
 		return err
 	}
 	var got bisectResult

@@ -21,7 +21,7 @@ type Deps struct {
 	Getwd    func() (string, error)
 	Now      func() time.Time
 	// Service returns a client for the daemon that uses the given home directory.
-	Service func(home string) control.Service
+	Service func(home string) api.Service
 	Node    Node
 }
 
@@ -29,7 +29,7 @@ type Deps struct {
 type Node struct {
 	Init         func(node.InitOptions) error
 	Join         func(context.Context, node.JoinOptions) error
-	JoinExisting func(context.Context, string, control.JoinRequest) (control.JoinResult, error)
+	JoinExisting func(context.Context, string, api.JoinRequest) (api.JoinResult, error)
 	Run          func(context.Context, node.RunOptions) error
 	Restore      func(context.Context, node.RestoreOptions) (node.RestoreResult, error)
 	Version      string
@@ -40,7 +40,7 @@ func System() Deps {
 	return Deps{
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
-		Service: func(home string) control.Service { return control.NewClient(home) },
+		Service: func(home string) api.Service { return api.NewClient(home) },
 		Node:    Node{Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run, Restore: node.Restore, Version: node.Version},
 	}
 }
@@ -69,9 +69,9 @@ func Main(ctx context.Context, d Deps, args []string) int {
 	if !a.started {
 		err = usageError(cmd, err)
 	}
-	if home, homeErr := a.home(); homeErr == nil && control.CodeOf(err) == control.CodeNotRunning {
+	if home, homeErr := a.home(); homeErr == nil && api.CodeOf(err) == api.CodeNotRunning {
 		if old := node.CheckFormat(home); old != nil {
-			err = control.Errorf(control.CodeNotRunning, "the daemon is not running: %w", old)
+			err = api.Errorf(api.CodeNotRunning, "the daemon is not running: %w", old)
 		}
 	}
 	printError(a.Err, err)
@@ -150,7 +150,7 @@ func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 }
 
 // service returns a client for the selected node's daemon.
-func (a *app) service() (control.Service, error) {
+func (a *app) service() (api.Service, error) {
 	home, err := a.home()
 	if err != nil {
 		return nil, err

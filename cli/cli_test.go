@@ -19,19 +19,19 @@ import (
 // fixture runs commands in process against a fake daemon and captures their output.
 type fixture struct {
 	Deps
-	fake     *controltest.Fake
+	fake     *apitest.Fake
 	env      map[string]string
 	out, err bytes.Buffer
 }
 
 func newFixture(t *testing.T) *fixture {
-	w := &fixture{fake: &controltest.Fake{}, env: map[string]string{"LOCKSTEP_HOME": t.TempDir()}}
+	w := &fixture{fake: &apitest.Fake{}, env: map[string]string{"LOCKSTEP_HOME": t.TempDir()}}
 	w.Deps = Deps{
 		Out: &w.out, Err: &w.err,
 		Getenv:  func(k string) string { return w.env[k] },
 		Getwd:   func() (string, error) { return "/w", nil },
 		Now:     func() time.Time { return time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC) },
-		Service: func(string) control.Service { return w.fake },
+		Service: func(string) api.Service { return w.fake },
 		Node: Node{
 			Version: "1.2.3",
 			Init:    func(node.InitOptions) error { return errors.New("unexpected init") },
@@ -56,12 +56,12 @@ func (w *fixture) run(t *testing.T, want int, args ...string) string {
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	for code, exit := range map[control.Code]int{
-		control.CodeFailed: 1, control.CodeUsage: 2, control.CodeNotRunning: 3,
-		control.CodeTimeout: 4, control.CodeNoQuorum: 4, control.CodeProblems: 5, "unheard-of": 1,
+	for code, exit := range map[api.Code]int{
+		api.CodeFailed: 1, api.CodeUsage: 2, api.CodeNotRunning: 3,
+		api.CodeTimeout: 4, api.CodeNoQuorum: 4, api.CodeProblems: 5, "unheard-of": 1,
 	} {
-		w.fake.OnNodes = func() ([]control.ClusterMember, error) {
-			return nil, control.Errorf(code, "list nodes: it\nbroke").WithHint("fix it")
+		w.fake.OnNodes = func() ([]api.ClusterMember, error) {
+			return nil, api.Errorf(code, "list nodes: it\nbroke").WithHint("fix it")
 		}
 		out := w.run(t, exit, "node", "ls")
 		if got := w.err.String(); out != "" || got != "lockstep: list nodes: it; broke; fix it\n" {
@@ -126,32 +126,32 @@ func TestHome(t *testing.T) {
 func TestJSONIsOneDocument(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return control.Status{}, nil }
-	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs", Subscribed: true}}, nil }
-	w.fake.OnNodes = func() ([]control.ClusterMember, error) { return []control.ClusterMember{{Name: "a"}}, nil }
-	w.fake.OnLog = func(r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) { return api.Status{}, nil }
+	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs", Subscribed: true}}, nil }
+	w.fake.OnNodes = func() ([]api.ClusterMember, error) { return []api.ClusterMember{{Name: "a"}}, nil }
+	w.fake.OnLog = func(r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 		if r.Target.Folder != "docs" {
-			return control.Freshness{}, errors.New("wrong folder")
+			return api.Freshness{}, errors.New("wrong folder")
 		}
-		return control.Freshness{}, errors.Join(emit(control.LogEntry{Commit: &control.LogCommit{Revision: 2}}),
-			emit(control.LogEntry{Commit: &control.LogCommit{Revision: 1}}))
+		return api.Freshness{}, errors.Join(emit(api.LogEntry{Commit: &api.LogCommit{Revision: 2}}),
+			emit(api.LogEntry{Commit: &api.LogCommit{Revision: 1}}))
 	}
-	w.fake.OnConflicts = func(control.ConflictsRequest, func(control.Conflict) error) error { return nil }
-	w.fake.OnWait = func(_ context.Context, r control.WaitRequest) (control.WaitResult, error) {
-		return control.WaitResult{Folders: []control.WaitFolder{{Name: r.Folder}}}, nil
+	w.fake.OnConflicts = func(api.ConflictsRequest, func(api.Conflict) error) error { return nil }
+	w.fake.OnWait = func(_ context.Context, r api.WaitRequest) (api.WaitResult, error) {
+		return api.WaitResult{Folders: []api.WaitFolder{{Name: r.Folder}}}, nil
 	}
-	w.fake.OnRollback = func(r control.RollbackRequest, emit func(control.RollbackChange) error) (control.RollbackResult, error) {
-		if err := emit(control.RollbackChange{Path: "a"}); err != nil {
-			return control.RollbackResult{}, err
+	w.fake.OnRollback = func(r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+		if err := emit(api.RollbackChange{Path: "a"}); err != nil {
+			return api.RollbackResult{}, err
 		}
-		return control.RollbackResult{Folder: "docs", DryRun: r.DryRun}, nil
+		return api.RollbackResult{Folder: "docs", DryRun: r.DryRun}, nil
 	}
-	w.fake.OnInvite = func(control.InviteRequest) (control.Invite, error) { return control.Invite{Token: "t"}, nil }
-	w.fake.OnFolderAdd = func(r control.FolderAddRequest) (control.FolderAddResult, error) {
-		return control.FolderAddResult{Path: string(r.Path)}, nil
+	w.fake.OnInvite = func(api.InviteRequest) (api.Invite, error) { return api.Invite{Token: "t"}, nil }
+	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
+		return api.FolderAddResult{Path: string(r.Path)}, nil
 	}
-	w.fake.OnFolderRemove = func(control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
-		return control.FolderRemoveResult{}, nil
+	w.fake.OnFolderRemove = func(api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+		return api.FolderRemoveResult{}, nil
 	}
 	for _, args := range [][]string{
 		{"status"}, {"folder", "ls"}, {"folder", "add", "x"}, {"folder", "rm", "docs"}, {"node", "ls"}, {"log"}, {"log", "docs"},
@@ -179,17 +179,17 @@ func TestJSONIsOneDocument(t *testing.T) {
 func TestErrorListsPaths(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
-		p := control.NewBlockedPath("x", "permission denied")
+	w.fake.OnWait = func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+		p := api.NewBlockedPath("x", "permission denied")
 		p.Folder = "docs"
-		return control.WaitResult{}, control.Errorf(control.CodeFailed, "wait: 1 path cannot be synced").WithPaths([]control.BlockedPath{p})
+		return api.WaitResult{}, api.Errorf(api.CodeFailed, "wait: 1 path cannot be synced").WithPaths([]api.BlockedPath{p})
 	}
 	w.run(t, 1, "wait")
 	if got := w.err.String(); got != "lockstep: wait: 1 path cannot be synced\n  docs:x: permission denied\n" {
 		t.Errorf("stderr %q", got)
 	}
-	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
-		return control.WaitResult{}, control.Errorf(control.CodeFailed, "wait: stopped").WithPaths([]control.BlockedPath{{Folder: "docs", Reason: "paused"}})
+	w.fake.OnWait = func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+		return api.WaitResult{}, api.Errorf(api.CodeFailed, "wait: stopped").WithPaths([]api.BlockedPath{{Folder: "docs", Reason: "paused"}})
 	}
 	w.run(t, 1, "wait")
 	if got := w.err.String(); got != "lockstep: wait: stopped\n  docs: paused\n" {

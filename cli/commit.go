@@ -14,7 +14,7 @@ import (
 )
 
 func newCommitCommand(a *app) *cobra.Command {
-	var r control.TransactionRequest
+	var r api.TransactionRequest
 	cmd := &cobra.Command{
 		Use:   "commit PATH -m MESSAGE -- COMMAND...",
 		Short: "Run a command and commit its changes as one revision",
@@ -52,7 +52,7 @@ quorum or the daemon is lost during the commit, whose outcome is then unknown.`,
 // reaches it directly, and a second signal would cut its cleanup short.
 const cleanupTime = 5 * time.Second
 
-func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path string, command []string) error {
+func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path string, command []string) error {
 	svc, target, err := a.serviceAndTarget(path)
 	if err != nil {
 		return err
@@ -72,14 +72,14 @@ func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path s
 	if child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr; a.json {
 		child.Stdout = os.Stderr
 	}
-	lock, err := lockfile.Create(home, control.TransactionLockPattern, child)
+	lock, err := lockfile.Create(home, api.TransactionLockPattern, child)
 	if err != nil {
 		return fmt.Errorf("create the transaction's lock file: %w", err)
 	}
 	defer lockfile.Abandon(lock.Name())
 	defer lock.Close()
 
-	r.Target, r.Lock = target, control.RawPath(lock.Name())
+	r.Target, r.Lock = target, api.RawPath(lock.Name())
 	res, err := svc.BeginTransaction(ctx, r)
 	if err != nil {
 		return err
@@ -90,18 +90,18 @@ func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path s
 	}
 	r.Commit = true
 	switch res, err = svc.EndTransaction(ctx, r); {
-	case control.CodeOf(err) == control.CodeNotRunning:
-		return control.Errorf(control.CodeNotRunning, "commit %s: the daemon has stopped, so nothing was published", target).
+	case api.CodeOf(err) == api.CodeNotRunning:
+		return api.Errorf(api.CodeNotRunning, "commit %s: the daemon has stopped, so nothing was published", target).
 			WithHint("start it before you edit these files, because it then moves the changes to .lockstep/reverted")
 	case err != nil:
-		return control.Errorf(control.CodeTimeout, "commit %s: the outcome is unknown: %s", target, err.Error()).
+		return api.Errorf(api.CodeTimeout, "commit %s: the outcome is unknown: %s", target, err.Error()).
 			WithHint("it will be committed or discarded as a whole; run `lockstep wait`, then look for it in `lockstep log`")
 	}
 	return reportTransaction(a, target, res, describeDiscard(res))
 }
 
 // abortTransaction reports what became of a transaction whose command failed. Its lock must be closed.
-func abortTransaction(ctx context.Context, a *app, svc control.Service, r control.TransactionRequest, res control.TransactionResult, failure error) error {
+func abortTransaction(ctx context.Context, a *app, svc api.Service, r api.TransactionRequest, res api.TransactionResult, failure error) error {
 	if !lockfile.Abandon(string(r.Lock)) {
 		fmt.Fprintf(a.Err, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
 	}
@@ -114,7 +114,7 @@ func abortTransaction(ctx context.Context, a *app, svc control.Service, r contro
 	return reportTransaction(a, r.Target, res, consequence)
 }
 
-func describeDiscard(res control.TransactionResult) string {
+func describeDiscard(res api.TransactionResult) string {
 	if res.Where == "" {
 		return "the path returns to the latest revision"
 	}
@@ -122,7 +122,7 @@ func describeDiscard(res control.TransactionResult) string {
 }
 
 // reportTransaction prints a result. If that is a failure, it returns an error that ends with consequence.
-func reportTransaction(a *app, target control.Target, res control.TransactionResult, consequence string) (err error) {
+func reportTransaction(a *app, target api.Target, res api.TransactionResult, consequence string) (err error) {
 	switch {
 	case a.json:
 		err = printJSON(a.Out, res)
@@ -134,5 +134,5 @@ func reportTransaction(a *app, target control.Target, res control.TransactionRes
 	if res.Committed {
 		return err
 	}
-	return control.Errorf(control.CodeFailed, "commit %s: %s", target, res.Error).WithHint("nothing was published; %s", consequence)
+	return api.Errorf(api.CodeFailed, "commit %s: %s", target, res.Error).WithHint("nothing was published; %s", consequence)
 }

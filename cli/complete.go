@@ -120,7 +120,7 @@ func (a *app) completeFlag(name string) completer {
 
 // complete returns the daemon's suggestions that start with toComplete. It ignores errors,
 // because printing them would garble the prompt.
-func (a *app) complete(toComplete string, ask func(context.Context, control.Service) ([]string, error)) ([]string, cobra.ShellCompDirective) {
+func (a *app) complete(toComplete string, ask func(context.Context, api.Service) ([]string, error)) ([]string, cobra.ShellCompDirective) {
 	const none = cobra.ShellCompDirectiveNoFileComp
 	home, err := a.home()
 	if err != nil {
@@ -141,7 +141,7 @@ func (a *app) complete(toComplete string, ask func(context.Context, control.Serv
 	return out, none
 }
 
-func (a *app) folderNames(ctx context.Context, svc control.Service) (out []string, err error) {
+func (a *app) folderNames(ctx context.Context, svc api.Service) (out []string, err error) {
 	list, err := svc.Folders(ctx)
 	for _, f := range list {
 		out = append(out, f.Name)
@@ -149,7 +149,7 @@ func (a *app) folderNames(ctx context.Context, svc control.Service) (out []strin
 	return out, err
 }
 
-func (a *app) nodeNames(ctx context.Context, svc control.Service) (out []string, err error) {
+func (a *app) nodeNames(ctx context.Context, svc api.Service) (out []string, err error) {
 	list, err := svc.Nodes(ctx)
 	for _, n := range list {
 		out = append(out, n.Name)
@@ -160,8 +160,8 @@ func (a *app) nodeNames(ctx context.Context, svc control.Service) (out []string,
 var errCompletionLimit = errors.New("enough")
 
 // conflictIDs lists the open conflicts. Shells show the text after the tab as a description.
-func (a *app) conflictIDs(ctx context.Context, svc control.Service) (out []string, err error) {
-	err = svc.Conflicts(ctx, control.ConflictsRequest{}, func(c control.Conflict) error {
+func (a *app) conflictIDs(ctx context.Context, svc api.Service) (out []string, err error) {
+	err = svc.Conflicts(ctx, api.ConflictsRequest{}, func(c api.Conflict) error {
 		out = append(out, c.ID+"\t"+printable(c.Path))
 		if len(out) == maxCompletions {
 			return errCompletionLimit
@@ -179,7 +179,7 @@ func (a *app) completeVersion(word, toComplete string) ([]string, cobra.ShellCom
 	at := strings.LastIndexByte(toComplete, '@')
 	switch {
 	case at >= 0:
-		return a.complete(toComplete, func(ctx context.Context, svc control.Service) ([]string, error) {
+		return a.complete(toComplete, func(ctx context.Context, svc api.Service) ([]string, error) {
 			return a.revisionsOf(ctx, svc, toComplete[:at])
 		})
 	case strings.HasPrefix(word, "PATH"):
@@ -190,7 +190,7 @@ func (a *app) completeVersion(word, toComplete string) ([]string, cobra.ShellCom
 }
 
 // revisionsOf suggests PATH@REV for each tag of path's folder, and for head and head~1.
-func (a *app) revisionsOf(ctx context.Context, svc control.Service, path string) (out []string, err error) {
+func (a *app) revisionsOf(ctx context.Context, svc api.Service, path string) (out []string, err error) {
 	t, err := a.target(path)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (a *app) revisionsOf(ctx context.Context, svc control.Service, path string)
 		if t.Folder != "" && f.Name != t.Folder || t.Folder == "" && !inside(f.Path, string(t.Local)) {
 			continue
 		}
-		tags, err := svc.Tags(ctx, control.TagsRequest{Folder: f.Name})
+		tags, err := svc.Tags(ctx, api.TagsRequest{Folder: f.Name})
 		if err != nil {
 			return nil, err
 		}
@@ -225,8 +225,8 @@ func inside(root, path string) bool {
 }
 
 // tagNames lists all folders' tags.
-func (a *app) tagNames(ctx context.Context, svc control.Service) (out []string, err error) {
-	tags, err := svc.Tags(ctx, control.TagsRequest{})
+func (a *app) tagNames(ctx context.Context, svc api.Service) (out []string, err error) {
+	tags, err := svc.Tags(ctx, api.TagsRequest{})
 	for _, t := range tags {
 		out = append(out, fmt.Sprintf("%s\t%s revision %d", t.Name, t.Folder, t.Revision))
 	}
@@ -237,8 +237,8 @@ func (a *app) tagNames(ctx context.Context, svc control.Service) (out []string, 
 // the settings already typed.
 func (a *app) completeSetting(args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 	key, _, valued := strings.Cut(toComplete, "=")
-	words, directive := a.complete(toComplete, func(ctx context.Context, svc control.Service) (out []string, err error) {
-		res, err := svc.FolderSet(ctx, control.FolderSetRequest{Name: args[0]})
+	words, directive := a.complete(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
+		res, err := svc.FolderSet(ctx, api.FolderSetRequest{Name: args[0]})
 		for _, s := range res.Settings {
 			switch {
 			case valued && s.Key == key:

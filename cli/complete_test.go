@@ -12,11 +12,11 @@ import (
 func TestCompletion(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs"}, {Name: "photos"}}, nil }
-	w.fake.OnNodes = func() ([]control.ClusterMember, error) { return []control.ClusterMember{{Name: "desk"}}, nil }
-	w.fake.OnConflicts = func(_ control.ConflictsRequest, emit func(control.Conflict) error) error {
+	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs"}, {Name: "photos"}}, nil }
+	w.fake.OnNodes = func() ([]api.ClusterMember, error) { return []api.ClusterMember{{Name: "desk"}}, nil }
+	w.fake.OnConflicts = func(_ api.ConflictsRequest, emit func(api.Conflict) error) error {
 		for range 2 * maxCompletions {
-			if err := emit(control.Conflict{ID: "docs#7", Path: "a\nb"}); err != nil {
+			if err := emit(api.Conflict{ID: "docs#7", Path: "a\nb"}); err != nil {
 				return err
 			}
 		}
@@ -54,21 +54,21 @@ func TestCompletion(t *testing.T) {
 	} {
 		check(line, want...)
 	}
-	w.fake.OnFolders = func() ([]control.Folder, error) {
-		return []control.Folder{{Name: "docs", Path: "/w/d", HeadRevision: 12}, {Name: "photos", Path: "/p", HeadRevision: 1}, {Name: "away"}}, nil
+	w.fake.OnFolders = func() ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs", Path: "/w/d", HeadRevision: 12}, {Name: "photos", Path: "/p", HeadRevision: 1}, {Name: "away"}}, nil
 	}
-	w.fake.OnTags = func(r control.TagsRequest) ([]control.Tag, error) {
-		all := []control.Tag{{Name: "v1", Folder: "docs", Revision: 3}, {Name: "w", Folder: "docs", Revision: 4}}
+	w.fake.OnTags = func(r api.TagsRequest) ([]api.Tag, error) {
+		all := []api.Tag{{Name: "v1", Folder: "docs", Revision: 3}, {Name: "w", Folder: "docs", Revision: 4}}
 		if r.Folder == "photos" {
 			return nil, nil
 		}
 		return all, nil
 	}
-	w.fake.OnFolderSet = func(r control.FolderSetRequest) (control.FolderSettings, error) {
+	w.fake.OnFolderSet = func(r api.FolderSetRequest) (api.FolderSettings, error) {
 		if r.Name != "docs" || len(r.Set) > 0 {
-			return control.FolderSettings{}, errors.New("no such folder")
+			return api.FolderSettings{}, errors.New("no such folder")
 		}
-		return control.FolderSettings{Settings: []control.FolderSetting{{Key: "conflicts", Values: "copy|history"}, {Key: "only", Values: "PATTERN,..."}}}, nil
+		return api.FolderSettings{Settings: []api.FolderSetting{{Key: "conflicts", Values: "copy|history"}, {Key: "only", Values: "PATTERN,..."}}}, nil
 	}
 	const moreOnly = ":6"
 	v1, w4 := "\trevision 3, committed "+formatTime(time.Time{}), "\trevision 4, committed "+formatTime(time.Time{})
@@ -112,7 +112,7 @@ func TestCompletion(t *testing.T) {
 		t.Errorf("conflicts: %d words, the first %q", len(words), words[0])
 	}
 	// Without a daemon, completion suggests nothing and reports no error.
-	w.fake.OnFolders = func() ([]control.Folder, error) { return nil, errors.New("not running") }
+	w.fake.OnFolders = func() ([]api.Folder, error) { return nil, errors.New("not running") }
 	check("folder rm ", noFiles)
 	check("log do", files)
 	check("cat docs@", noFiles)

@@ -48,7 +48,7 @@ func (a *app) confirm(ctx context.Context, question string, declined error) erro
 }
 
 // confirmMerge asks before r merges a non-empty directory into an existing folder.
-func (a *app) confirmMerge(ctx context.Context, svc control.Service, r control.FolderAddRequest) error {
+func (a *app) confirmMerge(ctx context.Context, svc api.Service, r api.FolderAddRequest) error {
 	if r.DryRun || !a.shouldAsk() || !hasUserFiles(string(r.Path)) {
 		return nil
 	}
@@ -81,7 +81,7 @@ func hasUserFiles(dir string) bool {
 }
 
 // confirmJoin asks before r shares the folders of the node in home with another cluster.
-func (a *app) confirmJoin(ctx context.Context, home string, running bool, r control.JoinRequest) error {
+func (a *app) confirmJoin(ctx context.Context, home string, running bool, r api.JoinRequest) error {
 	if !a.shouldAsk() {
 		return nil
 	}

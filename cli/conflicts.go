@@ -27,7 +27,7 @@ conflict by hand: delete the copy to keep the current version, move it over the
 file to keep the other one, or rename it to keep both.`,
 		Args: cobra.NoArgs,
 	}
-	var r control.ConflictsRequest
+	var r api.ConflictsRequest
 	add := func(c *cobra.Command) {
 		c.Flags().BoolVar(&r.All, "all", false, "include resolved conflicts")
 		c.Flags().StringVar(&r.Folder, "folder", "", "list only the conflicts in `FOLDER`")
@@ -44,14 +44,14 @@ file to keep the other one, or rename it to keep both.`,
 	return cmd
 }
 
-func runConflicts(ctx context.Context, a *app, r control.ConflictsRequest) error {
+func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
 	if a.json {
 		out := jsonArray{w: a.Out}
-		if err := svc.Conflicts(ctx, r, func(c control.Conflict) error { return out.add(c) }); err != nil {
+		if err := svc.Conflicts(ctx, r, func(c api.Conflict) error { return out.add(c) }); err != nil {
 			return err
 		}
 		return out.close()
@@ -61,7 +61,7 @@ func runConflicts(ctx context.Context, a *app, r control.ConflictsRequest) error
 		head = []string{"ID", "KIND", "CURRENT", "OTHER", "RESOLUTION", "PATH"}
 	}
 	t, n, open := conflictTable{table: newTable(head...), maxWidth: terminalWidth(a.Out)}, 0, false
-	err = svc.Conflicts(ctx, r, func(c control.Conflict) error {
+	err = svc.Conflicts(ctx, r, func(c api.Conflict) error {
 		n++
 		open = open || c.State == "open"
 		row := []string{c.ID, c.Kind, formatSide(c.WinnerNode, c.WinnerRevision), formatSide(c.LoserNode, c.LoserRevision), c.Time.Local().Format("Jan _2 15:04")}
@@ -145,10 +145,10 @@ func formatSide(node string, rev uint64) string {
 	return fmt.Sprintf("%s r%d", truncateRight(node, maxNodeWidth), rev)
 }
 
-func formatResolution(c control.Conflict) string {
+func formatResolution(c api.Conflict) string {
 	if c.State == "resolved" {
 		kept := c.Resolution
-		if kept == control.KeepWith {
+		if kept == api.KeepWith {
 			kept = "file"
 		}
 		return fmt.Sprintf("%s (%s)", kept, truncateRight(c.ResolvedBy, maxNodeWidth))
@@ -157,7 +157,7 @@ func formatResolution(c control.Conflict) string {
 }
 
 // conflictID parses FOLDER#N. The folder is optional if this node syncs only one.
-func (a *app) conflictID(ctx context.Context, svc control.Service, verb, arg string) (r control.ConflictRequest, err error) {
+func (a *app) conflictID(ctx context.Context, svc api.Service, verb, arg string) (r api.ConflictRequest, err error) {
 	name, number, ok := strings.Cut(arg, "#")
 	if !ok {
 		name, number = "", arg

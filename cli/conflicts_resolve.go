@@ -52,7 +52,7 @@ ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 
 func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOptions) error {
 	switch o.keep {
-	case "", control.KeepCurrent, control.KeepOther, control.KeepBoth:
+	case "", api.KeepCurrent, api.KeepOther, api.KeepBoth:
 	default:
 		return badUsage("invalid --keep %q: use current, other or both", o.keep)
 	}
@@ -63,7 +63,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	if err != nil {
 		return err
 	}
-	r := control.ResolveRequest{Keep: o.keep, Seen: o.seen, Message: o.message}
+	r := api.ResolveRequest{Keep: o.keep, Seen: o.seen, Message: o.message}
 	if r.ConflictRequest, err = a.conflictID(ctx, svc, "conflicts resolve", id); err != nil {
 		return err
 	}
@@ -74,8 +74,8 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 			return err
 		}
 		defer f.file.Close()
-		r.Keep, with = control.KeepWith, f
-		r.With = &control.WithFile{Size: f.stat.Size(), Mode: uint32(f.stat.Mode().Perm()), MTime: f.stat.ModTime().UnixNano()}
+		r.Keep, with = api.KeepWith, f
+		r.With = &api.WithFile{Size: f.stat.Size(), Mode: uint32(f.stat.Mode().Perm()), MTime: f.stat.ModTime().UnixNano()}
 	}
 	const label = "conflicts resolve"
 	stop := a.syncProgress(ctx, svc, label, r.Folder)
@@ -91,10 +91,10 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		return printJSON(a.Out, res)
 	}
 	what := map[string]string{
-		control.KeepCurrent: "kept the current version",
-		control.KeepOther:   "kept the other version",
-		control.KeepBoth:    "kept both versions",
-		control.KeepWith:    "used the contents of " + printable(o.with),
+		api.KeepCurrent: "kept the current version",
+		api.KeepOther:   "kept the other version",
+		api.KeepBoth:    "kept both versions",
+		api.KeepWith:    "used the contents of " + printable(o.with),
 	}[r.Keep]
 	if res.Revision != 0 {
 		what += fmt.Sprintf(" (revision %d)", res.Revision)

@@ -25,7 +25,7 @@ ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch sideName {
-			case "", "base", control.KeepCurrent, control.KeepOther:
+			case "", "base", api.KeepCurrent, api.KeepOther:
 				return runConflictsShow(cmd.Context(), a, args[0], sideName)
 			}
 			return badUsage("invalid --side %q: use base, current or other", sideName)
@@ -74,7 +74,7 @@ func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
 	}
 	if a.json {
 		return printJSON(a.Out, struct {
-			control.ConflictDetail
+			api.ConflictDetail
 			Diffs []conflictDiff `json:"diffs"`
 		}{d, diffs})
 	}
@@ -84,31 +84,31 @@ func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
 // conflictText is one side of a conflict, with lazily loaded content.
 type conflictText struct {
 	name string
-	side *control.ConflictSide
+	side *api.ConflictSide
 	read bool
 	text []byte
 	note string // why there is no text
 }
 
 // cat streams the side's content from the daemon.
-func (s *conflictText) cat(ctx context.Context, svc control.Service, d control.ConflictDetail, start func(control.CatInfo) io.Writer) error {
-	p, err := control.DecodePath(s.side.Path, s.side.PathB64)
+func (s *conflictText) cat(ctx context.Context, svc api.Service, d api.ConflictDetail, start func(api.CatInfo) io.Writer) error {
+	p, err := api.DecodePath(s.side.Path, s.side.PathB64)
 	if err != nil {
 		return err
 	}
-	return svc.Cat(ctx, control.CatRequest{
-		Target: control.Target{Folder: d.Folder, Rel: control.RawPath(p)},
-		Rev:    control.Rev{Kind: control.RevNumber, Number: s.side.Revision, Text: fmt.Sprint(s.side.Revision)},
+	return svc.Cat(ctx, api.CatRequest{
+		Target: api.Target{Folder: d.Folder, Rel: api.RawPath(p)},
+		Rev:    api.Rev{Kind: api.RevNumber, Number: s.side.Revision, Text: fmt.Sprint(s.side.Revision)},
 	}, start)
 }
 
 // write implements `conflicts show --side`.
-func (s *conflictText) write(ctx context.Context, a *app, svc control.Service, d control.ConflictDetail) error {
+func (s *conflictText) write(ctx context.Context, a *app, svc api.Service, d api.ConflictDetail) error {
 	if s.side == nil {
 		return fmt.Errorf("conflict %s has no %s version", d.ID, s.name)
 	}
 	started := false
-	err := s.cat(ctx, svc, d, func(control.CatInfo) io.Writer {
+	err := s.cat(ctx, svc, d, func(api.CatInfo) io.Writer {
 		started = true
 		return a.Out
 	})
@@ -119,7 +119,7 @@ func (s *conflictText) write(ctx context.Context, a *app, svc control.Service, d
 }
 
 // load reads the side's text, or notes why it has none.
-func (s *conflictText) load(ctx context.Context, svc control.Service, d control.ConflictDetail) error {
+func (s *conflictText) load(ctx context.Context, svc api.Service, d api.ConflictDetail) error {
 	if s.read {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (s *conflictText) load(ctx context.Context, svc control.Service, d control.
 		return nil
 	}
 	var buf bytes.Buffer
-	err := s.cat(ctx, svc, d, func(control.CatInfo) io.Writer { return &buf })
+	err := s.cat(ctx, svc, d, func(api.CatInfo) io.Writer { return &buf })
 	switch {
 	case ctx.Err() != nil:
 		return err
@@ -160,7 +160,7 @@ func (s *conflictText) label() string {
 }
 
 // conflictDiffs compares the base with each side, and the two sides with each other.
-func conflictDiffs(ctx context.Context, svc control.Service, d control.ConflictDetail, sides []*conflictText) ([]conflictDiff, error) {
+func conflictDiffs(ctx context.Context, svc api.Service, d api.ConflictDetail, sides []*conflictText) ([]conflictDiff, error) {
 	out := []conflictDiff{}
 	for _, pair := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
 		x, y := sides[pair[0]], sides[pair[1]]
@@ -190,12 +190,12 @@ func conflictDiffs(ctx context.Context, svc control.Service, d control.ConflictD
 }
 
 // writeConflict prints the text form of `conflicts show`.
-func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diffs []conflictDiff) error {
+func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []conflictDiff) error {
 	var sb strings.Builder
 	fmt.Fprintf(&sb, "%s: %s, %s\n", d.ID, d.Kind, conflictState(d))
 	fmt.Fprintf(&sb, "path: %s\n", printable(d.Path))
 	switch {
-	case d.CopyPath != "" && d.State == "resolved" && d.Resolution != control.KeepBoth:
+	case d.CopyPath != "" && d.State == "resolved" && d.Resolution != api.KeepBoth:
 		fmt.Fprintf(&sb, "copy: %s (removed)\n", printable(d.CopyPath))
 	case d.CopyPath != "":
 		fmt.Fprintf(&sb, "copy: %s\n", printable(d.CopyPath))
@@ -245,7 +245,7 @@ func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diff
 	return err
 }
 
-func conflictState(d control.ConflictDetail) string {
+func conflictState(d api.ConflictDetail) string {
 	switch d.State {
 	case "open":
 		return "open since " + formatTime(d.Time)

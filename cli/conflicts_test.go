@@ -17,8 +17,8 @@ import (
 
 var conflictTime = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
-func sampleConflict() control.Conflict {
-	return control.Conflict{
+func sampleConflict() api.Conflict {
+	return api.Conflict{
 		ID: "docs#1", Folder: "docs", Path: "a.txt", CopyPath: "a (conflict b r3).txt", Kind: "edit/edit", State: "open",
 		BaseRevision: 1, WinnerRevision: 2, LoserRevision: 3, WinnerNode: "a", LoserNode: "b", Time: conflictTime,
 	}
@@ -27,8 +27,8 @@ func sampleConflict() control.Conflict {
 func TestConflictsTable(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	list := []control.Conflict{sampleConflict()}
-	w.fake.OnConflicts = func(r control.ConflictsRequest, emit func(control.Conflict) error) error {
+	list := []api.Conflict{sampleConflict()}
+	w.fake.OnConflicts = func(r api.ConflictsRequest, emit func(api.Conflict) error) error {
 		for _, c := range list {
 			if err := emit(c); err != nil {
 				return err
@@ -47,7 +47,7 @@ func TestConflictsTable(t *testing.T) {
 	x := sampleConflict()
 	x.ID, x.Path, x.WinnerNode, x.LoserNode = "photos#12", c.Path, "workstation", "laptop"
 	x.State, x.Resolution, x.ResolvedBy = "resolved", "current", "laptop"
-	for list, limit := range map[*control.Conflict]int{&x: defaultWidth, &c: defaultWidth + 22} {
+	for list, limit := range map[*api.Conflict]int{&x: defaultWidth, &c: defaultWidth + 22} {
 		one := w.oneConflict(*list)
 		for line := range strings.Lines(w.run(t, 0, "conflicts", "--all")) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > limit || strings.Contains(line, "\x1b") {
@@ -69,38 +69,38 @@ func TestConflictsTable(t *testing.T) {
 }
 
 // oneConflict makes the fake daemon list only c, and returns the previous handler.
-func (w *fixture) oneConflict(c control.Conflict) func(control.ConflictsRequest, func(control.Conflict) error) error {
+func (w *fixture) oneConflict(c api.Conflict) func(api.ConflictsRequest, func(api.Conflict) error) error {
 	before := w.fake.OnConflicts
-	w.fake.OnConflicts = func(_ control.ConflictsRequest, emit func(control.Conflict) error) error { return emit(c) }
+	w.fake.OnConflicts = func(_ api.ConflictsRequest, emit func(api.Conflict) error) error { return emit(c) }
 	return before
 }
 
 // serveConflict makes the fake daemon serve one conflict with the given contents. An empty string means
 // that the side is absent.
 func serveConflict(w *fixture, base, current, other string) {
-	file := func(path string, rev uint64, text string) *control.ConflictSide {
+	file := func(path string, rev uint64, text string) *api.ConflictSide {
 		if text == "" {
 			return nil
 		}
-		return &control.ConflictSide{Path: path, Revision: rev, Node: "a", Kind: "file", Size: int64(len(text)), Mode: "0644", Time: conflictTime, Content: fmt.Sprint(text)}
+		return &api.ConflictSide{Path: path, Revision: rev, Node: "a", Kind: "file", Size: int64(len(text)), Mode: "0644", Time: conflictTime, Content: fmt.Sprint(text)}
 	}
-	d := control.ConflictDetail{Conflict: sampleConflict(), Revision: 3,
+	d := api.ConflictDetail{Conflict: sampleConflict(), Revision: 3,
 		Base: file("a.txt", 1, base), Current: file("a.txt", 2, current), Other: file("a (conflict b r3).txt", 3, other)}
-	w.fake.OnConflict = func(r control.ConflictRequest) (control.ConflictDetail, error) {
+	w.fake.OnConflict = func(r api.ConflictRequest) (api.ConflictDetail, error) {
 		if r.ID() != "docs#1" {
-			return control.ConflictDetail{}, control.Errorf(control.CodeFailed, "there is no conflict %s", r.ID())
+			return api.ConflictDetail{}, api.Errorf(api.CodeFailed, "there is no conflict %s", r.ID())
 		}
 		return d, nil
 	}
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		text := map[uint64]string{1: base, 2: current, 3: other}[r.Rev.Number]
 		if r.Target.Folder != "docs" || text == "unreadable" {
 			return errors.New("content unavailable")
 		}
-		_, err := io.WriteString(start(control.CatInfo{Size: int64(len(text))}), text)
+		_, err := io.WriteString(start(api.CatInfo{Size: int64(len(text))}), text)
 		return err
 	}
-	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs", Subscribed: true}}, nil }
+	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs", Subscribed: true}}, nil }
 }
 
 func TestConflictsShow(t *testing.T) {
@@ -132,7 +132,7 @@ func TestConflictsShow(t *testing.T) {
 			}
 		}
 		var doc struct {
-			control.ConflictDetail
+			api.ConflictDetail
 			Diffs []conflictDiff
 		}
 		if err := json.Unmarshal([]byte(w.run(t, 0, "conflicts", "show", "1", "--json")), &doc); err != nil || doc.ID != "docs#1" || len(doc.Diffs) == 0 {
@@ -154,9 +154,9 @@ func TestConflictsShow(t *testing.T) {
 func TestConflictsResolve(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var got control.ResolveRequest
+	var got api.ResolveRequest
 	var body []byte
-	w.fake.OnResolve = func(r control.ResolveRequest, with io.Reader) (res control.ResolveResult, err error) {
+	w.fake.OnResolve = func(r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 		got, body = r, nil
 		if r.With != nil {
 			if body, err = io.ReadAll(with); err != nil {

@@ -56,7 +56,7 @@ to stdout. NAME is one of:
 			if seconds > 0 {
 				name = fmt.Sprintf("%s?seconds=%d", name, seconds)
 			}
-			return control.NewClient(home).Profile(cmd.Context(), name, a.Out)
+			return api.NewClient(home).Profile(cmd.Context(), name, a.Out)
 		},
 	}
 	cmd.Flags().IntVar(&seconds, "seconds", 0, "record for `N` seconds")
@@ -68,7 +68,7 @@ func runTrace(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	steps, err := svc.Trace(ctx, control.TraceRequest{Target: t})
+	steps, err := svc.Trace(ctx, api.TraceRequest{Target: t})
 	if err != nil {
 		return err
 	}

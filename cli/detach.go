@@ -97,6 +97,6 @@ func runDetached(ctx context.Context, a *app, home string, o logOptions, ready f
 
 // daemonResponds reports whether a daemon is serving requests for home.
 func (a *app) daemonResponds(ctx context.Context, home string) bool {
-	_, err := a.Service(home).Status(ctx, control.StatusRequest{})
+	_, err := a.Service(home).Status(ctx, api.StatusRequest{})
 	return err == nil
 }

@@ -54,11 +54,11 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	return cmd
 }
 
-func (a *app) diffRequest(args []string) (r control.DiffRequest, err error) {
+func (a *app) diffRequest(args []string) (r api.DiffRequest, err error) {
 	if r.Old, r.OldRev, err = a.targetRev(args[0]); err != nil {
 		return r, err
 	}
-	r.New, r.NewRev = r.Old, control.Rev{Kind: control.RevHead, Text: "head"}
+	r.New, r.NewRev = r.Old, api.Rev{Kind: api.RevHead, Text: "head"}
 	if len(args) == 1 {
 		return r, nil
 	}
@@ -70,14 +70,14 @@ func (a *app) diffRequest(args []string) (r control.DiffRequest, err error) {
 	return r, err
 }
 
-func runDiff(ctx context.Context, a *app, r control.DiffRequest, o diffOptions) error {
+func runDiff(ctx context.Context, a *app, r api.DiffRequest, o diffOptions) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
 	d := &differ{ctx: ctx, a: a, svc: svc, o: o, t: newChangeTable(), stat: newTable("PATH", "LINES", "SIZE")}
 	d.stat.right = map[int]bool{1: true, 2: true}
-	err = svc.Diff(ctx, r, func(it control.DiffItem) error {
+	err = svc.Diff(ctx, r, func(it api.DiffItem) error {
 		if it.Info != nil {
 			return d.start(*it.Info)
 		}
@@ -93,9 +93,9 @@ func runDiff(ctx context.Context, a *app, r control.DiffRequest, o diffOptions) 
 type differ struct {
 	ctx  context.Context
 	a    *app
-	svc  control.Service
+	svc  api.Service
 	o    diffOptions
-	info control.DiffInfo
+	info api.DiffInfo
 	t    *changeTable
 	stat *table
 	n    int
@@ -106,12 +106,12 @@ type differ struct {
 
 // diffJSON is one element of `diff --json`.
 type diffJSON struct {
-	control.PathChange
+	api.PathChange
 	// Patch is the unified diff. It is null if none was requested or the file is not text.
 	Patch *string `json:"patch"`
 }
 
-func (d *differ) start(info control.DiffInfo) (err error) {
+func (d *differ) start(info api.DiffInfo) (err error) {
 	d.info = info
 	d.a.notice(info.Notices...)
 	if info.File && !d.o.stat && !d.o.nameOnly {
@@ -123,7 +123,7 @@ func (d *differ) start(info control.DiffInfo) (err error) {
 	return err
 }
 
-func (d *differ) change(x control.PathChange) error {
+func (d *differ) change(x api.PathChange) error {
 	d.n++
 	switch {
 	case d.a.json:
@@ -153,7 +153,7 @@ func (d *differ) change(x control.PathChange) error {
 	return d.t.add(d.a.Out, x)
 }
 
-func (d *differ) addStat(x control.PathChange) error {
+func (d *differ) addStat(x api.PathChange) error {
 	if x.Carried {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (d *differ) addStat(x control.PathChange) error {
 	return d.stat.addTo(d.a.Out, changePath(x), lines, changeSize(x))
 }
 
-func (d *differ) finish(r control.DiffRequest) error {
+func (d *differ) finish(r api.DiffRequest) error {
 	if d.a.json {
 		return d.doc.close()
 	}
@@ -189,7 +189,7 @@ func (d *differ) finish(r control.DiffRequest) error {
 		}
 		fmt.Fprintf(d.a.Out, "%s to %s: %s\n", from, to, d.t.summary())
 	}
-	if n := d.info.LocalChanges; n > 0 && r.NewRev.Kind == control.RevHead && r.NewRev.Back == 0 {
+	if n := d.info.LocalChanges; n > 0 && r.NewRev.Kind == api.RevHead && r.NewRev.Back == 0 {
 		fmt.Fprintf(d.a.Err, "this diff excludes %s; run `lockstep wait` first\n",
 			plural(uint64(n), "uncommitted local change", "uncommitted local changes"))
 	}
@@ -200,7 +200,7 @@ func (d *differ) name(folder, path string, rev uint64) string {
 	if path != "" {
 		folder += ":" + printable(path)
 	}
-	return folder + "@" + control.FormatRevision(rev)
+	return folder + "@" + api.FormatRevision(rev)
 }
 
 // patch is the textual difference between two versions of a path.
@@ -225,11 +225,11 @@ func (p patch) lines() (add, del uint64) {
 }
 
 // patch fetches and compares both versions, unless either exceeds textdiff.MaxSize.
-func (d *differ) patch(x control.PathChange) (patch, error) {
+func (d *differ) patch(x api.PathChange) (patch, error) {
 	if x.Old != nil && x.New != nil && x.Old.Content == x.New.Content && x.Old.Target == x.New.Target {
 		return patch{text: x.New.Kind == "file", reason: x.New.Kind}, nil
 	}
-	for _, s := range []*control.PathState{x.Old, x.New} {
+	for _, s := range []*api.PathState{x.Old, x.New} {
 		switch {
 		case s == nil:
 		case s.Purged:
@@ -268,7 +268,7 @@ func (d *differ) patch(x control.PathChange) (patch, error) {
 }
 
 // symlinkTargets formats the old and new targets of a symlink.
-func symlinkTargets(x control.PathChange) (s string) {
+func symlinkTargets(x api.PathChange) (s string) {
 	if x.Old != nil && x.Old.Kind == "symlink" {
 		s = " " + printable(x.Old.Target)
 	}
@@ -279,32 +279,32 @@ func symlinkTargets(x control.PathChange) (s string) {
 }
 
 // content fetches the content of a version. It returns nil if s is nil.
-func (d *differ) content(folder, path, b64 string, s *control.PathState) ([]byte, error) {
+func (d *differ) content(folder, path, b64 string, s *api.PathState) ([]byte, error) {
 	if s == nil {
 		return nil, nil
 	}
-	raw, err := control.DecodePath(path, b64)
+	raw, err := api.DecodePath(path, b64)
 	if err != nil {
 		return nil, err
 	}
 	var buf bytes.Buffer
-	err = d.svc.Cat(d.ctx, control.CatRequest{
-		Target: control.Target{Folder: folder, Rel: control.RawPath(raw)}, Rev: revNumber(s.Revision),
-	}, func(control.CatInfo) io.Writer { return &buf })
+	err = d.svc.Cat(d.ctx, api.CatRequest{
+		Target: api.Target{Folder: folder, Rel: api.RawPath(raw)}, Rev: revNumber(s.Revision),
+	}, func(api.CatInfo) io.Writer { return &buf })
 	if err != nil {
-		return nil, fmt.Errorf("read %s@%s: %w", printable(path), control.FormatRevision(s.Revision), err)
+		return nil, fmt.Errorf("read %s@%s: %w", printable(path), api.FormatRevision(s.Revision), err)
 	}
 	return buf.Bytes(), nil
 }
 
-func revNumber(r uint64) control.Rev {
-	return control.Rev{Kind: control.RevNumber, Number: r, Text: control.FormatRevision(r)}
+func revNumber(r uint64) api.Rev {
+	return api.Rev{Kind: api.RevNumber, Number: r, Text: api.FormatRevision(r)}
 }
 
 // patchLabel formats a path for a diff header, with the quoting and octal escapes that git and patch
 // use.
 func patchLabel(side, path, b64 string) string {
-	if raw, err := control.DecodePath(path, b64); err == nil {
+	if raw, err := api.DecodePath(path, b64); err == nil {
 		path = raw
 	}
 	if !strings.ContainsAny(path, "\"\\") && printable(path) == path {
@@ -325,7 +325,7 @@ func patchLabel(side, path, b64 string) string {
 	return `"` + side + sb.String() + `"`
 }
 
-func (d *differ) printPatch(x control.PathChange, p patch) error {
+func (d *differ) printPatch(x api.PathChange, p patch) error {
 	if x.Carried {
 		return nil
 	}

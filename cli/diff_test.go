@@ -12,12 +12,12 @@ import (
 
 // serveContents makes the fake daemon serve file contents, keyed by PATH@REV.
 func (w *fixture) serveContents(contents map[string]string) {
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		s, ok := contents[string(r.Target.Rel)+"@"+r.Rev.Text]
 		if !ok {
 			return errors.New("no content of " + r.Target.String() + "@" + r.Rev.Text)
 		}
-		_, err := io.WriteString(start(control.CatInfo{Size: int64(len(s))}), s)
+		_, err := io.WriteString(start(api.CatInfo{Size: int64(len(s))}), s)
 		return err
 	}
 }
@@ -25,28 +25,28 @@ func (w *fixture) serveContents(contents map[string]string) {
 func TestDiff(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	info := control.DiffInfo{Folder: "docs", OldRevision: 1, NewFolder: "docs", NewRevision: 5, LocalChanges: 1}
-	changes := []control.PathChange{
+	info := api.DiffInfo{Folder: "docs", OldRevision: 1, NewFolder: "docs", NewRevision: 5, LocalChanges: 1}
+	changes := []api.PathChange{
 		{Action: "create", Path: "new.txt", New: fileState(4, "0644", 5)},
 		{Action: "modify", Path: "pic", Old: fileState(3, "0644", 1), New: fileState(5, "0644", 4)},
 		{Action: "rename", Path: "b.txt", From: "a.txt", Edited: true, Old: fileState(8, "0644", 1), New: fileState(9, "0755", 3)},
 		{Action: "modify", Path: "huge", Old: fileState(5<<20, "0644", 1), New: fileState(6<<20, "0644", 2)},
 		{Action: "delete", Path: "d", Old: dirState()},
 		{Action: "attributes", Path: "x", Old: fileState(1, "0644", 1), New: fileState(1, "0600", 2)},
-		{Action: "modify", Path: "l", Old: &control.PathState{Kind: "symlink", Target: "to", Revision: 1}, New: &control.PathState{Kind: "symlink", Target: "else", Revision: 2}},
+		{Action: "modify", Path: "l", Old: &api.PathState{Kind: "symlink", Target: "to", Revision: 1}, New: &api.PathState{Kind: "symlink", Target: "else", Revision: 2}},
 	}
 	w.serveContents(map[string]string{"new.txt@5": "new\n", "pic@1": "a\x00b", "pic@4": "a\x00bcd", "a.txt@1": "one\ntwo\n", "b.txt@3": "one\nthree"})
-	var req control.DiffRequest
-	w.fake.OnDiff = func(r control.DiffRequest, emit func(control.DiffItem) error) error {
+	var req api.DiffRequest
+	w.fake.OnDiff = func(r api.DiffRequest, emit func(api.DiffItem) error) error {
 		req = r
-		err := emit(control.DiffItem{Info: &info})
+		err := emit(api.DiffItem{Info: &info})
 		for _, x := range changes {
-			err = errors.Join(err, emit(control.DiffItem{Change: &x}))
+			err = errors.Join(err, emit(api.DiffItem{Change: &x}))
 		}
 		return err
 	}
 	out := w.run(t, 0, "diff", "docs@1")
-	if req.NewRev.Kind != control.RevHead || req.New.Folder != "docs" {
+	if req.NewRev.Kind != api.RevHead || req.New.Folder != "docs" {
 		t.Errorf("unexpected request %+v", req)
 	}
 	if !strings.HasSuffix(out, "docs@1 to docs@5: 1 created, 3 modified, 1 attribute-only, 1 renamed, 1 deleted\n") || !strings.Contains(out, "b.txt <- a.txt (edited)") {
@@ -117,7 +117,7 @@ func TestPatchLabels(t *testing.T) {
 	for path, want := range map[string]string{
 		"a b/ä.txt": "a/a b/ä.txt", "x\ny": `"a/x\012y"`, `say "hi"`: `"a/say \"hi\""`, `a\b`: `"a/a\\b"`, "\xff": `"a/\377"`, "\x1b[31m": `"a/\033[31m"`,
 	} {
-		text, b64 := control.EncodePath(path)
+		text, b64 := api.EncodePath(path)
 		if got := patchLabel("a/", text, b64); got != want {
 			t.Errorf("%q: %s, want %s", path, got, want)
 		}

@@ -34,8 +34,8 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	if err != nil {
 		return err
 	}
-	rep, err := a.Service(home).Doctor(ctx, control.DoctorRequest{})
-	if control.CodeOf(err) == control.CodeNotRunning {
+	rep, err := a.Service(home).Doctor(ctx, api.DoctorRequest{})
+	if api.CodeOf(err) == api.CodeNotRunning {
 		rep, err = node.Doctor(home), nil
 	}
 	if err != nil {
@@ -50,16 +50,16 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 		return err
 	}
 	if n := rep.Problems(); n > 0 {
-		return control.Errorf(control.CodeProblems, "doctor: %s", plural(uint64(n), "problem", "problems"))
+		return api.Errorf(api.CodeProblems, "doctor: %s", plural(uint64(n), "problem", "problems"))
 	}
 	return nil
 }
 
 // doctorText formats a report. Each finding is followed by its fix, if it has one.
-func doctorText(rep control.DoctorReport, all, colour bool) string {
+func doctorText(rep api.DoctorReport, all, colour bool) string {
 	var sb strings.Builder
 	for _, f := range rep.Findings {
-		if f.Level == control.LevelSkipped && !all {
+		if f.Level == api.LevelSkipped && !all {
 			continue
 		}
 		label := f.Check
@@ -77,17 +77,17 @@ func doctorText(rep control.DoctorReport, all, colour bool) string {
 	return sb.String()
 }
 
-func paintLevel(l control.Level, colour bool) string {
+func paintLevel(l api.Level, colour bool) string {
 	word := fmt.Sprintf("%-7s", string(l))
 	if !colour {
 		return word
 	}
 	switch l {
-	case control.LevelOK:
+	case api.LevelOK:
 		return green + word + resetColour
-	case control.LevelProblem:
+	case api.LevelProblem:
 		return red + word + resetColour
-	case control.LevelNote, control.LevelSkipped:
+	case api.LevelNote, api.LevelSkipped:
 		return yellow + word + resetColour
 	}
 	return word

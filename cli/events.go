@@ -34,7 +34,7 @@ daemon. An event of kind "gap" tells you that some were missed.`,
 }
 
 func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
-	r := control.EventsRequest{NoFollow: noFollow}
+	r := api.EventsRequest{NoFollow: noFollow}
 	if since != "" {
 		number := since
 		if epoch, n, ok := strings.Cut(since, ":"); ok {
@@ -50,7 +50,7 @@ func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
 	if err != nil {
 		return err
 	}
-	return svc.Events(ctx, r, func(list []control.Event) error {
+	return svc.Events(ctx, r, func(list []api.Event) error {
 		for _, e := range list {
 			if err := printJSON(a.Out, e); err != nil {
 				return err

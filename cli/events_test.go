@@ -11,10 +11,10 @@ import (
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.EventsRequest
-	w.fake.OnEvents = func(_ context.Context, r control.EventsRequest, emit func([]control.Event) error) error {
+	var req api.EventsRequest
+	w.fake.OnEvents = func(_ context.Context, r api.EventsRequest, emit func([]api.Event) error) error {
 		req = r
-		return emit([]control.Event{{Seq: 8, Epoch: "E", Kind: "commit", Folder: "docs", Revision: 3}, {Seq: 9, Epoch: "E", Kind: "leader"}})
+		return emit([]api.Event{{Seq: 8, Epoch: "E", Kind: "commit", Folder: "docs", Revision: 3}, {Seq: 9, Epoch: "E", Kind: "leader"}})
 	}
 	got := w.run(t, 0, "events", "--since", "E:7", "--no-follow")
 	if lines := strings.Split(got, "\n"); len(lines) != 3 || !strings.Contains(lines[0], `"kind":"commit","folder":"docs","revision":3`) {

@@ -24,13 +24,13 @@ const (
 )
 
 // exitCodes maps control API error codes to exit codes.
-var exitCodes = map[control.Code]int{
-	control.CodeFailed:     exitFailed,
-	control.CodeUsage:      exitUsage,
-	control.CodeNotRunning: exitNotRunning,
-	control.CodeTimeout:    exitTimeout,
-	control.CodeNoQuorum:   exitTimeout,
-	control.CodeProblems:   exitProblems,
+var exitCodes = map[api.Code]int{
+	api.CodeFailed:     exitFailed,
+	api.CodeUsage:      exitUsage,
+	api.CodeNotRunning: exitNotRunning,
+	api.CodeTimeout:    exitTimeout,
+	api.CodeNoQuorum:   exitTimeout,
+	api.CodeProblems:   exitProblems,
 }
 
 // exitCode returns the exit code of a command that ended with err.
@@ -41,7 +41,7 @@ func exitCode(err error) int {
 	if errors.Is(err, node.ErrUsage) {
 		return exitUsage
 	}
-	if code, ok := exitCodes[control.CodeOf(err)]; ok {
+	if code, ok := exitCodes[api.CodeOf(err)]; ok {
 		return code
 	}
 	return exitFailed // an unknown code from a newer daemon
@@ -49,15 +49,15 @@ func exitCode(err error) int {
 
 // usageError marks err as a usage error and adds a pointer to cmd's help.
 func usageError(cmd *cobra.Command, err error) error {
-	if control.CodeOf(err) == control.CodeUsage {
+	if api.CodeOf(err) == api.CodeUsage {
 		return err
 	}
-	return control.Errorf(control.CodeUsage, "%w", err).WithHint("see `%s --help`", cmd.CommandPath())
+	return api.Errorf(api.CodeUsage, "%w", err).WithHint("see `%s --help`", cmd.CommandPath())
 }
 
 // badUsage returns a usage error for a mistake found after flag parsing.
 func badUsage(format string, args ...any) error {
-	return control.Errorf(control.CodeUsage, format, args...)
+	return api.Errorf(api.CodeUsage, format, args...)
 }
 
 // printError prints err on one line, followed by any paths that it carries.
@@ -67,12 +67,12 @@ func printError(w io.Writer, err error) {
 		msg = "interrupted"
 	}
 	fmt.Fprintf(w, "lockstep: %s\n", oneLine(msg))
-	if e, ok := errors.AsType[*control.Error](err); ok {
+	if e, ok := errors.AsType[*api.Error](err); ok {
 		printPaths(w, e.Paths)
 	}
 }
 
-func printPaths(w io.Writer, paths []control.BlockedPath) {
+func printPaths(w io.Writer, paths []api.BlockedPath) {
 	for _, p := range paths {
 		name := printable(p.Path)
 		switch {

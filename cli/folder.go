@@ -24,18 +24,18 @@ chooses which folders to sync and where to put them.`,
 	return requireSubcommand(cmd)
 }
 
-func (a *app) addRequest(path, name, prefer string) (control.FolderAddRequest, error) {
+func (a *app) addRequest(path, name, prefer string) (api.FolderAddRequest, error) {
 	if path == "" {
-		return control.FolderAddRequest{}, badUsage("add folder: the path is empty")
+		return api.FolderAddRequest{}, badUsage("add folder: the path is empty")
 	}
 	if err := checkPrefer(prefer); err != nil {
-		return control.FolderAddRequest{}, err
+		return api.FolderAddRequest{}, err
 	}
 	if name != "" && !isName(name) {
-		return control.FolderAddRequest{}, badUsage("invalid folder name %q: use up to 63 characters from a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)
+		return api.FolderAddRequest{}, badUsage("invalid folder name %q: use up to 63 characters from a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)
 	}
 	abs, err := a.absolute(path)
-	return control.FolderAddRequest{Path: control.RawPath(abs), Name: name, Prefer: prefer}, err
+	return api.FolderAddRequest{Path: api.RawPath(abs), Name: name, Prefer: prefer}, err
 }
 
 func checkPrefer(s string) error {
@@ -105,7 +105,7 @@ With --everywhere, the folder is removed from all nodes. You can undo that for
 erase it sooner, run "lockstep folder destroy".`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderRm(cmd.Context(), a, control.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
+			return runFolderRm(cmd.Context(), a, api.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
 		},
 	}
 	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all nodes")
@@ -113,7 +113,7 @@ erase it sooner, run "lockstep folder destroy".`,
 	return cmd
 }
 
-func runFolderRm(ctx context.Context, a *app, r control.FolderRemoveRequest) error {
+func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -173,7 +173,7 @@ func runFolderPause(ctx context.Context, a *app, name string, paused bool) error
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderPause(ctx, control.FolderPauseRequest{Name: name, Paused: paused})
+	res, err := svc.FolderPause(ctx, api.FolderPauseRequest{Name: name, Paused: paused})
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderMove(ctx, control.FolderMoveRequest{Name: name, Path: control.RawPath(abs)})
+	res, err := svc.FolderMove(ctx, api.FolderMoveRequest{Name: name, Path: api.RawPath(abs)})
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ Deleted files remain in history. A file that another node has edited in the
 meantime is restored rather than deleted.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderAllow(cmd.Context(), a, control.FolderAllowRequest{Name: args[0], By: userName(), DryRun: dryRun})
+			return runFolderAllow(cmd.Context(), a, api.FolderAllowRequest{Name: args[0], By: userName(), DryRun: dryRun})
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
@@ -259,7 +259,7 @@ func userName() string {
 	return ""
 }
 
-func runFolderAllow(ctx context.Context, a *app, r control.FolderAllowRequest) error {
+func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -310,14 +310,14 @@ Local files that are replaced are moved to .lockstep/reverted in the folder, and
 stay there until you delete them.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderRevert(cmd.Context(), a, control.FolderRevertRequest{Name: args[0], DryRun: dryRun})
+			return runFolderRevert(cmd.Context(), a, api.FolderRevertRequest{Name: args[0], DryRun: dryRun})
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
 
-func runFolderRevert(ctx context.Context, a *app, r control.FolderRevertRequest) error {
+func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -406,7 +406,7 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	if err != nil {
 		return err
 	}
-	r := control.FolderSetRequest{Name: name, Set: make(map[string]string)}
+	r := api.FolderSetRequest{Name: name, Set: make(map[string]string)}
 	for _, p := range pairs {
 		k, v, ok := strings.Cut(p, "=")
 		if !ok || k == "" || v == "" && k != "only" {
@@ -430,7 +430,7 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	t := newTable("SETTING", "VALUE", "SCOPE", "ALLOWED VALUES")
 	for _, s := range res.Settings {
 		scope := "all nodes"
-		if s.Scope == control.ScopeNode {
+		if s.Scope == api.ScopeNode {
 			scope = "this node"
 		}
 		t.add(s.Key, printable(s.Value), scope, s.Values)
@@ -471,14 +471,14 @@ func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderForget(ctx, control.FolderForgetRequest{Target: t, DryRun: dryRun})
+	res, err := svc.FolderForget(ctx, api.FolderForgetRequest{Target: t, DryRun: dryRun})
 	if err != nil {
 		return err
 	}
 	if a.json {
 		return printJSON(a.Out, res)
 	}
-	name, err := control.DecodePath(res.Path, res.PathB64)
+	name, err := api.DecodePath(res.Path, res.PathB64)
 	if err != nil {
 		return err
 	}

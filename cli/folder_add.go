@@ -69,7 +69,7 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 	return printAdded(a, res)
 }
 
-func printAdded(a *app, res control.FolderAddResult) error {
+func printAdded(a *app, res api.FolderAddResult) error {
 	if a.json {
 		return printJSON(a.Out, res)
 	}
@@ -89,7 +89,7 @@ func printAdded(a *app, res control.FolderAddResult) error {
 }
 
 // printJoined reports what happens to the existing files of a directory that joins a folder.
-func printJoined(w io.Writer, res control.FolderAddResult) error {
+func printJoined(w io.Writer, res api.FolderAddResult) error {
 	if res.Plan != nil {
 		if err := printPlan(w, *res.Plan, res.DryRun); err != nil {
 			return err
@@ -106,12 +106,12 @@ func printJoined(w io.Writer, res control.FolderAddResult) error {
 // planRow is one line of a plan.
 type planRow struct {
 	status, action string
-	paths          control.PlanPaths
+	paths          api.PlanPaths
 }
 
 // printPlan prints how a directory compares with the folder. If verbose is set, it includes
 // empty categories and sample paths.
-func printPlan(w io.Writer, p control.FolderPlan, verbose bool) error {
+func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 	differ := map[string]string{
 		"":        "keep both versions as conflicts",
 		"both":    "keep both versions as conflicts",

@@ -8,11 +8,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-func planPaths(n int, first ...string) (out control.PlanPaths) {
+func planPaths(n int, first ...string) (out api.PlanPaths) {
 	out.Count = n
 	for _, p := range first {
-		text, b64 := control.EncodePath(p)
-		out.First = append(out.First, control.PlanPath{Path: text, PathB64: b64})
+		text, b64 := api.EncodePath(p)
+		out.First = append(out.First, api.PlanPath{Path: text, PathB64: b64})
 	}
 	return out
 }
@@ -20,17 +20,17 @@ func planPaths(n int, first ...string) (out control.PlanPaths) {
 func TestFolderAddPlan(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.FolderAddRequest
-	plan := control.FolderPlan{
+	var req api.FolderAddRequest
+	plan := api.FolderPlan{
 		Equal: planPaths(9200, "e"), Older: planPaths(1, "o\nld"), Different: planPaths(150, "x", "y"), OnlyHere: planPaths(0), Limit: 100, Stops: true,
 	}
-	w.fake.OnFolderAdd = func(r control.FolderAddRequest) (control.FolderAddResult, error) {
+	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
 		req = r
 		p := plan
 		p.Prefer, p.Stops = r.Prefer, r.Prefer == ""
-		res := control.FolderAddResult{Name: "docs", Path: string(r.Path), Joined: true, DryRun: r.DryRun, Plan: &p}
+		res := api.FolderAddResult{Name: "docs", Path: string(r.Path), Joined: true, DryRun: r.DryRun, Plan: &p}
 		if r.Prefer == "cluster" && !r.DryRun {
-			res.Saved = &control.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 150}
+			res.Saved = &api.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 150}
 		}
 		return res, nil
 	}
@@ -72,7 +72,7 @@ saved your version of 150 files in history; to recover, run:
 			t.Errorf("a long line: %s", l)
 		}
 	}
-	var res control.FolderAddResult
+	var res api.FolderAddResult
 	if err := json.Unmarshal([]byte(w.run(t, 0, "folder", "add", "d", "--prefer", "mine", "--json")), &res); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ saved your version of 150 files in history; to recover, run:
 		t.Errorf("json: %+v", res)
 	}
 	// An empty plan prints no table.
-	plan = control.FolderPlan{}
+	plan = api.FolderPlan{}
 	if got := w.run(t, 0, "folder", "add", "d"); got != "joined folder docs at /w/d\n" {
 		t.Errorf("got %q", got)
 	}
@@ -90,9 +90,9 @@ func TestUpPrintsJoinPlan(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	rep := upReport{out: &out}
-	err := rep.printFolder(control.FolderAddResult{
+	err := rep.printFolder(api.FolderAddResult{
 		Name: "docs", Path: "/w/d", Joined: true,
-		Plan: &control.FolderPlan{Different: planPaths(1, "x"), Prefer: "cluster"}, Saved: &control.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 1},
+		Plan: &api.FolderPlan{Different: planPaths(1, "x"), Prefer: "cluster"}, Saved: &api.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 1},
 	}, false)
 	want := `joined folder docs at /w/d
 FILES  STATUS     ACTION

@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-func runFolderLsRemoved(ctx context.Context, a *app, svc control.Service) error {
+func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 	list, err := svc.RemovedFolders(ctx)
 	if err != nil {
 		return err
@@ -26,7 +26,7 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc control.Service) error 
 }
 
 func (a *app) completeRemoved(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-	return a.complete(toComplete, func(ctx context.Context, svc control.Service) (names []string, err error) {
+	return a.complete(toComplete, func(ctx context.Context, svc api.Service) (names []string, err error) {
 		list, err := svc.RemovedFolders(ctx)
 		for _, f := range list {
 			names = append(names, f.Name)
@@ -53,7 +53,7 @@ themselves. On each node, "lockstep status" shows the command that does it.`,
 			if err != nil {
 				return err
 			}
-			res, err := svc.FolderRestore(cmd.Context(), control.RemovedFolderRequest{Name: args[0], As: as})
+			res, err := svc.FolderRestore(cmd.Context(), api.RemovedFolderRequest{Name: args[0], As: as})
 			if err != nil {
 				return err
 			}
@@ -95,11 +95,11 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 		return err
 	}
 	ask := !a.yes && !dryRun
-	res, err := svc.FolderDestroy(ctx, control.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
+	res, err := svc.FolderDestroy(ctx, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
 		if err = a.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket?", revisions, res.Name)); err == nil {
-			res, err = svc.FolderDestroy(ctx, control.RemovedFolderRequest{Name: res.ID})
+			res, err = svc.FolderDestroy(ctx, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}
 	switch {

@@ -11,12 +11,12 @@ import (
 func TestFolderSet(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.FolderSetRequest
-	w.fake.OnFolderSet = func(r control.FolderSetRequest) (control.FolderSettings, error) {
+	var req api.FolderSetRequest
+	w.fake.OnFolderSet = func(r api.FolderSetRequest) (api.FolderSettings, error) {
 		req = r
-		return control.FolderSettings{Name: r.Name, Settings: []control.FolderSetting{
-			{Key: "conflicts", Value: "copy", Scope: control.ScopeCluster, Values: "copy|history"},
-			{Key: "mode", Value: "receive", Scope: control.ScopeNode, Values: "both|send|receive"},
+		return api.FolderSettings{Name: r.Name, Settings: []api.FolderSetting{
+			{Key: "conflicts", Value: "copy", Scope: api.ScopeCluster, Values: "copy|history"},
+			{Key: "mode", Value: "receive", Scope: api.ScopeNode, Values: "both|send|receive"},
 		}}, nil
 	}
 	out := w.run(t, 0, "folder", "set", "docs", "mode=receive", "conflicts=a=b")
@@ -43,14 +43,14 @@ func TestFolderSet(t *testing.T) {
 func TestFolderLsShowsSettings(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolders = func() ([]control.Folder, error) {
-		return []control.Folder{{Name: "docs", Subscribed: true, State: control.StateIdle, Settings: map[string]string{"mode": "receive"}}}, nil
+	w.fake.OnFolders = func() ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs", Subscribed: true, State: api.StateIdle, Settings: map[string]string{"mode": "receive"}}}, nil
 	}
 	if out := w.run(t, 0, "folder", "ls"); !strings.Contains(out, "idle (receive only)") || strings.Contains(out, "only=") {
 		t.Errorf("printed:\n%s", out)
 	}
-	w.fake.OnFolders = func() ([]control.Folder, error) {
-		return []control.Folder{{Name: "docs", Path: "/w/d", Subscribed: true, Settings: map[string]string{"only": "*,!big"}}}, nil
+	w.fake.OnFolders = func() ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs", Path: "/w/d", Subscribed: true, Settings: map[string]string{"only": "*,!big"}}}, nil
 	}
 	if out := w.run(t, 0, "folder", "ls"); !strings.Contains(out, "/w/d  only=*,!big\n") {
 		t.Errorf("printed:\n%s", out)
@@ -60,11 +60,11 @@ func TestFolderLsShowsSettings(t *testing.T) {
 func TestFolderForget(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolderForget = func(r control.FolderForgetRequest) (control.FolderForgetResult, error) {
+	w.fake.OnFolderForget = func(r api.FolderForgetRequest) (api.FolderForgetResult, error) {
 		if r.Target.Folder != "docs" || r.Target.Rel != "out\n" {
 			t.Errorf("request %+v", r)
 		}
-		res := control.FolderForgetResult{Folder: "docs", Path: "out\n", Paths: 1, DryRun: true}
+		res := api.FolderForgetResult{Folder: "docs", Path: "out\n", Paths: 1, DryRun: true}
 		if !r.DryRun {
 			res.Paths, res.Revision, res.DryRun = 1200, 7, false
 		}
@@ -79,8 +79,8 @@ func TestFolderForget(t *testing.T) {
 	if got := w.run(t, 0, "folder", "forget", "--json", "docs:out\n"); got != `{"folder":"docs","path":"out\n","revision":7,"paths":1200,"dry_run":false}`+"\n" {
 		t.Errorf("got %q", got)
 	}
-	w.fake.OnFolderForget = func(control.FolderForgetRequest) (control.FolderForgetResult, error) {
-		return control.FolderForgetResult{}, control.Errorf(control.CodeFailed, "forget docs:x: no ignore rule matches it").WithHint("add the line /x")
+	w.fake.OnFolderForget = func(api.FolderForgetRequest) (api.FolderForgetResult, error) {
+		return api.FolderForgetResult{}, api.Errorf(api.CodeFailed, "forget docs:x: no ignore rule matches it").WithHint("add the line /x")
 	}
 	w.run(t, 1, "folder", "forget", "docs:x")
 	if got := w.err.String(); got != "lockstep: forget docs:x: no ignore rule matches it; add the line /x\n" {
@@ -92,20 +92,20 @@ func TestFolderForget(t *testing.T) {
 func TestFolderOperations(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolderPause = func(r control.FolderPauseRequest) (control.FolderPauseResult, error) {
-		return control.FolderPauseResult{Name: r.Name, Paused: r.Paused}, nil
+	w.fake.OnFolderPause = func(r api.FolderPauseRequest) (api.FolderPauseResult, error) {
+		return api.FolderPauseResult{Name: r.Name, Paused: r.Paused}, nil
 	}
-	w.fake.OnFolderMove = func(r control.FolderMoveRequest) (control.FolderMoveResult, error) {
-		return control.FolderMoveResult{Name: r.Name, Path: string(r.Path), Previous: "/old", Left: true}, nil
+	w.fake.OnFolderMove = func(r api.FolderMoveRequest) (api.FolderMoveResult, error) {
+		return api.FolderMoveResult{Name: r.Name, Path: string(r.Path), Previous: "/old", Left: true}, nil
 	}
-	w.fake.OnFolderAllow = func(r control.FolderAllowRequest) (control.FolderAllowResult, error) {
+	w.fake.OnFolderAllow = func(r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 		if r.By == "" {
 			t.Error("the allow request has no user name")
 		}
-		return control.FolderAllowResult{Name: r.Name, Deletes: 812, DryRun: r.DryRun}, nil
+		return api.FolderAllowResult{Name: r.Name, Deletes: 812, DryRun: r.DryRun}, nil
 	}
-	w.fake.OnFolderRevert = func(r control.FolderRevertRequest) (control.FolderRevertResult, error) {
-		return control.FolderRevertResult{Name: r.Name, Restored: 1, SetAside: 2, Where: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
+	w.fake.OnFolderRevert = func(r api.FolderRevertRequest) (api.FolderRevertResult, error) {
+		return api.FolderRevertResult{Name: r.Name, Restored: 1, SetAside: 2, Where: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
 	}
 	for _, c := range []struct{ args, want string }{
 		{"pause docs", "paused docs on this node; run `lockstep folder resume docs` to continue\n"},

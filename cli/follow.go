@@ -20,12 +20,12 @@ const stallTimeout = time.Minute
 
 // followRevision shows progress until a committed revision is applied on this node, and then
 // returns "". If it stops waiting earlier, it returns a message that explains why.
-func (a *app) followRevision(ctx context.Context, svc control.Service, label, folder string, rev uint64) (message string) {
+func (a *app) followRevision(ctx context.Context, svc api.Service, label, folder string, rev uint64) (message string) {
 	hint := fmt.Sprintf("syncing continues in the background (see `lockstep wait %s`)", folder)
 	defer a.syncProgress(ctx, svc, label, folder)()
 	var last [3]int64
 	lastProgress := a.Now()
-	for r := (control.StatusRequest{}); ; {
+	for r := (api.StatusRequest{}); ; {
 		st, err := svc.Status(ctx, r)
 		if ctx.Err() != nil {
 			return fmt.Sprintf("stopped waiting, but revision %d is committed; %s", rev, hint)
@@ -51,24 +51,24 @@ func (a *app) followRevision(ctx context.Context, svc control.Service, label, fo
 	}
 }
 
-func findFolder(st control.Status, name string) (control.FolderStatus, bool) {
+func findFolder(st api.Status, name string) (api.FolderStatus, bool) {
 	for _, f := range st.Folders {
 		if f.Name == name {
 			return f, true
 		}
 	}
-	return control.FolderStatus{}, false
+	return api.FolderStatus{}, false
 }
 
 // revisionApplied reports whether rev is fully applied on this node. If it is not and waiting
 // will not help, obstacle explains why.
-func revisionApplied(f control.FolderStatus, rev uint64) (applied bool, obstacle string) {
+func revisionApplied(f api.FolderStatus, rev uint64) (applied bool, obstacle string) {
 	switch {
 	case f.Mode == "send" && f.Skipped > 0:
 		return false, fmt.Sprintf("the local files were not updated because this node is send-only (%s)", plural(uint64(f.Skipped), "path differs", "paths differ"))
-	case f.State == control.StatePaused:
+	case f.State == api.StatePaused:
 		return false, fmt.Sprintf("the folder is paused; the local files will be updated after `lockstep folder resume %s`", f.Name)
-	case f.State == control.StateHalted:
+	case f.State == api.StateHalted:
 		return false, "the local files cannot be updated while the folder is halted: " + oneLine(printable(f.Error))
 	case f.AppliedRevision < rev:
 		return false, ""
@@ -94,7 +94,7 @@ func isRegularFile(w io.Writer) bool {
 
 // syncProgress displays the activity of the named folder, or of all folders if the name is empty,
 // until stop is called. stop may be called more than once.
-func (a *app) syncProgress(ctx context.Context, svc control.Service, label, folder string) (stop func()) {
+func (a *app) syncProgress(ctx context.Context, svc api.Service, label, folder string) (stop func()) {
 	if !a.showsProgress() {
 		return func() {}
 	}
@@ -104,7 +104,7 @@ func (a *app) syncProgress(ctx context.Context, svc control.Service, label, fold
 	wg.Go(func() {
 		var at position
 		for ctxutil.Sleep(ctx, progressDelay) == nil {
-			if st, err := svc.Status(ctx, control.StatusRequest{}); err == nil { // the command reports failures
+			if st, err := svc.Status(ctx, api.StatusRequest{}); err == nil { // the command reports failures
 				at = at.advance(syncActivity(st, folder))
 				p.set(at)
 			}
@@ -126,16 +126,16 @@ func (p position) advance(detail string, left int64) position {
 
 // syncActivity summarizes the selected folders that are not idle, and totals their pending
 // bytes.
-func syncActivity(st control.Status, folder string) (summary string, left int64) {
+func syncActivity(st api.Status, folder string) (summary string, left int64) {
 	var all []string
 	for _, f := range st.Folders {
-		if folder != "" && f.Name != folder || f.State == control.StateIdle {
+		if folder != "" && f.Name != folder || f.State == api.StateIdle {
 			continue
 		}
 		left += f.PendingBytes
 		text := f.Summary
 		if f.PendingBytes > 0 { // the bar already shows the size, rate and time left
-			text = render.Text(control.StableSummary(f, st.Cluster)...)
+			text = render.Text(api.StableSummary(f, st.Cluster)...)
 		}
 		if folder == "" {
 			text = f.Name + ": " + text

@@ -12,41 +12,41 @@ import (
 // After committing, rollback waits for the local files only while they make progress.
 func TestRollbackWaitsForLocalFiles(t *testing.T) {
 	t.Parallel()
-	syncing := func(left int64) control.FolderStatus {
-		return control.FolderStatus{Name: "docs", State: control.StateSyncing, AppliedRevision: 11, PendingFiles: 5, PendingBytes: left, Summary: "receiving 5 paths"}
+	syncing := func(left int64) api.FolderStatus {
+		return api.FolderStatus{Name: "docs", State: api.StateSyncing, AppliedRevision: 11, PendingFiles: 5, PendingBytes: left, Summary: "receiving 5 paths"}
 	}
 	for name, c := range map[string]struct {
-		status func(n int, cancel func()) control.FolderStatus
+		status func(n int, cancel func()) api.FolderStatus
 		out    string
 		most   time.Duration
 	}{
-		"progressing": {func(n int, _ func()) control.FolderStatus {
+		"progressing": {func(n int, _ func()) api.FolderStatus {
 			if n > 120 {
-				return control.FolderStatus{Name: "docs", State: control.StateIdle, AppliedRevision: 13}
+				return api.FolderStatus{Name: "docs", State: api.StateIdle, AppliedRevision: 13}
 			}
 			return syncing(int64(1000 - n))
 		}, "the local files are up to date\n", 3 * time.Minute},
-		"stalled": {func(int, func()) control.FolderStatus { return syncing(1000) },
+		"stalled": {func(int, func()) api.FolderStatus { return syncing(1000) },
 			"the update has made no progress for a minute; syncing continues in the background (see `lockstep wait docs`)\n",
 			62 * time.Second},
-		"send-only": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", Mode: "send", AppliedRevision: 12, Skipped: 2}
+		"send-only": {func(int, func()) api.FolderStatus {
+			return api.FolderStatus{Name: "docs", Mode: "send", AppliedRevision: 12, Skipped: 2}
 		}, "the local files were not updated because this node is send-only (2 paths differ)\n", time.Second},
-		"paused": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", State: control.StatePaused, AppliedRevision: 11}
+		"paused": {func(int, func()) api.FolderStatus {
+			return api.FolderStatus{Name: "docs", State: api.StatePaused, AppliedRevision: 11}
 		}, "the folder is paused; the local files will be updated after `lockstep folder resume docs`\n", time.Second},
-		"halted": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", State: control.StateHalted, Error: "no disk"}
+		"halted": {func(int, func()) api.FolderStatus {
+			return api.FolderStatus{Name: "docs", State: api.StateHalted, Error: "no disk"}
 		}, "the local files cannot be updated while the folder is halted: no disk\n", time.Second},
-		"receive-only": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", Mode: "receive", AppliedRevision: 12, LocalOnly: make([]control.BlockedPath, 1)}
+		"receive-only": {func(int, func()) api.FolderStatus {
+			return api.FolderStatus{Name: "docs", Mode: "receive", AppliedRevision: 12, LocalOnly: make([]api.BlockedPath, 1)}
 		}, "the local files were updated, except those with local-only changes; see `lockstep status`\n", time.Second},
-		"held": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", AppliedRevision: 12, Held: make([]control.Held, 1)}
+		"held": {func(int, func()) api.FolderStatus {
+			return api.FolderStatus{Name: "docs", AppliedRevision: 12, Held: make([]api.Held, 1)}
 		}, "the local files were updated, except for held deletions; see `lockstep status`\n", time.Second},
-		"gone": {func(int, func()) control.FolderStatus { return control.FolderStatus{Name: "other"} },
+		"gone": {func(int, func()) api.FolderStatus { return api.FolderStatus{Name: "other"} },
 			"the local files are not updated yet; syncing continues in the background (see `lockstep wait docs`)\n", time.Second},
-		"interrupted": {func(n int, cancel func()) control.FolderStatus {
+		"interrupted": {func(n int, cancel func()) api.FolderStatus {
 			if n == 3 {
 				cancel()
 			}
@@ -59,15 +59,15 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 				w.Deps.Now = time.Now
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				w.fake.OnRollback = func(control.RollbackRequest, func(control.RollbackChange) error) (control.RollbackResult, error) {
-					return control.RollbackResult{Folder: "docs", Target: 3, Previous: 11, Revision: 12, Changes: 9}, nil
+				w.fake.OnRollback = func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
+					return api.RollbackResult{Folder: "docs", Target: 3, Previous: 11, Revision: 12, Changes: 9}, nil
 				}
 				n := 0
-				w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+				w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
 					if n++; n > 1 {
 						time.Sleep(time.Second)
 					}
-					return control.Status{Folders: []control.FolderStatus{c.status(n, cancel)}}, nil
+					return api.Status{Folders: []api.FolderStatus{c.status(n, cancel)}}, nil
 				}
 				start := time.Now()
 				if code := Main(ctx, w.Deps, []string{"rollback", "docs@3"}); code != 0 {
@@ -92,8 +92,8 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 func TestRollbackInterrupted(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnRollback = func(control.RollbackRequest, func(control.RollbackChange) error) (control.RollbackResult, error) {
-		return control.RollbackResult{}, context.Canceled
+	w.fake.OnRollback = func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
+		return api.RollbackResult{}, context.Canceled
 	}
 	w.run(t, 1, "rollback", "docs@3")
 	if got := w.err.String(); got != "lockstep: roll back docs: interrupted, but the rollback may already be committed; check `lockstep log`\n" {

@@ -11,7 +11,7 @@ import (
 )
 
 func newGCCommand(a *app) *cobra.Command {
-	var r control.GCRequest
+	var r api.GCRequest
 	cmd := &cobra.Command{
 		Use:   "gc",
 		Short: "Free disk space that history no longer needs",
@@ -34,7 +34,7 @@ only after every node has confirmed that it has no copy.`,
 }
 
 // confirmEnded asks whether to destroy the removed folders. It returns false if there are none.
-func confirmEnded(ctx context.Context, a *app, svc control.PurgeService) (bool, error) {
+func confirmEnded(ctx context.Context, a *app, svc api.PurgeService) (bool, error) {
 	removed, err := svc.RemovedFolders(ctx)
 	if err != nil || len(removed) == 0 {
 		return false, err
@@ -47,7 +47,7 @@ func confirmEnded(ctx context.Context, a *app, svc control.PurgeService) (bool, 
 	return true, a.confirmDestruction(ctx, "gc --ended", question)
 }
 
-func runGC(ctx context.Context, a *app, r control.GCRequest) error {
+func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if err != nil {
 		return err
 	}
-	s, err := svc.Space(ctx, control.SpaceRequest{Folder: o.folder})
+	s, err := svc.Space(ctx, api.SpaceRequest{Folder: o.folder})
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,9 @@ import (
 func TestGC(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.GCRequest
-	res := control.GCResult{Objects: 12, Freed: 3 << 30, Needed: 5 << 20}
-	w.fake.OnGC = func(r control.GCRequest) (control.GCResult, error) {
+	var req api.GCRequest
+	res := api.GCResult{Objects: 12, Freed: 3 << 30, Needed: 5 << 20}
+	w.fake.OnGC = func(r api.GCRequest) (api.GCResult, error) {
 		req = r
 		res.DryRun = r.DryRun
 		return res, nil
@@ -25,13 +25,13 @@ func TestGC(t *testing.T) {
 	if got, want := w.run(t, 0, "gc", "--dry-run"), "would free 3.0 GiB; 5.0 MiB is still in use\n1.0 MiB of unused data remains in pack files that are not yet worth rewriting\n"; got != want || !req.DryRun {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	var decoded control.GCResult
+	var decoded api.GCResult
 	if err := json.Unmarshal([]byte(w.run(t, 0, "gc", "--json")), &decoded); err != nil || decoded.Freed != res.Freed || decoded.Objects != res.Objects || decoded.Kept != res.Kept {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
 	res.Kept = 0
-	res.Retention = []control.RetentionResult{{Folder: "docs", Policy: "last=3", Dropped: 7}}
-	res.NotApplied, res.Notice = []control.NotApplied{{Folder: "work", Reason: "no quorum"}}, "the clock may be wrong"
+	res.Retention = []api.RetentionResult{{Folder: "docs", Policy: "last=3", Dropped: 7}}
+	res.NotApplied, res.Notice = []api.NotApplied{{Folder: "work", Reason: "no quorum"}}, "the clock may be wrong"
 	if got, want := w.run(t, 0, "gc"), "docs: pruned 7 revisions (retention=last=3)\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -42,8 +42,8 @@ func TestGC(t *testing.T) {
 	if got, want := w.run(t, 0, "gc", "--accept-loss"), "discarded docs:big@3 because its manifest is lost\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || !req.AcceptLoss {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	w.fake.OnGC = func(control.GCRequest) (control.GCResult, error) {
-		return control.GCResult{}, control.Errorf(control.CodeTimeout, "not caught up")
+	w.fake.OnGC = func(api.GCRequest) (api.GCResult, error) {
+		return api.GCResult{}, api.Errorf(api.CodeTimeout, "not caught up")
 	}
 	w.run(t, 4, "gc")
 	w.run(t, 2, "gc", "docs")
@@ -52,15 +52,15 @@ func TestGC(t *testing.T) {
 func TestStatusSpace(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	s := control.Space{Packs: 3 << 20, Folders: []control.FolderSpace{{Name: "docs", Working: 1 << 20, History: 9 << 20, DedupSaved: 6 << 20, Stored: 3 << 20, CompressionSaved: 1 << 20}}}
-	w.fake.OnSpace = func(r control.SpaceRequest) (control.Space, error) { return s, nil }
+	s := api.Space{Packs: 3 << 20, Folders: []api.FolderSpace{{Name: "docs", Working: 1 << 20, History: 9 << 20, DedupSaved: 6 << 20, Stored: 3 << 20, CompressionSaved: 1 << 20}}}
+	w.fake.OnSpace = func(r api.SpaceRequest) (api.Space, error) { return s, nil }
 	want := "FOLDER    FILES  OLDER VERSIONS  SAVED BY DEDUP  SAVED BY COMPRESSION   STORED\n" +
 		"docs    1.0 MiB         9.0 MiB         6.0 MiB               1.0 MiB  3.0 MiB\n" +
 		"total stored on this node: 3.0 MiB\n"
 	if got := w.run(t, 0, "status", "--space"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	var decoded control.Space
+	var decoded api.Space
 	if err := json.Unmarshal([]byte(w.run(t, 0, "status", "--space", "--json")), &decoded); err != nil || len(decoded.Folders) != 1 || decoded.Folders[0] != s.Folders[0] {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}

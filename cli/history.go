@@ -63,9 +63,9 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if err != nil {
 		return err
 	}
-	r := control.LogRequest{Limit: o.limit, Before: o.before, Linearizable: o.linearizable}
+	r := api.LogRequest{Limit: o.limit, Before: o.before, Linearizable: o.linearizable}
 	for _, m := range o.match {
-		r.Match = append(r.Match, control.RawPath(m))
+		r.Match = append(r.Match, api.RawPath(m))
 	}
 	if o.limit < 0 {
 		return badUsage("log: invalid -n %d: use a positive number, or 0 for all", o.limit)
@@ -86,13 +86,13 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	}
 	if a.json {
 		out := jsonArray{w: a.Out}
-		if _, err := svc.Log(ctx, r, func(e control.LogEntry) error { return out.add(logItem(e)) }); err != nil {
+		if _, err := svc.Log(ctx, r, func(e api.LogEntry) error { return out.add(logItem(e)) }); err != nil {
 			return err
 		}
 		return out.close()
 	}
 	var t *table
-	fresh, err := svc.Log(ctx, r, func(e control.LogEntry) error {
+	fresh, err := svc.Log(ctx, r, func(e api.LogEntry) error {
 		if t == nil {
 			t = logTable(e)
 		}
@@ -126,14 +126,14 @@ func (a *app) parseTimeFlag(flag, s string) (time.Time, error) {
 	return time.Time{}, badUsage("invalid --%s %q: use a time such as 2026-11-23T10:00 or \"yesterday 14:00\", or an age such as 2h or 3d", flag, s)
 }
 
-func logItem(e control.LogEntry) any {
+func logItem(e api.LogEntry) any {
 	if e.Version != nil {
 		return e.Version
 	}
 	return e.Commit
 }
 
-func logTable(e control.LogEntry) *table {
+func logTable(e api.LogEntry) *table {
 	if e.Version != nil {
 		t := newTable("REVISION", "TIME", "NODE", "ACTION", "KIND", "SIZE", "MODE", "PATH")
 		t.right = map[int]bool{0: true, 5: true}
@@ -144,7 +144,7 @@ func logTable(e control.LogEntry) *table {
 	return t
 }
 
-func logRow(e control.LogEntry) []string {
+func logRow(e api.LogEntry) []string {
 	if v := e.Version; v != nil {
 		path := printable(v.Path)
 		switch {
@@ -163,18 +163,18 @@ func logRow(e control.LogEntry) []string {
 		case "directory":
 			length = "-"
 		}
-		return []string{control.FormatRevision(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode, withSaved(path, v.Save)}
+		return []string{api.FormatRevision(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode, withSaved(path, v.Save)}
 	}
 	c := e.Commit
 	msg := printable(c.Message)
 	if c.Origin == "rollback" {
 		msg = fmt.Sprintf("to revision %d %s", c.Target, msg)
 	}
-	return []string{control.FormatRevision(c.Revision), formatTime(c.Time), c.Node, c.Origin, count(c.Changes), cmp.Or(short(c.Hash), "-"), withSaved(msg, c.Save)}
+	return []string{api.FormatRevision(c.Revision), formatTime(c.Time), c.Node, c.Origin, count(c.Changes), cmp.Or(short(c.Hash), "-"), withSaved(msg, c.Save)}
 }
 
 // withSaved adds the time of a save that was committed late to the last cell of a row.
-func withSaved(cell string, s control.Save) string {
+func withSaved(cell string, s api.Save) string {
 	if s.Saved.IsZero() {
 		return cell
 	}
@@ -185,7 +185,7 @@ func withSaved(cell string, s control.Save) string {
 }
 
 // prunedRow returns a placeholder row for the pruned revisions just before c.
-func prunedRow(c control.LogCommit) []string {
+func prunedRow(c api.LogCommit) []string {
 	which := revisionRange(c.Revision-c.DroppedBefore, c.Revision-1)
 	return []string{which, "-", "-", "pruned", "-", "-", "by the retention policy"}
 }
@@ -223,13 +223,13 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	if err != nil {
 		return err
 	}
-	r := control.CatRequest{Linearizable: linearizable}
+	r := api.CatRequest{Linearizable: linearizable}
 	if r.Target, r.Rev, err = a.targetRev(arg); err != nil {
 		return err
 	}
 	started := false
 	bar := a.progress("cat")
-	err = svc.Cat(ctx, r, func(info control.CatInfo) io.Writer {
+	err = svc.Cat(ctx, r, func(info api.CatInfo) io.Writer {
 		started = true
 		if !isRegularFile(a.Out) {
 			bar.stop()
@@ -247,7 +247,7 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 }
 
 func newRollbackCommand(a *app) *cobra.Command {
-	var r control.RollbackRequest
+	var r api.RollbackRequest
 	cmd := &cobra.Command{
 		Use:   "rollback PATH@REV",
 		Short: "Roll back a file, directory or folder on all nodes",
@@ -280,17 +280,17 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 // rollbackPreview collects the changes of a dry run, for JSON or as a table.
 type rollbackPreview struct {
 	a       *app
-	changes []control.RollbackChange
+	changes []api.RollbackChange
 	table   *table
 }
 
 func newRollbackPreview(a *app) *rollbackPreview {
 	t := newTable("ACTION", "KIND", "SIZE", "PATH")
 	t.right = map[int]bool{2: true}
-	return &rollbackPreview{a: a, changes: []control.RollbackChange{}, table: t}
+	return &rollbackPreview{a: a, changes: []api.RollbackChange{}, table: t}
 }
 
-func (p *rollbackPreview) add(c control.RollbackChange) error {
+func (p *rollbackPreview) add(c api.RollbackChange) error {
 	if p.a.json {
 		p.changes = append(p.changes, c)
 		return nil
@@ -302,7 +302,7 @@ func (p *rollbackPreview) add(c control.RollbackChange) error {
 	return p.table.addTo(p.a.line.above(p.a.Out), c.Action, c.Kind, sz, printable(c.Path))
 }
 
-func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
+func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -320,8 +320,8 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 			res.OnDisk = a.followRevision(ctx, svc, "rollback", res.Folder, res.Revision) == ""
 		}
 		doc := struct {
-			control.RollbackResult
-			List *[]control.RollbackChange `json:"list,omitempty"`
+			api.RollbackResult
+			List *[]api.RollbackChange `json:"list,omitempty"`
 		}{RollbackResult: res}
 		if res.DryRun {
 			doc.List = &preview.changes
@@ -332,11 +332,11 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	if res.Path != "" {
 		source += ":" + printable(res.Path)
 	}
-	n, target := plural(res.Changes, "path", "paths"), control.FormatRevision(res.Target)
+	n, target := plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
 	switch {
 	case res.Local:
 		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %s: %s changed on this node and queued to sync\nundo: lockstep rollback %s@%s\n",
-			source, target, n, source, control.FormatRevision(res.Previous))
+			source, target, n, source, api.FormatRevision(res.Previous))
 	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
 		_, err = fmt.Fprintf(a.Out, "%s already matches revision %s; nothing to do\n", source, target)
 	case res.DryRun:
@@ -356,7 +356,7 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 
 // explainInterruptedRollback replaces a cancellation error with a warning that the rollback may still take
 // effect. It returns other errors unchanged.
-func explainInterruptedRollback(err error, r control.RollbackRequest) error {
+func explainInterruptedRollback(err error, r api.RollbackRequest) error {
 	if r.DryRun || !errors.Is(err, context.Canceled) {
 		return err
 	}
@@ -364,7 +364,7 @@ func explainInterruptedRollback(err error, r control.RollbackRequest) error {
 }
 
 // reportLocalUpdate waits for a committed revision to be applied locally and prints the outcome.
-func (a *app) reportLocalUpdate(ctx context.Context, svc control.Service, label, folder string, rev uint64) error {
+func (a *app) reportLocalUpdate(ctx context.Context, svc api.Service, label, folder string, rev uint64) error {
 	outcome := a.followRevision(ctx, svc, label, folder, rev)
 	if outcome == "" {
 		outcome = "the local files are up to date"

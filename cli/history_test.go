@@ -13,10 +13,10 @@ import (
 func TestLogFlags(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.LogRequest
-	w.fake.OnLog = func(r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+	var req api.LogRequest
+	w.fake.OnLog = func(r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 		req = r
-		return control.Freshness{}, emit(control.LogEntry{Version: &control.LogVersion{Revision: 3, Action: "rename", Path: "old", To: "new"}})
+		return api.Freshness{}, emit(api.LogEntry{Version: &api.LogVersion{Revision: 3, Action: "rename", Path: "old", To: "new"}})
 	}
 	out := w.run(t, 0, "log", "docs", "--match", "*.go", "--match", "src/**", "--since", "2h", "--until", "yesterday at 9am", "-n", "5")
 	if len(req.Match) != 2 || req.Limit != 5 || !req.Since.Equal(commitTime.Add(-time.Hour)) || req.Until.Hour() != 9 {
@@ -32,11 +32,11 @@ func TestCatStreams(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var fail error
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
-		if r.Rev.Kind != control.RevHead || r.Rev.Back != 1 || r.Target.Local != "/w/a/b" {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+		if r.Rev.Kind != api.RevHead || r.Rev.Back != 1 || r.Target.Local != "/w/a/b" {
 			return errors.New("wrong request")
 		}
-		if _, err := io.WriteString(start(control.CatInfo{}), "bytes"); err != nil {
+		if _, err := io.WriteString(start(api.CatInfo{}), "bytes"); err != nil {
 			return err
 		}
 		return fail

@@ -16,16 +16,16 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	if err != nil {
 		return err
 	}
-	r := control.IgnoredRequest{Folder: o.folder}
+	r := api.IgnoredRequest{Folder: o.folder}
 	if a.json {
 		out := jsonArray{w: a.Out}
-		if err := svc.Ignored(ctx, r, func(i control.Ignored) error { return out.add(i) }); err != nil {
+		if err := svc.Ignored(ctx, r, func(i api.Ignored) error { return out.add(i) }); err != nil {
 			return err
 		}
 		return out.close()
 	}
 	var t *table
-	err = svc.Ignored(ctx, r, func(i control.Ignored) error {
+	err = svc.Ignored(ctx, r, func(i api.Ignored) error {
 		if t == nil {
 			t = newTable("IGNORED", "RULE")
 		}
@@ -47,16 +47,16 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 
 // ignoredRow formats a path and its rule as FILE:LINE:PATTERN. Directories get a trailing
 // slash.
-func ignoredRow(i control.Ignored) ([]string, error) {
-	path, err := control.DecodePath(i.Path, i.PathB64)
+func ignoredRow(i api.Ignored) ([]string, error) {
+	path, err := api.DecodePath(i.Path, i.PathB64)
 	if err != nil {
 		return nil, err
 	}
-	file, err := control.DecodePath(i.RuleFile, i.RuleFileB64)
+	file, err := api.DecodePath(i.RuleFile, i.RuleFileB64)
 	if err != nil {
 		return nil, err
 	}
-	pattern, err := control.DecodePath(i.RulePattern, i.RulePatternB64)
+	pattern, err := api.DecodePath(i.RulePattern, i.RulePatternB64)
 	if err != nil {
 		return nil, err
 	}

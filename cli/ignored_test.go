@@ -10,8 +10,8 @@ import (
 func TestStatusIgnored(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var items []control.Ignored
-	w.fake.OnIgnored = func(_ control.IgnoredRequest, emit func(control.Ignored) error) error {
+	var items []api.Ignored
+	w.fake.OnIgnored = func(_ api.IgnoredRequest, emit func(api.Ignored) error) error {
 		for _, i := range items {
 			if err := emit(i); err != nil {
 				return err
@@ -25,16 +25,16 @@ func TestStatusIgnored(t *testing.T) {
 	if got := w.run(t, 0, "status", "--ignored", "--json"); got != "[]\n" {
 		t.Errorf("got %q", got)
 	}
-	odd := control.Ignored{Folder: "docs", Kind: "file", RuleFile: "sub/.lockstepignore", RulePattern: "is larger than 1 MiB"}
-	odd.Path, odd.PathB64 = control.EncodePath("sub/\xff\n")
-	items = []control.Ignored{{Folder: "docs", Path: "modules", Kind: "directory", RuleFile: ".lockstepignore", RuleLine: 3, RulePattern: "modules/"}, odd}
+	odd := api.Ignored{Folder: "docs", Kind: "file", RuleFile: "sub/.lockstepignore", RulePattern: "is larger than 1 MiB"}
+	odd.Path, odd.PathB64 = api.EncodePath("sub/\xff\n")
+	items = []api.Ignored{{Folder: "docs", Path: "modules", Kind: "directory", RuleFile: ".lockstepignore", RuleLine: 3, RulePattern: "modules/"}, odd}
 	want := "IGNORED          RULE\n" +
 		"docs:modules/    .lockstepignore:3:modules/\n" +
 		"docs:sub/\\xff\\n  sub/.lockstepignore cannot be used: is larger than 1 MiB\n"
 	if got := w.run(t, 0, "status", "--ignored"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	var decoded []control.Ignored
+	var decoded []api.Ignored
 	if err := json.Unmarshal([]byte(w.run(t, 0, "status", "--ignored", "--json")), &decoded); err != nil || len(decoded) != 2 || decoded[0] != items[0] || decoded[1] != items[1] {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}

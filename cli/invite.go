@@ -17,7 +17,7 @@ const maxTTL = 7 * 24 * time.Hour
 const fullAccessNotice = "the new node gets full access to every folder, so keep the token private"
 
 func newInviteCommand(a *app) *cobra.Command {
-	var r control.InviteRequest
+	var r api.InviteRequest
 	var ttl string
 	cmd := &cobra.Command{
 		Use:   "invite",
@@ -44,7 +44,7 @@ With --role auto, the cluster decides whether the new node votes. See
 	return cmd
 }
 
-func runInvite(ctx context.Context, a *app, r control.InviteRequest) error {
+func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	switch r.Role {
 	case "auto", "voter", "learner":
 	default:

@@ -14,13 +14,13 @@ import (
 
 // runJoinExisting implements `lockstep join` for a home directory that has a node.
 func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOptions) error {
-	_, err := a.Service(home).Status(ctx, control.StatusRequest{})
+	_, err := a.Service(home).Status(ctx, api.StatusRequest{})
 	running := err == nil
-	res, err := a.joinExisting(ctx, home, running, control.JoinRequest{Token: token, Name: o.name})
+	res, err := a.joinExisting(ctx, home, running, api.JoinRequest{Token: token, Name: o.name})
 	if err != nil {
 		return err
 	}
-	if res.Outcome == control.JoinUnchanged {
+	if res.Outcome == api.JoinUnchanged {
 		return fmt.Errorf("join: %s already contains a node; to reconnect it, run `lockstep invite` on another member and use the new token", home)
 	}
 	a.warnIgnoredOptions(home, o, res)
@@ -31,8 +31,8 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 	}
 	if a.json {
 		return printJSON(a.Out, struct {
-			Home string             `json:"home"`
-			Join control.JoinResult `json:"join"`
+			Home string         `json:"home"`
+			Join api.JoinResult `json:"join"`
 		}{home, res})
 	}
 	next := "lockstep daemon"
@@ -44,7 +44,7 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 }
 
 // joinExisting applies a token to the node in home and tells the user what it did.
-func (a *app) joinExisting(ctx context.Context, home string, running bool, r control.JoinRequest) (res control.JoinResult, err error) {
+func (a *app) joinExisting(ctx context.Context, home string, running bool, r api.JoinRequest) (res api.JoinResult, err error) {
 	if r.Name != "" {
 		if err := id.CheckName(r.Name); err != nil {
 			return res, badUsage("join: %v", err)
@@ -55,11 +55,11 @@ func (a *app) joinExisting(ctx context.Context, home string, running bool, r con
 	}
 	res, err = a.sendJoin(ctx, home, running, r)
 	switch res.Outcome {
-	case control.JoinUnchanged:
+	case api.JoinUnchanged:
 		fmt.Fprintln(a.Err, "this node has already joined that cluster, so the token was not used")
-	case control.JoinReconnected:
+	case api.JoinReconnected:
 		fmt.Fprintln(a.Err, "this node is still a member of that cluster and will reconnect to it")
-	case control.JoinNewMember:
+	case api.JoinNewMember:
 		if len(res.Folders) > 0 {
 			fmt.Fprintf(a.Err, "this machine's folders will be merged into the cluster: %s\n", strings.Join(res.Folders, ", "))
 		}
@@ -69,7 +69,7 @@ func (a *app) joinExisting(ctx context.Context, home string, running bool, r con
 }
 
 // sendJoin passes r to the daemon, or handles it in this process if none is running.
-func (a *app) sendJoin(ctx context.Context, home string, running bool, r control.JoinRequest) (control.JoinResult, error) {
+func (a *app) sendJoin(ctx context.Context, home string, running bool, r api.JoinRequest) (api.JoinResult, error) {
 	defer a.progress("joining").stop()
 	if running {
 		return a.Service(home).Join(ctx, r)
@@ -78,9 +78,9 @@ func (a *app) sendJoin(ctx context.Context, home string, running bool, r control
 }
 
 // warnIgnoredOptions warns about the options that had no effect on an existing node.
-func (a *app) warnIgnoredOptions(home string, o nodeOptions, res control.JoinResult) {
+func (a *app) warnIgnoredOptions(home string, o nodeOptions, res api.JoinResult) {
 	ignored := "its name, --listen and --advertise"
-	if res.Outcome == control.JoinNewMember {
+	if res.Outcome == api.JoinNewMember {
 		o.name, ignored = "", "--listen and --advertise"
 	}
 	if o != (nodeOptions{}) {
@@ -94,10 +94,10 @@ const joinRestartTimeout = time.Minute
 
 // waitForJoin waits until the daemon runs the node described by res, if any, and has tried to add
 // each pending folder. That reads all their files, so it has no time limit.
-func (a *app) waitForJoin(ctx context.Context, home string, res control.JoinResult) error {
+func (a *app) waitForJoin(ctx context.Context, home string, res api.JoinResult) error {
 	defer a.syncProgress(ctx, a.Service(home), "adding folders", "")()
 	for deadline := a.Now().Add(joinRestartTimeout); ; {
-		st, err := a.Service(home).Status(ctx, control.StatusRequest{})
+		st, err := a.Service(home).Status(ctx, api.StatusRequest{})
 		switch {
 		case err == nil && (res.ID == "" || st.Node.ID == res.ID):
 			if done, err := a.reportPendingFolders(home); done || err != nil || st.Cluster.Halted {
@@ -106,7 +106,7 @@ func (a *app) waitForJoin(ctx context.Context, home string, res control.JoinResu
 		case res.ID == "":
 			return err
 		case a.Now().After(deadline):
-			return control.Errorf(control.CodeTimeout, "join: the node has not restarted yet").WithHint("see `lockstep status`")
+			return api.Errorf(api.CodeTimeout, "join: the node has not restarted yet").WithHint("see `lockstep status`")
 		}
 		if err := ctxutil.Sleep(ctx, upPollInterval); err != nil {
 			return err

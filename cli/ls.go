@@ -12,7 +12,7 @@ import (
 )
 
 func newLsCommand(a *app) *cobra.Command {
-	var r control.ListRequest
+	var r api.ListRequest
 	cmd := &cobra.Command{
 		Use:   "ls [PATH[@REV]]",
 		Short: "List the files at a revision, or deleted files",
@@ -68,7 +68,7 @@ func hasRevision(arg string) bool {
 	return strings.LastIndexByte(arg, '@') > strings.LastIndexAny(arg, `/\`)
 }
 
-func runLs(ctx context.Context, a *app, svc control.Service, r control.ListRequest) error {
+func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) error {
 	when, none := "COMMITTED", "no files found"
 	if r.Deleted {
 		when, none = "DELETED", "no deleted files found"
@@ -105,7 +105,7 @@ func runLs(ctx context.Context, a *app, svc control.Service, r control.ListReque
 	return t.print(a.Out)
 }
 
-func lsRow(e control.ListEntry) []string {
+func lsRow(e api.ListEntry) []string {
 	path, length := printable(e.Path), "-"
 	switch e.Kind {
 	case "directory":
@@ -119,9 +119,9 @@ func lsRow(e control.ListEntry) []string {
 		path += " (purged)"
 	}
 	if d := e.Deleted; d != nil {
-		return []string{control.FormatRevision(d.Revision), formatTime(d.Time), d.Node, length, path}
+		return []string{api.FormatRevision(d.Revision), formatTime(d.Time), d.Node, length, path}
 	}
-	return []string{control.FormatRevision(e.Revision), formatTime(e.Time), e.Node, length, path}
+	return []string{api.FormatRevision(e.Revision), formatTime(e.Time), e.Node, length, path}
 }
 
 // completeFromHistory completes a path that the shell may not find on disk. With deleted, it
@@ -131,8 +131,8 @@ func (a *app) completeFromHistory(toComplete string, deleted bool) ([]string, co
 	if name, _, ok := strings.Cut(toComplete, ":"); ok && dir == "" && isName(name) {
 		dir = name + ":"
 	}
-	words, directive := a.complete(toComplete, func(ctx context.Context, svc control.Service) (out []string, err error) {
-		r := control.ListRequest{Prefix: control.RawPath(toComplete[len(dir):]), Limit: maxCompletions}
+	words, directive := a.complete(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
+		r := api.ListRequest{Prefix: api.RawPath(toComplete[len(dir):]), Limit: maxCompletions}
 		if r.Target, err = a.target(dir + "."); err != nil {
 			return nil, err
 		}
@@ -163,7 +163,7 @@ func (a *app) completeFromHistory(toComplete string, deleted bool) ([]string, co
 }
 
 func newUndeleteCommand(a *app) *cobra.Command {
-	var r control.UndeleteRequest
+	var r api.UndeleteRequest
 	var since string
 	cmd := &cobra.Command{
 		Use:   "undelete PATH",
@@ -208,7 +208,7 @@ files return on this node and sync later. To see what can be recovered, run
 	return cmd
 }
 
-func runUndelete(ctx context.Context, a *app, r control.UndeleteRequest) error {
+func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -229,8 +229,8 @@ func runUndelete(ctx context.Context, a *app, r control.UndeleteRequest) error {
 			res.OnDisk = a.followRevision(ctx, svc, "undelete", res.Folder, res.Revision) == ""
 		}
 		return printJSON(a.Out, struct {
-			control.UndeleteResult
-			List []control.RollbackChange `json:"list"`
+			api.UndeleteResult
+			List []api.RollbackChange `json:"list"`
 		}{res, preview.changes})
 	}
 	source := res.Folder

@@ -50,9 +50,9 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if err := writeNodes(&sb, nodes, a.colour(a.Out)); err != nil {
 		return err
 	}
-	if control.QuorumAdvice(control.ClusterStatus{Nodes: nodes}) != nil {
+	if api.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil {
 		// The voters also appear offline to a removed node, and the notice tells the two apart.
-		st, err := svc.Status(ctx, control.StatusRequest{})
+		st, err := svc.Status(ctx, api.StatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func runNodeLs(ctx context.Context, a *app) error {
 }
 
 func newNodeRmCommand(a *app) *cobra.Command {
-	var r control.NodeRemoveRequest
+	var r api.NodeRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a node from the cluster",
@@ -90,7 +90,7 @@ cannot be completed, the command fails; run it again to continue, or use
 	return cmd
 }
 
-func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
+func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func runNodeTransfer(ctx context.Context, a *app, to string) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.NodeLead(ctx, control.NodeLeadRequest{To: to})
+	res, err := svc.NodeLead(ctx, api.NodeLeadRequest{To: to})
 	if err != nil {
 		return err
 	}

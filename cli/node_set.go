@@ -42,8 +42,8 @@ address=HOST:PORT[,HOST:PORT...]
 	}
 }
 
-func nodeSetRequest(name string, settings []string) (control.NodeSetRequest, error) {
-	r := control.NodeSetRequest{Name: name}
+func nodeSetRequest(name string, settings []string) (api.NodeSetRequest, error) {
+	r := api.NodeSetRequest{Name: name}
 	if strings.Contains(name, "=") {
 		return r, badUsage("the node's name is missing: use `lockstep node set NAME %s`", name)
 	}
@@ -83,12 +83,12 @@ func newNodeVoteCommand(a *app, name, vote, summary string) *cobra.Command {
 		Long:  fmt.Sprintf("%s.\nThis is the same as `lockstep node set NAME vote=%s`.", summary, vote),
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runNodeSet(cmd.Context(), a, control.NodeSetRequest{Name: args[0], Vote: vote})
+			return runNodeSet(cmd.Context(), a, api.NodeSetRequest{Name: args[0], Vote: vote})
 		},
 	}
 }
 
-func runNodeSet(ctx context.Context, a *app, r control.NodeSetRequest) error {
+func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func noteSoleVoter(w io.Writer, voters []string) {
 }
 
 // roleLabel returns a member's role, with its vote setting unless that is the default.
-func roleLabel(m control.ClusterMember) string {
+func roleLabel(m api.ClusterMember) string {
 	if m.Vote == "" || m.Vote == "auto" {
 		return m.Role
 	}

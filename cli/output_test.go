@@ -64,9 +64,9 @@ func TestWideCharacters(t *testing.T) {
 func TestStatusWraps(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Folders: []control.FolderStatus{{
-			Name: "docs", State: control.StateIdle, Path: "/d",
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+		return api.Status{Folders: []api.FolderStatus{{
+			Name: "docs", State: api.StateIdle, Path: "/d",
 			Summary: "in sync at revision 7 on 2 of 2 nodes; 12 deletions are held: `lockstep folder allow docs` or `revert docs`",
 		}}}, nil
 	}

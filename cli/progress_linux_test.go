@@ -146,19 +146,19 @@ func TestProgressOfCommands(t *testing.T) {
 				return ctx.Err()
 			}
 			w.serveTree("", []treeEntry{{"f", "file", "0644", strings.Repeat("x", 1<<20)}})
-			w.fake.OnCat = func(_ control.CatRequest, start func(control.CatInfo) io.Writer) error {
-				return half(start(control.CatInfo{Size: 1 << 20}))
+			w.fake.OnCat = func(_ api.CatRequest, start func(api.CatInfo) io.Writer) error {
+				return half(start(api.CatInfo{Size: 1 << 20}))
 			}
-			w.fake.OnBackup = func(start func(control.BackupInfo) io.Writer) (control.BackupResult, error) {
-				return control.BackupResult{}, half(start(control.BackupInfo{Bytes: 1 << 20}))
+			w.fake.OnBackup = func(start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
+				return api.BackupResult{}, half(start(api.BackupInfo{Bytes: 1 << 20}))
 			}
-			w.fake.OnVerify = func(_ control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
-				emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: "packs", Done: 1, Total: 2}})
-				return control.VerifyResult{}, half(io.Discard)
+			w.fake.OnVerify = func(_ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+				emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "packs", Done: 1, Total: 2}})
+				return api.VerifyResult{}, half(io.Discard)
 			}
-			w.fake.OnGC = func(control.GCRequest) (control.GCResult, error) { return control.GCResult{}, half(io.Discard) }
-			w.fake.OnRollback = func(control.RollbackRequest, func(control.RollbackChange) error) (control.RollbackResult, error) {
-				return control.RollbackResult{}, half(io.Discard)
+			w.fake.OnGC = func(api.GCRequest) (api.GCResult, error) { return api.GCResult{}, half(io.Discard) }
+			w.fake.OnRollback = func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
+				return api.RollbackResult{}, half(io.Discard)
 			}
 			Main(ctx, w.Deps, strings.Fields(command))
 			if got := s.remaining(); !regexp.MustCompile(`^lockstep: .*interrupted.*\n$`).MatchString(got) {

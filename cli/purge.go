@@ -13,7 +13,7 @@ import (
 )
 
 func newPurgeCommand(a *app) *cobra.Command {
-	var r control.PurgeRequest
+	var r api.PurgeRequest
 	var list bool
 	cmd := &cobra.Command{
 		Use:   "purge PATH",
@@ -62,7 +62,7 @@ func (a *app) confirmDestruction(ctx context.Context, action, question string) e
 	return a.confirm(ctx, question+" This cannot be undone.", errors.New(action+": nothing was changed"))
 }
 
-func runPurge(ctx context.Context, a *app, path string, r control.PurgeRequest) error {
+func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) error {
 	svc, target, err := a.serviceAndTarget(path)
 	if err != nil {
 		return err
@@ -91,9 +91,9 @@ func runPurge(ctx context.Context, a *app, path string, r control.PurgeRequest) 
 	return printPurge(a, a.Out, res)
 }
 
-func purgeName(p control.PurgePath) string { return p.Folder + ":" + printable(p.Path) }
+func purgeName(p api.PurgePath) string { return p.Folder + ":" + printable(p.Path) }
 
-func printPurge(a *app, w io.Writer, res control.PurgeResult) (err error) {
+func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 	name, versions := purgeName(res.PurgePath), plural(res.Versions, "version", "versions")
 	switch {
 	case res.Versions == 0 && !res.DryRun:
@@ -129,7 +129,7 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 	if err != nil {
 		return err
 	}
-	list, err := svc.Purges(ctx, control.PurgesRequest{Folder: folder})
+	list, err := svc.Purges(ctx, api.PurgesRequest{Folder: folder})
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.Recover(ctx, control.RecoverRequest{DryRun: o.dryRun})
+	res, err := svc.Recover(ctx, api.RecoverRequest{DryRun: o.dryRun})
 	if err != nil {
 		return err
 	}
@@ -76,17 +76,17 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 }
 
 // waitForRecovery waits until the node has restarted as a single-node cluster with a quorum.
-func waitForRecovery(ctx context.Context, svc control.Service) error {
+func waitForRecovery(ctx context.Context, svc api.Service) error {
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	for {
-		st, err := svc.Status(ctx, control.StatusRequest{})
+		st, err := svc.Status(ctx, api.StatusRequest{})
 		if err == nil && st.Cluster.HasQuorum && len(st.Cluster.Nodes) == 1 {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return control.Errorf(control.CodeTimeout, "recover: the node did not restart within %s", recoverTimeout).WithHint("see `lockstep status`")
+			return api.Errorf(api.CodeTimeout, "recover: the node did not restart within %s", recoverTimeout).WithHint("see `lockstep status`")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -32,7 +32,7 @@ encrypts everything before uploading it. Other nodes read through that node.`,
 }
 
 func newRemoteAddCommand(a *app) *cobra.Command {
-	var r control.RemoteAddRequest
+	var r api.RemoteAddRequest
 	var keyFile string
 	cmd := &cobra.Command{
 		Use:   "add NAME s3://BUCKET/PREFIX",
@@ -62,20 +62,20 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 }
 
 // readAWSEnvironment sets the credentials in r, and the settings that no flag has given.
-func (a *app) readAWSEnvironment(r *control.RemoteAddRequest) {
+func (a *app) readAWSEnvironment(r *api.RemoteAddRequest) {
 	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
 	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
 	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
 }
 
-func runRemoteAdd(ctx context.Context, a *app, r control.RemoteAddRequest, keyFile string) error {
+func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile string) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
 	// A daemon that runs as a service does not see the user's environment.
 	a.readAWSEnvironment(&r)
-	add := func(withKey bool) (res control.RemoteAddResult, err error) {
+	add := func(withKey bool) (res api.RemoteAddResult, err error) {
 		if withKey {
 			if r.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
 				return res, err
@@ -85,7 +85,7 @@ func runRemoteAdd(ctx context.Context, a *app, r control.RemoteAddRequest, keyFi
 		return svc.RemoteAdd(ctx, r)
 	}
 	res, err := add(keyFile != "" || a.Getenv("LOCKSTEP_RECOVERY_KEY") != "")
-	if e, ok := errors.AsType[*control.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.shouldAsk() {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.shouldAsk() {
 		a.notice(e.Message)
 		res, err = add(true)
 	}
@@ -120,7 +120,7 @@ password manager. Without it, nobody can recover anything from the bucket.
 }
 
 func newRemoteRmCommand(a *app) *cobra.Command {
-	var r control.RemoteRemoveRequest
+	var r api.RemoteRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Stop using a bucket, without deleting its objects",
@@ -161,7 +161,7 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	st, err := svc.Status(ctx, control.StatusRequest{})
+	st, err := svc.Status(ctx, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -179,11 +179,11 @@ func runRemoteLs(ctx context.Context, a *app) error {
 }
 
 // writeRemotes prints a table of remotes, followed by their problems.
-func writeRemotes(w *strings.Builder, remotes []control.Remote) error {
+func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 	t := newTable("REMOTE", "WRITER", "STATE", "STORED", "LAST SAVED", "URL")
 	for _, r := range remotes {
 		state, stored, saved := string(r.State), "-", "-"
-		if r.State == control.RemoteBehind && r.Behind > 0 {
+		if r.State == api.RemoteBehind && r.Behind > 0 {
 			state = plural(r.Behind, "revision behind", "revisions behind")
 		}
 		if r.Bytes > 0 {

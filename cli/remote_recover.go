@@ -89,10 +89,10 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 	}
 	switch {
 	case res.Incomplete > 0:
-		return control.Errorf(control.CodeProblems, "remote recover: the bucket is missing %s", plural(res.Incomplete, "version", "versions")).
+		return api.Errorf(api.CodeProblems, "remote recover: the bucket is missing %s", plural(res.Incomplete, "version", "versions")).
 			WithHint("everything else was recovered; if a file's newest version is lost, go back to an older one with `lockstep rollback`")
 	case len(res.Corruption) > 0:
-		return control.Errorf(control.CodeProblems, "remote recover: the bucket has corrupt objects").
+		return api.Errorf(api.CodeProblems, "remote recover: the bucket has corrupt objects").
 			WithHint("everything up to %s was recovered", formatTime(res.Created))
 	}
 	return nil
@@ -105,7 +105,7 @@ func (a *app) writeRecoveredFiles(ctx context.Context, res node.RestoreResult) e
 		svc := a.Service(res.Home)
 		defer a.syncProgress(ctx, svc, "writing files", "")()
 		for _, f := range res.Folders { // a blocked folder must not cut the others short
-			_, err := svc.Wait(ctx, control.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
+			_, err := svc.Wait(ctx, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
 			first = cmp.Or(first, err)
 		}
 		return first

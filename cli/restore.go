@@ -13,7 +13,7 @@ import (
 )
 
 func newRestoreCommand(a *app) *cobra.Command {
-	var r control.TreeRequest
+	var r api.TreeRequest
 	var o restore.Options
 	cmd := &cobra.Command{
 		Use:   "restore PATH@REV --to DEST",
@@ -52,7 +52,7 @@ to an earlier state, use "lockstep rollback".`,
 	return cmd
 }
 
-func runRestore(ctx context.Context, a *app, r control.TreeRequest, o restore.Options) (err error) {
+func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Options) (err error) {
 	if o.Home, err = a.home(); err != nil {
 		return err
 	}
@@ -99,9 +99,9 @@ func runRestore(ctx context.Context, a *app, r control.TreeRequest, o restore.Op
 	}
 	paths := res.Problems
 	if more := res.Failed - uint64(len(paths)); more > 0 {
-		paths = append(paths, control.BlockedPath{Path: "…", Reason: count(more) + " more"})
+		paths = append(paths, api.BlockedPath{Path: "…", Reason: count(more) + " more"})
 	}
-	return control.Errorf(control.CodeFailed, "restore to %s: %s could not be written",
+	return api.Errorf(api.CodeFailed, "restore to %s: %s could not be written",
 		printable(res.To), plural(res.Failed, "path", "paths")).WithPaths(paths)
 }
 
@@ -128,7 +128,7 @@ func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
 	if r.Same > 0 {
 		counts = append(counts, count(r.Same)+" already up to date")
 	}
-	_, err := fmt.Fprintf(w, format, source, control.FormatRevision(r.Revision), printable(r.To), strings.Join(counts, ", "))
+	_, err := fmt.Fprintf(w, format, source, api.FormatRevision(r.Revision), printable(r.To), strings.Join(counts, ", "))
 	return err
 }
 

@@ -37,8 +37,8 @@ var treeTime = time.Date(2020, 2, 3, 4, 5, 6, 789, time.UTC)
 
 // serveTree makes the fake daemon serve list as the contents of docs:path@7.
 func (w *fixture) serveTree(path string, list []treeEntry) {
-	w.fake.OnTree = func(r control.TreeRequest, emit func(control.TreeItem) error) error {
-		info := control.TreeInfo{Folder: "docs", Path: path, Revision: 7, Kind: "directory"}
+	w.fake.OnTree = func(r api.TreeRequest, emit func(api.TreeItem) error) error {
+		info := api.TreeInfo{Folder: "docs", Path: path, Revision: 7, Kind: "directory"}
 		for _, x := range list {
 			if x.path == path {
 				info.Kind = x.kind
@@ -51,11 +51,11 @@ func (w *fixture) serveTree(path string, list []treeEntry) {
 		if r.Lease {
 			info.Lease = "held"
 		}
-		if err := emit(control.TreeItem{Info: &info}); err != nil {
+		if err := emit(api.TreeItem{Info: &info}); err != nil {
 			return err
 		}
 		for _, x := range list {
-			st := control.PathState{Kind: x.kind, Mode: x.mode, Revision: 7}
+			st := api.PathState{Kind: x.kind, Mode: x.mode, Revision: 7}
 			switch x.kind {
 			case "file":
 				sum := blake3.Sum256([]byte(x.data))
@@ -63,14 +63,14 @@ func (w *fixture) serveTree(path string, list []treeEntry) {
 			case "symlink":
 				st.Target = x.data
 			}
-			it := control.TreeItem{State: &st}
-			it.Path, it.PathB64 = control.EncodePath(x.path)
+			it := api.TreeItem{State: &st}
+			it.Path, it.PathB64 = api.EncodePath(x.path)
 			if err := emit(it); err != nil {
 				return err
 			}
 		}
 		if r.Lease {
-			return emit(control.TreeItem{End: true})
+			return emit(api.TreeItem{End: true})
 		}
 		return nil
 	}
@@ -328,7 +328,7 @@ func TestRestoreStaysBelowDest(t *testing.T) {
 	// A parent directory is replaced by a symlink while a file is being fetched.
 	w.serveTree("", []treeEntry{{"e", "directory", "0755", ""}, {"e/x", "file", "0644", "x"}})
 	cat := w.fake.OnCat
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if err := errors.Join(os.Remove(to+"/e"), os.Symlink(outside, to+"/e")); err != nil {
 			t.Error(err)
 		}
@@ -360,13 +360,13 @@ func TestRestoreSkipsBadContent(t *testing.T) {
 	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "aaaa"}, {"b", "file", "0644", "bbbb"}, {"c", "file", "0644", "cccc"}})
 	cat := w.fake.OnCat
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		switch r.Target.Rel {
 		case "a":
-			_, _ = io.WriteString(start(control.CatInfo{}), "aa")
+			_, _ = io.WriteString(start(api.CatInfo{}), "aa")
 			return errors.New("chunk 12 is unavailable")
 		case "b":
-			_, err := io.WriteString(start(control.CatInfo{}), "BBBB")
+			_, err := io.WriteString(start(api.CatInfo{}), "BBBB")
 			return err
 		}
 		return cat(r, start)
@@ -393,7 +393,7 @@ func TestRestoreInterrupted(t *testing.T) {
 	cat := w.fake.OnCat
 	ctx, cancel := context.WithCancel(t.Context())
 	var n atomic.Int64
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if n.Add(1) == maxBatchFiles+maxBatchFiles/2 {
 			cancel()
 		}
@@ -435,7 +435,7 @@ func TestRestoreKeepsConcurrentlyCreatedFile(t *testing.T) {
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}})
 	to := tempDest(t)
 	cat := w.fake.OnCat
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		writeFile(t, filepath.Join(to, "a"), "created concurrently")
 		return cat(r, start)
 	}
@@ -456,7 +456,7 @@ func TestConcurrentRestores(t *testing.T) {
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}})
 	to := tempDest(t)
 	cat := w.fake.OnCat
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		writeFile(t, filepath.Join(to, "a"), "version")
 		return cat(r, start)
 	}
@@ -474,12 +474,12 @@ func TestRestorePinsRevision(t *testing.T) {
 	w.serveTree("d", sampleTree)
 	tree, cat := w.fake.OnTree, w.fake.OnCat
 	var held atomic.Bool
-	w.fake.OnTree = func(r control.TreeRequest, emit func(control.TreeItem) error) error {
+	w.fake.OnTree = func(r api.TreeRequest, emit func(api.TreeItem) error) error {
 		held.Store(r.Lease)
 		defer held.Store(false)
 		return tree(r, emit)
 	}
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if r.Lease != "held" || !held.Load() {
 			return errors.New("dropped")
 		}
@@ -633,7 +633,7 @@ func TestRestorePreservesConcurrentSave(t *testing.T) {
 	}
 	writeFile(t, filepath.Join(to, ".lockstep/id"), "")
 	cat := w.fake.OnCat
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		p := filepath.Join(to, string(r.Target.Rel))
 		switch r.Target.Rel {
 		case "a":

@@ -13,7 +13,7 @@ import (
 )
 
 func newFolderRetentionCommand(a *app) *cobra.Command {
-	var r control.RetentionRequest
+	var r api.RetentionRequest
 	var dryRun, list bool
 	cmd := &cobra.Command{
 		Use:   "retention NAME",
@@ -49,18 +49,18 @@ with open conflicts are always retained.`,
 
 // retentionJSON is what `folder retention --json` prints.
 type retentionJSON struct {
-	control.RetentionResult
-	Revisions []control.RevisionDecision `json:"revisions"`
+	api.RetentionResult
+	Revisions []api.RevisionDecision `json:"revisions"`
 }
 
-func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error {
+func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
-	doc := retentionJSON{Revisions: []control.RevisionDecision{}}
+	doc := retentionJSON{Revisions: []api.RevisionDecision{}}
 	list := retentionList{w: a.Out, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
-	doc.RetentionResult, err = svc.Retention(ctx, r, func(x control.RevisionDecision) error {
+	doc.RetentionResult, err = svc.Retention(ctx, r, func(x api.RevisionDecision) error {
 		if !a.json {
 			return list.add(x)
 		}
@@ -102,10 +102,10 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 type retentionList struct {
 	w           io.Writer
 	t           *table
-	first, last control.RevisionDecision // range of the pending row
+	first, last api.RevisionDecision // range of the pending row
 }
 
-func (l *retentionList) add(x control.RevisionDecision) error {
+func (l *retentionList) add(x api.RevisionDecision) error {
 	if x.Revision+1 == l.first.Revision && slices.Equal(x.KeptBy, l.first.KeptBy) {
 		l.first = x
 		return nil

@@ -208,7 +208,7 @@ func (a *app) watchdog(ctx context.Context, home string, log *slog.Logger) {
 	for {
 		// Probe three times per period, so that one slow response does not cause a restart.
 		probeCtx, cancel := context.WithTimeout(ctx, timeout/3)
-		_, err := svc.Status(probeCtx, control.StatusRequest{})
+		_, err := svc.Status(probeCtx, api.StatusRequest{})
 		cancel()
 		if err == nil {
 			err = notifySystemd(socket, "WATCHDOG=1")

@@ -282,7 +282,7 @@ func (a *app) startService(ctx context.Context, svc service.Service, home string
 	_ = svc.Stop() // launchd reports an error if it was not started
 	if _, err := stopDaemon(ctx, home); err == nil {
 		a.notice("stopped the running daemon so that the service can take over")
-	} else if control.CodeOf(err) != control.CodeNotRunning {
+	} else if api.CodeOf(err) != api.CodeNotRunning {
 		return err
 	}
 	if err := svc.Start(); err != nil {
@@ -359,7 +359,7 @@ func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
 	if err := a.printService(s, state, responds); err != nil || state == serviceRunning {
 		return err
 	}
-	return control.Errorf(control.CodeNotRunning, "the service is not running").WithHint("start it with `lockstep service install`")
+	return api.Errorf(api.CodeNotRunning, "the service is not running").WithHint("start it with `lockstep service install`")
 }
 
 func (a *app) printService(s *nodeService, state serviceState, daemonRunning bool) error {

@@ -103,9 +103,9 @@ func TestWatchdog(t *testing.T) {
 	}
 	probed := make(chan struct{})
 	answer := make(chan error)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
 		probed <- struct{}{}
-		return control.Status{}, <-answer
+		return api.Status{}, <-answer
 	}
 	w.Node.Run = func(ctx context.Context, o node.RunOptions) error {
 		o.Ready("192.0.2.1:1")

@@ -15,7 +15,7 @@ import (
 )
 
 func newShowCommand(a *app) *cobra.Command {
-	var r control.ShowRequest
+	var r api.ShowRequest
 	cmd := &cobra.Command{
 		Use:   "show FOLDER@REV",
 		Short: "Show the details of one commit",
@@ -38,7 +38,7 @@ list only the changes under that path.`,
 	return cmd
 }
 
-func runShow(ctx context.Context, a *app, r control.ShowRequest) error {
+func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func runShow(ctx context.Context, a *app, r control.ShowRequest) error {
 	}
 	t := newChangeTable()
 	var total uint64
-	err = svc.Show(ctx, r, func(it control.ShowItem) error {
+	err = svc.Show(ctx, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			total = it.Commit.Changes
 			a.notice(it.Commit.Notice)
@@ -76,8 +76,8 @@ func runShow(ctx context.Context, a *app, r control.ShowRequest) error {
 	return err
 }
 
-func printCommit(a *app, c *control.ShowCommit) error {
-	name := c.Folder + "@" + control.FormatRevision(c.Revision)
+func printCommit(a *app, c *api.ShowCommit) error {
+	name := c.Folder + "@" + api.FormatRevision(c.Revision)
 	for _, t := range c.Tags {
 		name += ", " + c.Folder + "@" + t
 	}
@@ -93,9 +93,9 @@ func printCommit(a *app, c *control.ShowCommit) error {
 	return err
 }
 
-func showJSON(ctx context.Context, a *app, svc control.Service, r control.ShowRequest) error {
+func showJSON(ctx context.Context, a *app, svc api.Service, r api.ShowRequest) error {
 	var doc *jsonDoc
-	err := svc.Show(ctx, r, func(it control.ShowItem) (err error) {
+	err := svc.Show(ctx, r, func(it api.ShowItem) (err error) {
 		if it.Commit != nil {
 			doc, err = newJSONDoc(a.Out, it.Commit)
 			return err
@@ -127,7 +127,7 @@ func newChangeTable() *changeTable {
 	return &changeTable{t: t, counts: map[string]uint64{}}
 }
 
-func (c *changeTable) add(w io.Writer, x control.PathChange) error {
+func (c *changeTable) add(w io.Writer, x api.PathChange) error {
 	if x.Carried {
 		c.carried++
 		return nil
@@ -153,7 +153,7 @@ func summary(counts map[string]uint64, carried uint64) string {
 	return s
 }
 
-func changeKind(x control.PathChange) string {
+func changeKind(x api.PathChange) string {
 	switch {
 	case x.New == nil && x.Old == nil:
 		return ""
@@ -166,8 +166,8 @@ func changeKind(x control.PathChange) string {
 }
 
 // changeSize formats the SIZE column: the size, the change in size, or the changed attribute.
-func changeSize(x control.PathChange) string {
-	file := func(s *control.PathState) bool { return s != nil && s.Kind == "file" }
+func changeSize(x api.PathChange) string {
+	file := func(s *api.PathState) bool { return s != nil && s.Kind == "file" }
 	switch {
 	case x.Action == "attributes" && x.Old != nil && x.New != nil && x.Old.Mode != x.New.Mode:
 		return x.Old.Mode + " -> " + x.New.Mode
@@ -187,7 +187,7 @@ func changeSize(x control.PathChange) string {
 	return ""
 }
 
-func changePath(x control.PathChange) string {
+func changePath(x api.PathChange) string {
 	s := printable(x.Path)
 	switch {
 	case x.From == "":

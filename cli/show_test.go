@@ -13,33 +13,33 @@ import (
 
 var commitTime = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
-func fileState(size int64, mode string, rev uint64) *control.PathState {
-	return &control.PathState{Kind: "file", Size: size, Mode: mode, MTime: &commitTime, Content: fmt.Sprint("c", size), Revision: rev}
+func fileState(size int64, mode string, rev uint64) *api.PathState {
+	return &api.PathState{Kind: "file", Size: size, Mode: mode, MTime: &commitTime, Content: fmt.Sprint("c", size), Revision: rev}
 }
 
-func dirState() *control.PathState {
-	return &control.PathState{Kind: "directory", Mode: "0755", Revision: 1}
+func dirState() *api.PathState {
+	return &api.PathState{Kind: "directory", Mode: "0755", Revision: 1}
 }
 
 func TestShow(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnShow = func(r control.ShowRequest, emit func(control.ShowItem) error) error {
+	w.fake.OnShow = func(r api.ShowRequest, emit func(api.ShowItem) error) error {
 		if r.Target.Folder != "docs" || r.Rev.Number != 12 {
 			return errors.New("wrong request")
 		}
-		c := control.ShowCommit{Folder: "docs", Tags: []string{"v1"}, LogCommit: control.LogCommit{
+		c := api.ShowCommit{Folder: "docs", Tags: []string{"v1"}, LogCommit: api.LogCommit{
 			Revision: 12, Time: commitTime, Node: "laptop", Origin: "rollback", Target: 7, Message: "undo\x1b", Changes: 5, Hash: "abcd",
 		}}
-		err := emit(control.ShowItem{Commit: &c})
-		for _, x := range []control.PathChange{
+		err := emit(api.ShowItem{Commit: &c})
+		for _, x := range []api.PathChange{
 			{Action: "create", Path: "a\nb", New: fileState(2048, "0644", 12)},
 			{Action: "rename", Path: "new", From: "old", Old: dirState(), New: dirState()},
 			{Action: "rename", Path: "new/x", From: "old/x", Carried: true, Old: fileState(1, "0644", 3), New: fileState(1, "0644", 12)},
 			{Action: "attributes", Path: "run.sh", Old: fileState(1, "0644", 3), New: fileState(1, "0755", 12)},
 			{Action: "delete", Path: "z", Old: fileState(9, "0644", 3)},
 		} {
-			err = errors.Join(err, emit(control.ShowItem{Change: &x}))
+			err = errors.Join(err, emit(api.ShowItem{Change: &x}))
 		}
 		return err
 	}
@@ -63,7 +63,7 @@ func TestShow(t *testing.T) {
 		Folder   string
 		Revision uint64
 		Tags     []string
-		List     []control.PathChange
+		List     []api.PathChange
 	}
 	if err := json.Unmarshal([]byte(w.run(t, 0, "show", "docs@12", "--json")), &doc); err != nil || doc.Folder != "docs" || doc.Revision != 12 || len(doc.List) != 5 || !doc.List[2].Carried {
 		t.Errorf("%+v, %v", doc, err)

@@ -78,7 +78,7 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch {
 		show = a.statusWatcher()
 	}
-	for r := (control.StatusRequest{Linearizable: o.linearizable}); ; {
+	for r := (api.StatusRequest{Linearizable: o.linearizable}); ; {
 		st, err := svc.Status(ctx, r)
 		if o.watch && ctx.Err() != nil {
 			return nil
@@ -89,7 +89,7 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		if st, err = o.filter(st); err != nil {
 			return err
 		}
-		st.Problems = control.Problems(st, a.Now()) // of the selected folders only
+		st.Problems = api.Problems(st, a.Now()) // of the selected folders only
 		if err := show(st); err != nil {
 			return err
 		}
@@ -109,13 +109,13 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 }
 
 // filter restricts st to the folder named on the command line, if any.
-func (o statusOptions) filter(st control.Status) (control.Status, error) {
+func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	if o.folder == "" {
 		return st, nil
 	}
-	i := slices.IndexFunc(st.Folders, func(f control.FolderStatus) bool { return f.Name == o.folder })
+	i := slices.IndexFunc(st.Folders, func(f api.FolderStatus) bool { return f.Name == o.folder })
 	if i < 0 {
-		return st, control.Errorf(control.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
+		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Folders, st.Elsewhere = st.Folders[i:i+1], nil
 	return st, nil
@@ -123,12 +123,12 @@ func (o statusOptions) filter(st control.Status) (control.Status, error) {
 
 // statusWatcher returns a function that displays successive states. On a terminal it redraws
 // the screen. Otherwise it prints a line for each change.
-func (a *app) statusWatcher() func(control.Status) error {
+func (a *app) statusWatcher() func(api.Status) error {
 	if a.json {
 		return a.showStatus
 	}
 	if a.colour(a.Out) {
-		return func(st control.Status) error {
+		return func(st api.Status) error {
 			var sb strings.Builder
 			sb.WriteString("\x1b[H\x1b[2J") // move the cursor home and clear the screen
 			if err := writeStatus(&sb, st, true); err != nil {
@@ -139,7 +139,7 @@ func (a *app) statusWatcher() func(control.Status) error {
 		}
 	}
 	last := make(map[string]string)
-	return func(st control.Status) error {
+	return func(st api.Status) error {
 		next := make(map[string]string)
 		printChange := func(name, key, line string) error {
 			if next[name] = key; last[name] == key {
@@ -148,12 +148,12 @@ func (a *app) statusWatcher() func(control.Status) error {
 			_, err := fmt.Fprintf(a.Out, "%s  %s  %s\n", formatTime(a.Now()), name, line)
 			return err
 		}
-		tolerance := render.Message(control.Tolerance(st.Cluster))
+		tolerance := render.Message(api.Tolerance(st.Cluster))
 		if err := printChange("cluster", tolerance, tolerance); err != nil {
 			return err
 		}
 		for _, f := range st.Folders {
-			if err := printChange(f.Name+":", render.Text(control.StableSummary(f, st.Cluster)...), printable(f.Summary)); err != nil {
+			if err := printChange(f.Name+":", render.Text(api.StableSummary(f, st.Cluster)...), printable(f.Summary)); err != nil {
 				return err
 			}
 		}
@@ -167,7 +167,7 @@ func (a *app) statusWatcher() func(control.Status) error {
 	}
 }
 
-func (a *app) showStatus(st control.Status) error {
+func (a *app) showStatus(st api.Status) error {
 	if a.json {
 		return printJSON(a.Out, st)
 	}
@@ -179,7 +179,7 @@ func (a *app) showStatus(st control.Status) error {
 	return err
 }
 
-func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
+func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	fmt.Fprintf(w, "node     %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
 		seconds(st.Node.UptimeS), st.Node.Version)
 	if st.Node.Notice != "" {
@@ -189,7 +189,7 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 	if leader == "" {
 		leader = "none"
 	}
-	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, render.Message(control.Tolerance(st.Cluster)))
+	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, render.Message(api.Tolerance(st.Cluster)))
 	if st.Cluster.Notice != "" {
 		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}
@@ -238,7 +238,7 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 }
 
 // writeFolderDetails lists a folder's blocked, held and local-only changes.
-func writeFolderDetails(w *strings.Builder, f control.FolderStatus) {
+func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 	if len(f.Blocked) > 0 {
 		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", f.Name)
 		printPaths(w, f.Blocked)
@@ -265,7 +265,7 @@ func writeFolderDetails(w *strings.Builder, f control.FolderStatus) {
 }
 
 // writePeerDetails lists what other nodes cannot sync.
-func writePeerDetails(w *strings.Builder, f control.FolderStatus) {
+func writePeerDetails(w *strings.Builder, f api.FolderStatus) {
 	for _, n := range f.Nodes {
 		if n.Self || !n.Active() {
 			continue
@@ -296,7 +296,7 @@ func wrapPhrase(w *strings.Builder, head string, indent int, text string) {
 	w.WriteString(strings.ReplaceAll(sb.String(), space, " "))
 }
 
-func writeFreshness(w io.Writer, indent string, f control.Freshness) {
+func writeFreshness(w io.Writer, indent string, f api.Freshness) {
 	switch {
 	case f.Linearizable:
 	case f.LeaderContactS < 0:
@@ -307,13 +307,13 @@ func writeFreshness(w io.Writer, indent string, f control.Freshness) {
 }
 
 // writeNodes writes the table of members, followed by the last error of each unreachable one.
-func writeNodes(w *strings.Builder, nodes []control.ClusterMember, colour bool) error {
+func writeNodes(w *strings.Builder, nodes []api.ClusterMember, colour bool) error {
 	if err := nodeTable(nodes, colour).print(w); err != nil {
 		return err
 	}
 	separator := "\n"
 	for _, n := range nodes {
-		if n.Connection == nil || n.Connection.Route != control.RouteUnreachable {
+		if n.Connection == nil || n.Connection.Route != api.RouteUnreachable {
 			continue
 		}
 		text := fmt.Sprintf("%q is unreachable: %s", n.Name, n.Connection.Error)
@@ -327,12 +327,12 @@ func writeNodes(w *strings.Builder, nodes []control.ClusterMember, colour bool) 
 }
 
 // connectionLabel describes a connection in a table cell. c is nil for this node.
-func connectionLabel(c *control.Connection) string {
+func connectionLabel(c *api.Connection) string {
 	if c == nil {
 		return "-"
 	}
 	label := string(c.Route)
-	if c.Route == control.RouteRelayed {
+	if c.Route == api.RouteRelayed {
 		label = "relayed via " + c.Via
 	}
 	if c.RTTS > 0 {
@@ -341,7 +341,7 @@ func connectionLabel(c *control.Connection) string {
 	return label
 }
 
-func nodeTable(nodes []control.ClusterMember, colour bool) *table {
+func nodeTable(nodes []api.ClusterMember, colour bool) *table {
 	t := newTable("NODE", "ROLE", "ONLINE", "ADDRESS", "ID", "CONNECTION")
 	if colour {
 		t.paint = func(col int, s string) string {
@@ -365,9 +365,9 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 }
 
 // paintSummary colors a folder's summary by severity.
-func paintSummary(f control.FolderStatus, phrase string) string {
+func paintSummary(f api.FolderStatus, phrase string) string {
 	switch {
-	case f.State == control.StateHalted, f.State == control.StateOffline, len(f.Held) > 0:
+	case f.State == api.StateHalted, f.State == api.StateOffline, len(f.Held) > 0:
 		return red + phrase + resetColour
 	case !f.InSync, len(f.Blocked) > 0, f.ConflictsOpen > 0:
 		return yellow + phrase + resetColour
@@ -379,7 +379,7 @@ func paintSummary(f control.FolderStatus, phrase string) string {
 func short(id string) string { return id[:min(8, len(id))] }
 
 // checkStatus returns a CodeProblems error if anything in st needs attention.
-func checkStatus(st control.Status) error {
+func checkStatus(st api.Status) error {
 	if len(st.Problems) == 0 {
 		return nil
 	}
@@ -387,6 +387,6 @@ func checkStatus(st control.Status) error {
 	for _, p := range st.Problems {
 		messages = append(messages, render.Message(p))
 	}
-	return control.Errorf(control.CodeProblems, "node %q needs attention: %s", st.Node.Name, strings.Join(messages, "; ")).
+	return api.Errorf(api.CodeProblems, "node %q needs attention: %s", st.Node.Name, strings.Join(messages, "; ")).
 		WithHint("see `lockstep status`")
 }

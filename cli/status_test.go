@@ -17,12 +17,12 @@ func TestStatusWatch(t *testing.T) {
 		w := newFixture(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		n := 0
-		w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+		w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
 			if n++; n == 3 {
 				cancel()
 			}
-			return control.Status{Folders: []control.FolderStatus{
-				{Name: "docs", State: []control.FolderState{"scanning", "idle", "idle"}[n-1], Summary: []string{"scanning", "in sync", "in sync, older"}[n-1]},
+			return api.Status{Folders: []api.FolderStatus{
+				{Name: "docs", State: []api.FolderState{"scanning", "idle", "idle"}[n-1], Summary: []string{"scanning", "in sync", "in sync, older"}[n-1]},
 				{Name: "pics", State: "idle", Summary: "in sync"},
 			}}, nil
 		}
@@ -42,11 +42,11 @@ func TestStatusWatch(t *testing.T) {
 func TestStatusListsUnsyncedChanges(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{
-			{Name: "in", State: control.StateIdle, Mode: "receive", LocalOnly: []control.BlockedPath{{Path: "a", Reason: "changed locally"}}},
-			{Name: "out", State: control.StateIdle, Mode: "send", Skipped: 3},
-			{Name: "held", State: control.StateIdle, Held: []control.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+		return api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{
+			{Name: "in", State: api.StateIdle, Mode: "receive", LocalOnly: []api.BlockedPath{{Path: "a", Reason: "changed locally"}}},
+			{Name: "out", State: api.StateIdle, Mode: "send", Skipped: 3},
+			{Name: "held", State: api.StateIdle, Held: []api.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
 		}}, nil
 	}
 	out := w.run(t, 0, "status")
@@ -64,10 +64,10 @@ func TestStatusListsUnsyncedChanges(t *testing.T) {
 func TestStatusCheckAndBlocked(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	st := control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{{Name: "docs", State: control.StateIdle}}}
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return st, nil }
+	st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{{Name: "docs", State: api.StateIdle}}}
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) { return st, nil }
 	w.run(t, 0, "status", "--check")
-	st.Folders[0].Blocked = []control.BlockedPath{control.NewBlockedPath("a\nb", "is a FIFO")}
+	st.Folders[0].Blocked = []api.BlockedPath{api.NewBlockedPath("a\nb", "is a FIFO")}
 	if out := w.run(t, 5, "status", "--check"); !strings.Contains(out, `a\nb: is a FIFO`) {
 		t.Errorf("stdout %q", out)
 	}
@@ -77,8 +77,8 @@ func TestStatusCheckAndBlocked(t *testing.T) {
 func TestStatusShowsNodeNoticeFirst(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Node: control.NodeStatus{Name: "a", Notice: "the previous daemon was killed"}}, nil
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+		return api.Status{Node: api.NodeStatus{Name: "a", Notice: "the previous daemon was killed"}}, nil
 	}
 	if out := w.run(t, 0, "status"); !strings.Contains(strings.Join(strings.Split(out, "\n")[:2], "\n"), "\n         the previous daemon was killed") {
 		t.Errorf("%s", out)
@@ -88,9 +88,9 @@ func TestStatusShowsNodeNoticeFirst(t *testing.T) {
 func TestStatusFolderFilter(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Elsewhere: []string{"music", "photos"}, Folders: []control.FolderStatus{
-			{Name: "docs", State: control.StateIdle, Summary: "in sync"}, {Name: "notes", State: control.StatePaused, Summary: "paused"},
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+		return api.Status{Elsewhere: []string{"music", "photos"}, Folders: []api.FolderStatus{
+			{Name: "docs", State: api.StateIdle, Summary: "in sync"}, {Name: "notes", State: api.StatePaused, Summary: "paused"},
 		}}, nil
 	}
 	if out := w.run(t, 0, "status"); !strings.Contains(out, "not on this node: music, photos; add one with: lockstep up --name music PATH") {

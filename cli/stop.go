@@ -45,7 +45,7 @@ func runStop(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if run, unclean := control.ReadLastRun(home); unclean {
+	if run, unclean := api.ReadLastRun(home); unclean {
 		fmt.Fprintf(a.Err, "warning: %s\n", printable(render.Message(run.Reason(""))))
 	}
 	if a.json {
@@ -59,14 +59,14 @@ func runStop(ctx context.Context, a *app) error {
 }
 
 // stopDaemon stops the daemon and waits until it releases the home directory. The error has
-// control.CodeNotRunning if there was none. The PID is zero if it was already shutting down.
-func stopDaemon(ctx context.Context, home string) (res control.StopResult, _ error) {
-	client, deadline := control.NewClient(home), time.Now().Add(stopTimeout)
+// api.CodeNotRunning if there was none. The PID is zero if it was already shutting down.
+func stopDaemon(ctx context.Context, home string) (res api.StopResult, _ error) {
+	client, deadline := api.NewClient(home), time.Now().Add(stopTimeout)
 	for first := true; ; first = false {
 		var stopErr error
 		if res.PID == 0 { // a daemon that is starting or stopping holds the lock but has no socket
 			res, stopErr = client.Stop(ctx)
-			if stopErr != nil && control.CodeOf(stopErr) != control.CodeNotRunning {
+			if stopErr != nil && api.CodeOf(stopErr) != api.CodeNotRunning {
 				return res, stopErr
 			}
 		}
@@ -78,7 +78,7 @@ func stopDaemon(ctx context.Context, home string) (res control.StopResult, _ err
 		case !inUse:
 			return res, nil
 		case time.Now().After(deadline):
-			return res, control.Errorf(control.CodeTimeout, "the daemon is still running after %s", stopTimeout).
+			return res, api.Errorf(api.CodeTimeout, "the daemon is still running after %s", stopTimeout).
 				WithHint("run `lockstep stop` again to keep waiting, or kill the process")
 		}
 		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {

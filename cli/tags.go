@@ -35,7 +35,7 @@ and create it again.`,
 }
 
 func runTag(ctx context.Context, a *app, args []string, remove bool) error {
-	r := control.TagRequest{Name: args[0], Remove: remove, Rev: control.Rev{Kind: control.RevHead, Text: "head"}}
+	r := api.TagRequest{Name: args[0], Remove: remove, Rev: api.Rev{Kind: api.RevHead, Text: "head"}}
 	if err := checkTag(r.Name, a.Now()); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 // checkTag rejects names that are invalid or would parse as another kind of revision.
 func checkTag(name string, now time.Time) error {
 	r, err := ParseRev(name, now)
-	if err == nil && r.Kind == control.RevTag {
+	if err == nil && r.Kind == api.RevTag {
 		return nil
 	}
 	if err == nil || strings.HasPrefix(name, "head~") {
@@ -90,7 +90,7 @@ func newTagsCommand(a *app) *cobra.Command {
 		Short: "List tagged revisions",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var r control.TagsRequest
+			var r api.TagsRequest
 			if len(args) == 1 {
 				r.Folder = strings.TrimSuffix(args[0], ":")
 				if !isName(r.Folder) {
@@ -102,7 +102,7 @@ func newTagsCommand(a *app) *cobra.Command {
 	}
 }
 
-func runTags(ctx context.Context, a *app, r control.TagsRequest) error {
+func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err

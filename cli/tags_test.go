@@ -12,22 +12,22 @@ import (
 func TestTagsCommands(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.TagRequest
-	w.fake.OnTag = func(r control.TagRequest) (control.Tag, error) {
+	var req api.TagRequest
+	w.fake.OnTag = func(r api.TagRequest) (api.Tag, error) {
 		req = r
-		return control.Tag{Name: r.Name, Folder: "docs", Revision: 4, RevisionTime: commitTime}, nil
+		return api.Tag{Name: r.Name, Folder: "docs", Revision: 4, RevisionTime: commitTime}, nil
 	}
-	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs", Subscribed: true}}, nil }
-	w.fake.OnTags = func(r control.TagsRequest) ([]control.Tag, error) {
+	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs", Subscribed: true}}, nil }
+	w.fake.OnTags = func(r api.TagsRequest) ([]api.Tag, error) {
 		if r.Folder == "none" {
 			return nil, nil
 		}
-		return []control.Tag{{Name: "v1", Folder: "docs", Revision: 4, Node: "a"}}, nil
+		return []api.Tag{{Name: "v1", Folder: "docs", Revision: 4, Node: "a"}}, nil
 	}
-	if out := w.run(t, 0, "tag", "v1"); !strings.HasPrefix(out, "docs@v1 is revision 4, committed ") || req.Target.Folder != "docs" || req.Rev.Kind != control.RevHead {
+	if out := w.run(t, 0, "tag", "v1"); !strings.HasPrefix(out, "docs@v1 is revision 4, committed ") || req.Target.Folder != "docs" || req.Rev.Kind != api.RevHead {
 		t.Errorf("output %q, request %+v", out, req)
 	}
-	if w.run(t, 0, "tag", "v1", "docs@yesterday 14:00"); req.Rev.Kind != control.RevTime {
+	if w.run(t, 0, "tag", "v1", "docs@yesterday 14:00"); req.Rev.Kind != api.RevTime {
 		t.Errorf("unexpected request %+v", req)
 	}
 	if out := w.run(t, 0, "tag", "--delete", "v1", "docs"); out != "deleted tag docs@v1 (revision 4)\n" || !req.Remove {
@@ -42,7 +42,7 @@ func TestTagsCommands(t *testing.T) {
 	if out := w.run(t, 0, "tags", "none"); out != "" || !strings.Contains(w.err.String(), "no tags") {
 		t.Errorf("%q", out)
 	}
-	var list []control.Tag
+	var list []api.Tag
 	if err := json.Unmarshal([]byte(w.run(t, 0, "tags", "docs:", "--json")), &list); err != nil || len(list) != 1 {
 		t.Errorf("%v, %v", list, err)
 	}
@@ -53,7 +53,7 @@ func TestCheckTag(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 23, 10, 30, 0, 0, time.UTC)
 	for _, s := range []string{"head", "head~2", "12", "now", "today", "yesterday", "noon", "monday", "sun", "3pm", "2026-11-23", "2h ago", "", "Big", "a b", "-x", "14:00"} {
-		if err := checkTag(s, now); control.CodeOf(err) != control.CodeUsage {
+		if err := checkTag(s, now); api.CodeOf(err) != api.CodeUsage {
 			t.Errorf("tag %q: %v, want a refusal", s, err)
 		}
 	}

@@ -21,15 +21,15 @@ import (
 //
 // A bare word can name either a folder or a file in cwd, so both fields are set and the daemon
 // prefers the folder. "FOLDER:" is always a folder, and "./name" is always a file.
-func ParseTarget(arg, cwd string) (control.Target, error) {
-	var t control.Target
+func ParseTarget(arg, cwd string) (api.Target, error) {
+	var t api.Target
 	switch {
 	case arg == "":
 		return t, badUsage("the path is empty")
 	case strings.IndexByte(arg, 0) >= 0:
 		return t, badUsage("path %q contains a NUL byte", arg)
 	case filepath.IsAbs(arg):
-		t.Local = control.RawPath(filepath.Clean(arg))
+		t.Local = api.RawPath(filepath.Clean(arg))
 		return t, nil
 	}
 	if name, rel, ok := strings.Cut(arg, ":"); ok && isName(name) {
@@ -37,12 +37,12 @@ func ParseTarget(arg, cwd string) (control.Target, error) {
 		if err != nil {
 			return t, badUsage("path %q: %s", arg, err)
 		}
-		return control.Target{Folder: name, Rel: control.RawPath(rel)}, nil
+		return api.Target{Folder: name, Rel: api.RawPath(rel)}, nil
 	}
 	if !filepath.IsAbs(cwd) {
 		return t, badUsage("cannot resolve relative path %q: the working directory is unknown", arg)
 	}
-	t.Local = control.RawPath(filepath.Join(cwd, arg))
+	t.Local = api.RawPath(filepath.Join(cwd, arg))
 	if isName(arg) {
 		t.Folder = arg
 	}
@@ -50,25 +50,25 @@ func ParseTarget(arg, cwd string) (control.Target, error) {
 }
 
 // ParseTargetRev parses PATH@REV, splitting at the last @.
-func ParseTargetRev(arg, cwd string, now time.Time) (control.Target, control.Rev, error) {
+func ParseTargetRev(arg, cwd string, now time.Time) (api.Target, api.Rev, error) {
 	i := strings.LastIndexByte(arg, '@')
 	if i < 0 {
-		return control.Target{}, control.Rev{}, badUsage("%q has no revision: use PATH@REV, such as %s@head~1", arg, arg)
+		return api.Target{}, api.Rev{}, badUsage("%q has no revision: use PATH@REV, such as %s@head~1", arg, arg)
 	}
 	t, err := ParseTarget(arg[:i], cwd)
 	if err != nil {
-		return control.Target{}, control.Rev{}, err
+		return api.Target{}, api.Rev{}, err
 	}
 	r, err := ParseRev(arg[i+1:], now)
 	if err != nil {
-		return control.Target{}, control.Rev{}, err
+		return api.Target{}, api.Rev{}, err
 	}
 	return t, r, nil
 }
 
 // ParseRev parses a revision: a number, head, head~N, a queued save, a time relative to now, or a tag.
-func ParseRev(s string, now time.Time) (control.Rev, error) {
-	r := control.Rev{Text: s}
+func ParseRev(s string, now time.Time) (api.Rev, error) {
+	r := api.Rev{Text: s}
 	switch {
 	case s == "":
 		return r, badUsage("the revision is empty: use a number, head, head~N, a tag or a time")
@@ -77,14 +77,14 @@ func ParseRev(s string, now time.Time) (control.Rev, error) {
 		if err != nil || n > math.MaxInt64 {
 			return r, badUsage("revision number %q is too large", s)
 		}
-		r.Kind, r.Number = control.RevNumber, n
+		r.Kind, r.Number = api.RevNumber, n
 		return r, nil
 	case s == "head":
-		r.Kind = control.RevHead
+		r.Kind = api.RevHead
 		return r, nil
 	}
-	if n, ok := control.ParseQueued(s); ok {
-		r.Kind, r.Number = control.RevNumber, n
+	if n, ok := api.ParseQueued(s); ok {
+		r.Kind, r.Number = api.RevNumber, n
 		return r, nil
 	}
 	if back, ok := strings.CutPrefix(s, "head~"); ok {
@@ -92,15 +92,15 @@ func ParseRev(s string, now time.Time) (control.Rev, error) {
 		if err != nil || !isDigits(back) {
 			return r, badUsage("invalid revision %q: the N in head~N must be a number", s)
 		}
-		r.Kind, r.Back = control.RevHead, n
+		r.Kind, r.Back = api.RevHead, n
 		return r, nil
 	}
 	if t, ok := timespec.Parse(s, now); ok {
-		r.Kind, r.Time = control.RevTime, t
+		r.Kind, r.Time = api.RevTime, t
 		return r, nil
 	}
 	if isName(s) {
-		r.Kind = control.RevTag
+		r.Kind = api.RevTag
 		return r, nil
 	}
 	return r, badUsage("invalid revision %q: use a number, head, head~N, a tag, or a time such as \"2h ago\"; see `lockstep help revisions`", s)
@@ -150,31 +150,31 @@ func isDigits(s string) bool {
 }
 
 // serviceAndTarget returns the daemon client and the parsed PATH argument.
-func (a *app) serviceAndTarget(arg string) (control.Service, control.Target, error) {
+func (a *app) serviceAndTarget(arg string) (api.Service, api.Target, error) {
 	svc, err := a.service()
 	if err != nil {
-		return nil, control.Target{}, err
+		return nil, api.Target{}, err
 	}
 	t, err := a.target(arg)
 	return svc, t, err
 }
 
-func (a *app) target(arg string) (control.Target, error) {
+func (a *app) target(arg string) (api.Target, error) {
 	wd, _ := a.Getwd() // only relative paths need it, and the parser reports that
 	return ParseTarget(arg, wd)
 }
 
-func (a *app) targetRev(arg string) (control.Target, control.Rev, error) {
+func (a *app) targetRev(arg string) (api.Target, api.Rev, error) {
 	wd, _ := a.Getwd()
 	return ParseTargetRev(arg, wd, a.Now())
 }
 
 // onlyFolder returns the default folder for commands whose folder is optional. It fails unless
 // this node syncs exactly one.
-func onlyFolder(ctx context.Context, svc control.Service, verb string) (control.Target, error) {
+func onlyFolder(ctx context.Context, svc api.Service, verb string) (api.Target, error) {
 	list, err := svc.Folders(ctx)
 	if err != nil {
-		return control.Target{}, err
+		return api.Target{}, err
 	}
 	var name string
 	n := 0
@@ -186,11 +186,11 @@ func onlyFolder(ctx context.Context, svc control.Service, verb string) (control.
 	}
 	switch n {
 	case 0:
-		return control.Target{}, fmt.Errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
+		return api.Target{}, fmt.Errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
 	case 1:
-		return control.Target{Folder: name}, nil
+		return api.Target{Folder: name}, nil
 	}
-	return control.Target{}, badUsage("%s: this node syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, n)
+	return api.Target{}, badUsage("%s: this node syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, n)
 }
 
 // newRevisionsTopic returns the `lockstep help revisions` page.

@@ -46,12 +46,12 @@ func TestParseTarget(t *testing.T) {
 		t.Run(arg, func(t *testing.T) {
 			got, err := ParseTarget(arg, cwd)
 			if w.bad {
-				if control.CodeOf(err) != control.CodeUsage {
+				if api.CodeOf(err) != api.CodeUsage {
 					t.Errorf("got %+v, %v, want a usage error", got, err)
 				}
 				return
 			}
-			exp := control.Target{Folder: w.folder, Rel: control.RawPath(w.rel), Local: control.RawPath(w.local)}
+			exp := api.Target{Folder: w.folder, Rel: api.RawPath(w.rel), Local: api.RawPath(w.local)}
 			if err != nil || got != exp {
 				t.Errorf("got %+v, %v, want %+v", got, err, exp)
 			}
@@ -66,23 +66,23 @@ func TestParseTargetRev(t *testing.T) {
 	at := func(y int, m time.Month, d, h, min int) time.Time { return time.Date(y, m, d, h, min, 0, 0, zone) }
 	for arg, w := range map[string]struct {
 		folder, rel string
-		rev         control.Rev
+		rev         api.Rev
 		bad         string
 	}{
-		"docs@12":                     {folder: "docs", rev: control.Rev{Kind: control.RevNumber, Number: 12}},
-		"docs@0":                      {folder: "docs", rev: control.Rev{Kind: control.RevNumber}},
-		"docs:a/b.txt@12":             {folder: "docs", rel: "a/b.txt", rev: control.Rev{Kind: control.RevNumber, Number: 12}},
-		"docs:a@b@3":                  {folder: "docs", rel: "a@b", rev: control.Rev{Kind: control.RevNumber, Number: 3}},
-		"docs@head":                   {folder: "docs", rev: control.Rev{Kind: control.RevHead}},
-		"docs@head~3":                 {folder: "docs", rev: control.Rev{Kind: control.RevHead, Back: 3}},
-		"docs@v1.0":                   {folder: "docs", rev: control.Rev{Kind: control.RevTag}},
-		"docs@2026-11-23T10:00":       {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 23, 10, 0)}},
-		"docs@2026-11-22":             {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 22, 0, 0)}},
-		"docs@2026-11-23T10:00:00Z":   {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 23, 11, 0)}},
-		"docs@2h ago":                 {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: now.Add(-2 * time.Hour)}},
-		"docs@3d ago":                 {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: now.Add(-72 * time.Hour)}},
-		"docs@yesterday 14:00":        {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 22, 14, 0)}},
-		"docs@today":                  {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 23, 0, 0)}},
+		"docs@12":                     {folder: "docs", rev: api.Rev{Kind: api.RevNumber, Number: 12}},
+		"docs@0":                      {folder: "docs", rev: api.Rev{Kind: api.RevNumber}},
+		"docs:a/b.txt@12":             {folder: "docs", rel: "a/b.txt", rev: api.Rev{Kind: api.RevNumber, Number: 12}},
+		"docs:a@b@3":                  {folder: "docs", rel: "a@b", rev: api.Rev{Kind: api.RevNumber, Number: 3}},
+		"docs@head":                   {folder: "docs", rev: api.Rev{Kind: api.RevHead}},
+		"docs@head~3":                 {folder: "docs", rev: api.Rev{Kind: api.RevHead, Back: 3}},
+		"docs@v1.0":                   {folder: "docs", rev: api.Rev{Kind: api.RevTag}},
+		"docs@2026-11-23T10:00":       {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: at(2026, 11, 23, 10, 0)}},
+		"docs@2026-11-22":             {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: at(2026, 11, 22, 0, 0)}},
+		"docs@2026-11-23T10:00:00Z":   {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: at(2026, 11, 23, 11, 0)}},
+		"docs@2h ago":                 {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: now.Add(-2 * time.Hour)}},
+		"docs@3d ago":                 {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: now.Add(-72 * time.Hour)}},
+		"docs@yesterday 14:00":        {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: at(2026, 11, 22, 14, 0)}},
+		"docs@today":                  {folder: "docs", rev: api.Rev{Kind: api.RevTime, Time: at(2026, 11, 23, 0, 0)}},
 		"docs":                        {bad: "has no revision"},
 		"docs@":                       {bad: "empty"},
 		"@12":                         {bad: "the path is empty"},
@@ -98,7 +98,7 @@ func TestParseTargetRev(t *testing.T) {
 		t.Run(arg, func(t *testing.T) {
 			got, rev, err := ParseTargetRev(arg, "/w", now)
 			if w.bad != "" {
-				if control.CodeOf(err) != control.CodeUsage || !strings.Contains(err.Error(), w.bad) {
+				if api.CodeOf(err) != api.CodeUsage || !strings.Contains(err.Error(), w.bad) {
 					t.Errorf("got %v, %v, %v, want a usage error containing %q", got, rev, err, w.bad)
 				}
 				return
@@ -124,8 +124,8 @@ func FuzzParseTargetRev(f *testing.F) {
 	f.Fuzz(func(t *testing.T, arg string) {
 		got, rev, err := ParseTargetRev(arg, "/w", now)
 		if err != nil {
-			if control.CodeOf(err) != control.CodeUsage {
-				t.Fatalf("%q: unexpected error code %q", arg, control.CodeOf(err))
+			if api.CodeOf(err) != api.CodeUsage {
+				t.Fatalf("%q: unexpected error code %q", arg, api.CodeOf(err))
 			}
 			return
 		}
@@ -140,7 +140,7 @@ func FuzzParseTargetRev(f *testing.F) {
 				t.Fatalf("%q: relative path %q is not clean", arg, got.Rel)
 			}
 		}
-		if rev.Kind == control.RevTime && rev.Time.IsZero() && !strings.HasPrefix(rev.Text, "0001-01-01") {
+		if rev.Kind == api.RevTime && rev.Time.IsZero() && !strings.HasPrefix(rev.Text, "0001-01-01") {
 			t.Fatalf("%q: RevTime with a zero time", arg)
 		}
 		if !strings.HasSuffix(arg, "@"+rev.Text) {

@@ -22,7 +22,7 @@ const (
 )
 
 func newUICommand(a *app) *cobra.Command {
-	var r control.UILoginRequest
+	var r api.UILoginRequest
 	var printOnly bool
 	cmd := &cobra.Command{
 		Use:   "ui",
@@ -42,12 +42,12 @@ stays valid until you use --reset-token.`,
 	return cmd
 }
 
-func runUI(ctx context.Context, a *app, r control.UILoginRequest, printOnly bool) error {
+func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) error {
 	home, err := a.home()
 	if err != nil {
 		return err
 	}
-	login, err := control.NewClient(home).UILogin(ctx, r)
+	login, err := api.NewClient(home).UILogin(ctx, r)
 	if err != nil {
 		return err
 	}

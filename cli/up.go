@@ -71,10 +71,10 @@ type upOptions struct {
 // upState records how up found or created the node.
 type upState struct {
 	home            string
-	created, joined bool               // created a new cluster, or joined an existing one
-	running         bool               // the daemon was already running
-	detached        bool               // the daemon was started in the background
-	join            control.JoinResult // what the token did to an existing node
+	created, joined bool           // created a new cluster, or joined an existing one
+	running         bool           // the daemon was already running
+	detached        bool           // the daemon was started in the background
+	join            api.JoinResult // what the token did to an existing node
 }
 
 func runUp(ctx context.Context, a *app, o upOptions) error {
@@ -134,10 +134,10 @@ func (a *app) createNode(ctx context.Context, state *upState, o upOptions) error
 
 // useExistingNode detects whether the node is running, and applies the token to it.
 func (a *app) useExistingNode(ctx context.Context, state *upState, o upOptions) error {
-	_, err := a.Service(state.home).Status(ctx, control.StatusRequest{})
+	_, err := a.Service(state.home).Status(ctx, api.StatusRequest{})
 	state.running = err == nil
 	if o.token != "" {
-		r := control.JoinRequest{Token: o.token, Name: o.node.name}
+		r := api.JoinRequest{Token: o.token, Name: o.node.name}
 		if o.path != "" {
 			if r.Folder, err = a.addRequest(o.path, o.folder, o.prefer); err != nil {
 				return err
@@ -154,7 +154,7 @@ func (a *app) useExistingNode(ctx context.Context, state *upState, o upOptions) 
 			// A repeated join command must start the node even if its peers are offline.
 			fmt.Fprintf(a.Err, "warning: %s; starting the existing node\n", oneLine(err.Error()))
 		}
-		state.joined = state.join.Outcome == control.JoinNewMember
+		state.joined = state.join.Outcome == api.JoinNewMember
 	}
 	a.warnIgnoredOptions(state.home, o.node, state.join)
 	return nil
@@ -224,11 +224,11 @@ func (a *app) belowUserHome(dir string) (rel string, in bool) {
 }
 
 // upReady adds the folder to the running node and prints the next steps.
-func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, state upState) error {
+func (a *app) upReady(ctx context.Context, svc api.Service, o upOptions, state upState) error {
 	if err := a.waitForJoin(ctx, state.home, state.join); err != nil {
 		return err
 	}
-	st, err := svc.Status(ctx, control.StatusRequest{})
+	st, err := svc.Status(ctx, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -262,7 +262,7 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 		return err
 	}
 	warnAddress(a.Err, st.Node, node.Paths(state.home).Config)
-	if !state.joined && state.join.Outcome != control.JoinReconnected {
+	if !state.joined && state.join.Outcome != api.JoinReconnected {
 		rep.invite(ctx, a, svc)
 	}
 	if err := rep.printNextSteps(); err != nil || a.json || state.running {
@@ -284,9 +284,9 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 }
 
 // hasFolderAt reports whether path is the root of one of the folders in st.
-func (a *app) hasFolderAt(st control.Status, path string) bool {
+func (a *app) hasFolderAt(st api.Status, path string) bool {
 	abs, err := a.absolute(path)
-	return err == nil && slices.ContainsFunc(st.Folders, func(f control.FolderStatus) bool { return f.Path == realPath(abs) })
+	return err == nil && slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Path == realPath(abs) })
 }
 
 // explainAddError tells the user of a node that has just joined how to continue.
@@ -294,7 +294,7 @@ func (a *app) explainAddError(state upState, err error) error {
 	if !state.joined {
 		return err
 	}
-	if e, ok := errors.AsType[*control.Error](err); ok && e.Code == control.CodeNoQuorum {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeNoQuorum {
 		return e.WithHint("this node joined but has not heard from the leader; run `lockstep doctor` on another member, then run the same command again")
 	}
 	fmt.Fprintln(a.Err, "up: this node has joined; fix the error below and run the same command again")
@@ -303,7 +303,7 @@ func (a *app) explainAddError(state upState, err error) error {
 
 // ensureFolder adds a folder, creating its directory if necessary. If the node already syncs
 // the directory, it changes nothing and sets known.
-func ensureFolder(ctx context.Context, a *app, svc control.Service, r control.FolderAddRequest) (res control.FolderAddResult, known bool, err error) {
+func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (res api.FolderAddResult, known bool, err error) {
 	list, err := svc.Folders(ctx)
 	if err != nil {
 		return res, false, err
@@ -315,7 +315,7 @@ func ensureFolder(ctx context.Context, a *app, svc control.Service, r control.Fo
 	}
 	for _, f := range list {
 		if f.Subscribed && (f.Path == resolved || f.Path == path) && (r.Name == "" || r.Name == f.Name) {
-			return control.FolderAddResult{Name: f.Name, ID: f.ID, Path: f.Path, Joined: true}, true, nil
+			return api.FolderAddResult{Name: f.Name, ID: f.ID, Path: f.Path, Joined: true}, true, nil
 		}
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -342,14 +342,14 @@ type upReport struct {
 	state        upState
 	listedOthers bool // the folders not synced on this node have been listed
 
-	control.FolderAddResult
-	Home    string             `json:"home"`
-	Node    string             `json:"node"`
-	Address string             `json:"address"`
-	Line    string             `json:"line,omitempty"`
-	Expires time.Time          `json:"expires,omitzero"`
-	Join    control.JoinResult `json:"join,omitzero"`
-	LogFile string             `json:"log_file,omitempty"`
+	api.FolderAddResult
+	Home    string         `json:"home"`
+	Node    string         `json:"node"`
+	Address string         `json:"address"`
+	Line    string         `json:"line,omitempty"`
+	Expires time.Time      `json:"expires,omitzero"`
+	Join    api.JoinResult `json:"join,omitzero"`
+	LogFile string         `json:"log_file,omitempty"`
 }
 
 func (u *upReport) printLine(format string, args ...any) error {
@@ -373,7 +373,7 @@ func (u *upReport) printNode() error {
 	return u.printLine(format+"\nhome directory: %s", u.Node, printable(u.Home))
 }
 
-func (u *upReport) printFolder(res control.FolderAddResult, known bool) error {
+func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
 	u.FolderAddResult = res
 	format := "created folder %s at %s"
 	switch {
@@ -390,12 +390,12 @@ func (u *upReport) printFolder(res control.FolderAddResult, known bool) error {
 
 // printOtherFolders lists the cluster's folders that this node does not sync. If no PATH was given and the
 // node syncs exactly one folder, it selects that folder for the join command.
-func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc control.Service) error {
+func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Service) error {
 	list, err := svc.Folders(ctx)
 	if err != nil {
 		return err
 	}
-	var here []control.Folder
+	var here []api.Folder
 	var names []string
 	for _, f := range list {
 		if f.Subscribed {
@@ -405,7 +405,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc control.Se
 		}
 	}
 	if u.Name == "" && len(here) == 1 {
-		u.FolderAddResult = control.FolderAddResult{Name: here[0].Name, ID: here[0].ID, Path: here[0].Path, Joined: true}
+		u.FolderAddResult = api.FolderAddResult{Name: here[0].Name, ID: here[0].ID, Path: here[0].Path, Joined: true}
 	}
 	if len(names) == 0 {
 		return nil
@@ -424,8 +424,8 @@ func (a *app) suggestPath(name string) string {
 
 // invite builds the join command for the next machine. A failure is only a warning, because the
 // node is running.
-func (u *upReport) invite(ctx context.Context, a *app, svc control.Service) {
-	inv, err := svc.Invite(ctx, control.InviteRequest{Role: "auto", TTL: upInviteTTL})
+func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
+	inv, err := svc.Invite(ctx, api.InviteRequest{Role: "auto", TTL: upInviteTTL})
 	if err != nil {
 		fmt.Fprintf(a.Err, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
 		return
@@ -498,13 +498,13 @@ func (u *upReport) MarshalJSON() ([]byte, error) {
 		return json.Marshal((*doc)(u))
 	}
 	return json.Marshal(struct {
-		Home    string             `json:"home"`
-		Node    string             `json:"node"`
-		Address string             `json:"address"`
-		Line    string             `json:"line,omitempty"`
-		Expires time.Time          `json:"expires,omitzero"`
-		Join    control.JoinResult `json:"join,omitzero"`
-		LogFile string             `json:"log_file,omitempty"`
+		Home    string         `json:"home"`
+		Node    string         `json:"node"`
+		Address string         `json:"address"`
+		Line    string         `json:"line,omitempty"`
+		Expires time.Time      `json:"expires,omitzero"`
+		Join    api.JoinResult `json:"join,omitzero"`
+		LogFile string         `json:"log_file,omitempty"`
 	}{u.Home, u.Node, u.Address, u.Line, u.Expires, u.Join, u.LogFile})
 }
 
@@ -519,7 +519,7 @@ const detachedSyncWait = 2 * time.Second
 const folderDiscoveryTimeout = time.Minute
 
 // waitForOtherFolders polls until a newly joined node learns of the cluster's folders, and lists them.
-func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc control.Service) error {
+func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc api.Service) error {
 	for end := a.Now().Add(folderDiscoveryTimeout); !u.listedOthers && a.Now().Before(end); {
 		select {
 		case <-ctx.Done():
@@ -535,24 +535,24 @@ func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc control.
 
 // waitForSync waits for the folder's initial sync and prints the outcome. It returns nil if ctx is
 // canceled.
-func (u *upReport) waitForSync(ctx context.Context, svc control.Service) error {
+func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 	for {
-		st, err := svc.Status(ctx, control.StatusRequest{})
+		st, err := svc.Status(ctx, api.StatusRequest{})
 		if err != nil {
 			return nil // the daemon is stopping and reports its own error
 		}
 		for _, f := range st.Folders {
-			switch verdict := control.Summarize(f, st.Cluster, time.Time{})[0]; {
+			switch verdict := api.Summarize(f, st.Cluster, time.Time{})[0]; {
 			case f.Name != u.Name:
-			case f.State == control.StateHalted:
+			case f.State == api.StateHalted:
 				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
 			case st.Cluster.Superseded != "":
 				return u.printLine("%s: %s", f.Name, printable(st.Cluster.Notice))
-			case f.State == control.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
+			case f.State == api.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted):
 				return u.printLine("%s: %s", f.Name, printable(f.Summary))
-			case !control.IsInSync(verdict):
+			case !api.IsInSync(verdict):
 			case f.HeadRevision == 0:
 				return u.printLine("%s is empty; files that you add to %s will be synced", f.Name, printable(f.Path))
 			default:
@@ -568,7 +568,7 @@ func (u *upReport) waitForSync(ctx context.Context, svc control.Service) error {
 }
 
 // warnAddress prints a warning if the node's address is a loopback address.
-func warnAddress(w io.Writer, n control.NodeStatus, config string) {
+func warnAddress(w io.Writer, n api.NodeStatus, config string) {
 	host, _, err := net.SplitHostPort(n.Address)
 	if err != nil || !loopback(host) {
 		return

@@ -20,8 +20,8 @@ type upFixture struct {
 	*fixture
 	home, wd string
 	steps    []string
-	folders  []control.Folder
-	state    control.FolderStatus
+	folders  []api.Folder
+	state    api.FolderStatus
 }
 
 func newUpFixture(t *testing.T) *upFixture {
@@ -47,11 +47,11 @@ func newUpFixture(t *testing.T) *upFixture {
 		running = false
 		return nil
 	}
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
 		if !running {
-			return control.Status{}, control.Errorf(control.CodeNotRunning, "not running")
+			return api.Status{}, api.Errorf(api.CodeNotRunning, "not running")
 		}
-		st := control.Status{Node: control.NodeStatus{Name: "desk", Address: "192.0.2.1:7417", Listen: "0.0.0.0:7417"}}
+		st := api.Status{Node: api.NodeStatus{Name: "desk", Address: "192.0.2.1:7417", Listen: "0.0.0.0:7417"}}
 		for _, f := range w.folders {
 			fs := w.state
 			fs.Name, fs.Path = f.Name, f.Path
@@ -59,9 +59,9 @@ func newUpFixture(t *testing.T) *upFixture {
 		}
 		return st, nil
 	}
-	w.state = control.FolderStatus{State: control.StateIdle, HeadRevision: 3, AppliedRevision: 3, Files: 2, Bytes: 7}
-	w.fake.OnFolders = func() ([]control.Folder, error) { return w.folders, nil }
-	w.fake.OnFolderAdd = func(r control.FolderAddRequest) (control.FolderAddResult, error) {
+	w.state = api.FolderStatus{State: api.StateIdle, HeadRevision: 3, AppliedRevision: 3, Files: 2, Bytes: 7}
+	w.fake.OnFolders = func() ([]api.Folder, error) { return w.folders, nil }
+	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
 		addStep("add " + strings.TrimPrefix(string(r.Path), w.wd) + " " + r.Name)
 		name := r.Name
 		if name == "" {
@@ -70,12 +70,12 @@ func newUpFixture(t *testing.T) *upFixture {
 		if st, err := os.Stat(string(r.Path)); err != nil || !st.IsDir() {
 			t.Errorf("the folder was added before its directory existed: %v", err)
 		}
-		w.folders = append(w.folders, control.Folder{Name: name, Path: string(r.Path), Subscribed: true})
-		return control.FolderAddResult{Name: name, Path: string(r.Path)}, nil
+		w.folders = append(w.folders, api.Folder{Name: name, Path: string(r.Path), Subscribed: true})
+		return api.FolderAddResult{Name: name, Path: string(r.Path)}, nil
 	}
-	w.fake.OnInvite = func(r control.InviteRequest) (control.Invite, error) {
+	w.fake.OnInvite = func(r api.InviteRequest) (api.Invite, error) {
 		addStep("invite " + r.Role + " " + r.TTL.String())
-		return control.Invite{Token: "lockstep1-T", Expires: time.Date(2026, 11, 23, 11, 0, 0, 0, time.Local)}, nil
+		return api.Invite{Token: "lockstep1-T", Expires: time.Date(2026, 11, 23, 11, 0, 0, 0, time.Local)}, nil
 	}
 	return w
 }
@@ -146,7 +146,7 @@ func TestUpFirstMachine(t *testing.T) {
 func TestUpNextMachine(t *testing.T) {
 	t.Parallel()
 	w := newUpFixture(t)
-	w.folders = []control.Folder{{Name: "photos"}}
+	w.folders = []api.Folder{{Name: "photos"}}
 	w.up(t, 0, "--join", "lockstep1-T", "--name", "sync", "a/Sync")
 	w.checkSteps(t, "join lockstep1-T", "run", "add /a/Sync sync") // a joining node creates no invite
 	for _, want := range []string{"joined the cluster as node desk", "not on this node: photos", "lockstep up --name photos ~/photos", "lockstep invite"} {
@@ -212,8 +212,8 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(w.home, "node.json"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	node := control.NodeStatus{Name: "desk", Address: "127.0.0.1:7417", Listen: "127.0.0.1:7417"}
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return control.Status{Node: node}, nil }
+	node := api.NodeStatus{Name: "desk", Address: "127.0.0.1:7417", Listen: "127.0.0.1:7417"}
+	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) { return api.Status{Node: node}, nil }
 	w.up(t, 0, "more", "--listen", ":1")
 	w.checkSteps(t, "add /more ", "invite auto 1h0m0s")
 	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise are ignored", "config.toml"} {
@@ -225,7 +225,7 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	for range 2 {
 		w.up(t, 0, "more", "--json")
 		var res struct {
-			control.FolderAddResult
+			api.FolderAddResult
 			Home, Node, Line string
 		}
 		if err := json.Unmarshal(w.out.Bytes(), &res); err != nil || res.Path != filepath.Join(w.wd, "more") || res.Home != w.home ||
@@ -234,8 +234,8 @@ func TestUpWithRunningDaemon(t *testing.T) {
 		}
 	}
 	// Failing to create a token is only a warning.
-	w.fake.OnInvite = func(control.InviteRequest) (control.Invite, error) {
-		return control.Invite{}, control.Errorf(control.CodeNoQuorum, "no quorum")
+	w.fake.OnInvite = func(api.InviteRequest) (api.Invite, error) {
+		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "no quorum")
 	}
 	w.up(t, 0, "more")
 	if !strings.Contains(w.err.String(), "could not create a join command: no quorum; run `lockstep invite` later") {

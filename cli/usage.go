@@ -19,7 +19,7 @@ func improveArgErrors(root *cobra.Command) {
 		}
 		validate := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if err := validate(cmd, args); err == nil || control.CodeOf(err) == control.CodeUsage {
+			if err := validate(cmd, args); err == nil || api.CodeOf(err) == api.CodeUsage {
 				return err
 			}
 			if _, syntax, ok := strings.Cut(cmd.Use, " "); ok {

@@ -11,7 +11,7 @@ import (
 )
 
 func newVerifyCommand(a *app) *cobra.Command {
-	var r control.VerifyRequest
+	var r api.VerifyRequest
 	cmd := &cobra.Command{
 		Use:   "verify [FOLDER]",
 		Short: "Check files and history for corruption",
@@ -40,18 +40,18 @@ The exit code is 5 if problems are found or, with --repair, if any remain.`,
 
 // verifyJSON is the output of `verify --json`.
 type verifyJSON struct {
-	control.VerifyResult
-	Found []control.VerifyProblem `json:"found"`
+	api.VerifyResult
+	Found []api.VerifyProblem `json:"found"`
 }
 
-func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
+func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
-	doc := verifyJSON{Found: []control.VerifyProblem{}}
+	doc := verifyJSON{Found: []api.VerifyProblem{}}
 	bar := a.progress("verify")
-	doc.VerifyResult, err = svc.Verify(ctx, r, func(it control.VerifyItem) error {
+	doc.VerifyResult, err = svc.Verify(ctx, r, func(it api.VerifyItem) error {
 		if p := it.Progress; p != nil {
 			bar.set(position{bytes: p.Done, totalBytes: p.Total, detail: p.Phase})
 		}
@@ -81,20 +81,20 @@ func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
 }
 
 // verifyOutcome returns an error if problems were found or, with repair, if any remain.
-func verifyOutcome(v control.VerifyResult, repair bool) error {
+func verifyOutcome(v api.VerifyResult, repair bool) error {
 	switch {
 	case v.Problems == 0 || repair && v.Unrepaired == 0:
 		return nil
 	case repair:
-		return control.Errorf(control.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Unrepaired)
+		return api.Errorf(api.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Unrepaired)
 	case v.Unrepaired == 0:
-		return control.Errorf(control.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
+		return api.Errorf(api.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
 	}
-	return control.Errorf(control.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("run `lockstep verify --repair`")
+	return api.Errorf(api.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("run `lockstep verify --repair`")
 }
 
 // problemSubject names the object of a problem, as PATH@REV if possible.
-func problemSubject(p control.VerifyProblem) string {
+func problemSubject(p api.VerifyProblem) string {
 	s := p.Pack
 	if p.Folder != "" {
 		s = p.Folder
@@ -112,11 +112,11 @@ func problemSubject(p control.VerifyProblem) string {
 }
 
 // verifyText formats one problem.
-func verifyText(p control.VerifyProblem, colour bool) string {
+func verifyText(p api.VerifyProblem, colour bool) string {
 	word, paint := "corrupt  ", red
 	if p.Repaired {
 		word, paint = "repaired ", green
-	} else if p.Part == control.PartRemote { // It may only be unreachable.
+	} else if p.Part == api.PartRemote { // It may only be unreachable.
 		word = "problem  "
 	}
 	if colour {
@@ -131,7 +131,7 @@ func verifyText(p control.VerifyProblem, colour bool) string {
 }
 
 // verifySummary describes what was checked and what was skipped.
-func verifySummary(v control.VerifyResult) string {
+func verifySummary(v api.VerifyResult) string {
 	var sb strings.Builder
 	line := func(format string, args ...any) { wrap(&sb, "", 0, fmt.Sprintf(format, args...)) }
 	checked := []string{fmt.Sprintf("%s (%s)", plural(uint64(v.Files), "file", "files"), size(v.Bytes))}
@@ -183,7 +183,7 @@ func verifySummary(v control.VerifyResult) string {
 }
 
 // writeScrub prints the state and findings of the background integrity check.
-func writeScrub(w *strings.Builder, s control.ScrubStatus) {
+func writeScrub(w *strings.Builder, s api.ScrubStatus) {
 	var text string
 	switch {
 	case s.Running:

@@ -12,18 +12,18 @@ import (
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	var req control.VerifyRequest
-	res := control.VerifyResult{Files: 2, Bytes: 3 << 20, Packs: 1, Objects: 9, Revisions: 4, Versions: 5, Changed: 1,
-		Elsewhere: []control.VerifyElsewhere{{Node: "b", Online: true, Versions: 3}},
-		Behind:    []control.VerifyBehind{{Folder: "docs", Paths: 2, OnDisk: 3, Head: 4}, {Folder: "pics", OnDisk: 5, Head: 9}}}
-	var found []control.VerifyProblem
-	w.fake.OnVerify = func(r control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+	var req api.VerifyRequest
+	res := api.VerifyResult{Files: 2, Bytes: 3 << 20, Packs: 1, Objects: 9, Revisions: 4, Versions: 5, Changed: 1,
+		Elsewhere: []api.VerifyElsewhere{{Node: "b", Online: true, Versions: 3}},
+		Behind:    []api.VerifyBehind{{Folder: "docs", Paths: 2, OnDisk: 3, Head: 4}, {Folder: "pics", OnDisk: 5, Head: 9}}}
+	var found []api.VerifyProblem
+	w.fake.OnVerify = func(r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 		req = r
 		for _, p := range found {
-			if err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: "files of docs", Done: 1, Total: 2}}); err != nil {
+			if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "files of docs", Done: 1, Total: 2}}); err != nil {
 				return res, err
 			}
-			if err := emit(control.VerifyItem{Problem: &p}); err != nil {
+			if err := emit(api.VerifyItem{Problem: &p}); err != nil {
 				return res, err
 			}
 		}
@@ -36,13 +36,13 @@ func TestVerify(t *testing.T) {
 			t.Errorf("no %q in %s", want, out)
 		}
 	}
-	found = []control.VerifyProblem{
-		{Part: control.PartFile, Folder: "docs", Path: "a\nb", Message: "hash mismatch"},
-		{Part: control.PartPack, Pack: "00000001.pack", Message: "1 bad chunk", Repaired: true, Note: "fetched again"},
+	found = []api.VerifyProblem{
+		{Part: api.PartFile, Folder: "docs", Path: "a\nb", Message: "hash mismatch"},
+		{Part: api.PartPack, Pack: "00000001.pack", Message: "1 bad chunk", Repaired: true, Note: "fetched again"},
 	}
 	res.Problems, res.Unrepaired = 2, 1
 	out = w.run(t, 5, "verify", "docs:")
-	if req != (control.VerifyRequest{Folder: "docs"}) || !strings.Contains(out, "corrupt  file docs:a\\nb: hash mismatch\nrepaired pack 00000001.pack: 1 bad chunk\n         -> fetched again\n") {
+	if req != (api.VerifyRequest{Folder: "docs"}) || !strings.Contains(out, "corrupt  file docs:a\\nb: hash mismatch\nrepaired pack 00000001.pack: 1 bad chunk\n         -> fetched again\n") {
 		t.Errorf("%+v: %s", req, out)
 	}
 	if got := w.err.String(); !strings.HasPrefix(got, "lockstep: verify: 2 problems found; ") || !strings.Contains(got, "--repair") {
@@ -51,7 +51,7 @@ func TestVerify(t *testing.T) {
 	w.run(t, 5, "verify", "--repair")
 	var doc struct {
 		Left  int
-		Found []control.VerifyProblem
+		Found []api.VerifyProblem
 	}
 	if err := json.Unmarshal([]byte(w.run(t, 5, "verify", "--json")), &doc); err != nil || doc.Left != 1 || len(doc.Found) != 2 {
 		t.Errorf("%+v, %v", doc, err)
@@ -64,12 +64,12 @@ func TestVerify(t *testing.T) {
 func TestWriteScrub(t *testing.T) {
 	t.Parallel()
 	last := time.Date(2026, 12, 1, 10, 0, 0, 0, time.Local)
-	for want, s := range map[string]control.ScrubStatus{
+	for want, s := range map[string]api.ScrubStatus{
 		"": {},
 		"         last integrity check: 2026-12-01 10:00:00\n":              {Last: &last},
 		"         integrity check running since 2026-12-01 10:00:00: 40%\n": {Running: true, Started: &last, Share: 0.4},
 		"         1 corrupt item (run `lockstep verify --repair`):\n           file docs:f: bad\n": {
-			Problems: 1, Found: []control.VerifyProblem{{Part: control.PartFile, Folder: "docs", Path: "f", Message: "bad"}}},
+			Problems: 1, Found: []api.VerifyProblem{{Part: api.PartFile, Folder: "docs", Path: "f", Message: "bad"}}},
 	} {
 		var sb strings.Builder
 		writeScrub(&sb, s)

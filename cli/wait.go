@@ -14,7 +14,7 @@ import (
 )
 
 func newWaitCommand(a *app) *cobra.Command {
-	var r control.WaitRequest
+	var r api.WaitRequest
 	cmd := &cobra.Command{
 		Use:   "wait [FOLDER]",
 		Short: "Wait until local changes are committed and folders are in sync",
@@ -47,7 +47,7 @@ blocked paths and changes that need your decision on the other nodes.`,
 	return cmd
 }
 
-func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
+func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	if r.Timeout <= 0 {
 		return badUsage("--timeout %s: the timeout must be positive", r.Timeout)
 	}
@@ -93,7 +93,7 @@ func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
 
 // waitOutcome describes the state that a folder reached. Even with --all, offline
 // nodes may still be behind.
-func waitOutcome(f control.WaitFolder, all bool) string {
+func waitOutcome(f api.WaitFolder, all bool) string {
 	if f.Caveat != nil {
 		return fmt.Sprintf("revision %d is applied on this node; %s", f.Revision, render.Text(f.Caveat))
 	}

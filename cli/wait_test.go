@@ -9,9 +9,9 @@ import (
 
 func TestSyncActivity(t *testing.T) {
 	t.Parallel()
-	st := control.Status{Folders: []control.FolderStatus{
-		{Name: "a", State: control.StateSyncing, PendingFiles: 2, PendingBytes: 5}, {Name: "b", State: control.StateScanning, Summary: "scanning", PendingBytes: 2},
-		{Name: "c", State: control.StateIdle, Summary: "in sync"},
+	st := api.Status{Folders: []api.FolderStatus{
+		{Name: "a", State: api.StateSyncing, PendingFiles: 2, PendingBytes: 5}, {Name: "b", State: api.StateScanning, Summary: "scanning", PendingBytes: 2},
+		{Name: "c", State: api.StateIdle, Summary: "in sync"},
 	}}
 	for folder, want := range map[string]string{"": "a: receiving 2 paths; b: scanning for local changes", "a": "receiving 2 paths", "c": "", "d": ""} {
 		if got, _ := syncActivity(st, folder); got != want {
@@ -26,9 +26,9 @@ func TestSyncActivity(t *testing.T) {
 func TestWaitAllReportsNodesBehind(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	nodes := []control.FolderNode{{Name: "a", AppliedRevision: 7, Online: true}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8, Online: true}}
-	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
-		return control.WaitResult{Folders: []control.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
+	nodes := []api.FolderNode{{Name: "a", AppliedRevision: 7, Online: true}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8, Online: true}}
+	w.fake.OnWait = func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+		return api.WaitResult{Folders: []api.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
 	}
 	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 nodes; \"b\" is offline (0s)\n" {
 		t.Errorf("%q", out)

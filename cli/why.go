@@ -32,7 +32,7 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	w, err := svc.Why(ctx, control.WhyRequest{Target: t})
+	w, err := svc.Why(ctx, api.WhyRequest{Target: t})
 	if err != nil {
 		return err
 	}

@@ -12,12 +12,12 @@ func TestWhy(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	since := w.Now().Add(-2 * time.Minute)
-	var target control.Target
-	w.fake.OnWhy = func(r control.WhyRequest) (control.WhyResult, error) {
+	var target api.Target
+	w.fake.OnWhy = func(r api.WhyRequest) (api.WhyResult, error) {
 		target = r.Target
-		return control.WhyResult{
-			Folder: "docs", WhyPath: control.WhyPath{Path: "d", Step: "in-sync", Kind: "dir", Revision: 3, Node: "a"}, Waiting: 3,
-			Below: []control.WhyPath{{Path: "d/x\n", Step: "queued", Since: &since}},
+		return api.WhyResult{
+			Folder: "docs", WhyPath: api.WhyPath{Path: "d", Step: "in-sync", Kind: "dir", Revision: 3, Node: "a"}, Waiting: 3,
+			Below: []api.WhyPath{{Path: "d/x\n", Step: "queued", Since: &since}},
 		}, nil
 	}
 	const want = "docs:d  in sync at revision 3, committed by \"a\"\n  d/x\\n  the local change is queued; this started 2 min ago\n  and 2 more\n"

@@ -235,11 +235,11 @@ func (r *run) checkConflictListed(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		var list []control.Conflict
+		var list []api.Conflict
 		if err := json.Unmarshal([]byte(res.Stdout), &list); err != nil {
 			return fmt.Errorf("conflicts --json: %w", err)
 		}
-		i := slices.IndexFunc(list, func(c control.Conflict) bool { return c.Path == r.paths.conflicted && c.State == "open" })
+		i := slices.IndexFunc(list, func(c api.Conflict) bool { return c.Path == r.paths.conflicted && c.State == "open" })
 		if i < 0 || len(list) != 1 {
 			return fmt.Errorf("node %s lists %d conflicts; expected one, for %s", n.Name, len(list), r.paths.conflicted)
 		}

@@ -105,9 +105,9 @@ func (w *restorer) fetch(x *staged) error {
 		}
 	}
 	sum := blake3.New()
-	err := w.svc.Cat(w.ctx, control.CatRequest{
-		Target: control.Target{Folder: w.info.Folder, Rel: control.RawPath(x.from)}, Rev: revision(x.state.Revision), Lease: w.info.Lease,
-	}, func(control.CatInfo) io.Writer { return io.MultiWriter(x.h, sum, &progressWriter{w}) })
+	err := w.svc.Cat(w.ctx, api.CatRequest{
+		Target: api.Target{Folder: w.info.Folder, Rel: api.RawPath(x.from)}, Rev: revision(x.state.Revision), Lease: w.info.Lease,
+	}, func(api.CatInfo) io.Writer { return io.MultiWriter(x.h, sum, &progressWriter{w}) })
 	if err != nil {
 		return err
 	}
@@ -158,8 +158,8 @@ func (w *restorer) install(x *staged) error {
 	return err
 }
 
-func revision(n uint64) control.Rev {
-	return control.Rev{Kind: control.RevNumber, Number: n, Text: strconv.FormatUint(n, 10)}
+func revision(n uint64) api.Rev {
+	return api.Rev{Kind: api.RevNumber, Number: n, Text: strconv.FormatUint(n, 10)}
 }
 
 // newTemp returns a temporary file name. These files all live in the destination root, where a

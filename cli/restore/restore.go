@@ -29,11 +29,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Source is the part of control.Service that a restore reads from. Cat is called
+// Source is the part of api.Service that a restore reads from. Cat is called
 // concurrently, and while Tree is in progress.
 type Source interface {
-	Tree(context.Context, control.TreeRequest, func(control.TreeItem) error) error
-	Cat(context.Context, control.CatRequest, func(control.CatInfo) io.Writer) error
+	Tree(context.Context, api.TreeRequest, func(api.TreeItem) error) error
+	Cat(context.Context, api.CatRequest, func(api.CatInfo) io.Writer) error
 }
 
 // Options configures Run. All the functions are required. They are never called
@@ -68,7 +68,7 @@ type Progress struct {
 // Run restores the tree that req selects. Failures of individual paths are recorded in the
 // result. An error, such as a full disk or a canceled context, means that the restore
 // stopped early; the result then describes what was done up to that point.
-func Run(ctx context.Context, src Source, req control.TreeRequest, opts Options) (Result, error) {
+func Run(ctx context.Context, src Source, req api.TreeRequest, opts Options) (Result, error) {
 	req.Lease = !opts.DryRun
 	w := newRestorer(ctx, src, opts)
 	err := w.finish(src.Tree(ctx, req, w.handleItem))
@@ -81,13 +81,13 @@ func Run(ctx context.Context, src Source, req control.TreeRequest, opts Options)
 
 // open resolves the destination, creates any missing directories and opens the root under which
 // everything is written.
-func (w *restorer) open(info control.TreeInfo) error {
+func (w *restorer) open(info api.TreeInfo) error {
 	w.opts.Notice(info.Notice)
 	wd := w.opts.WorkDir
 	dest := w.opts.Dest
 	if !filepath.IsAbs(dest) {
 		if !filepath.IsAbs(wd) {
-			return control.Errorf(control.CodeUsage, "cannot resolve relative path %q: the working directory is unknown", dest)
+			return api.Errorf(api.CodeUsage, "cannot resolve relative path %q: the working directory is unknown", dest)
 		}
 		dest = filepath.Join(wd, dest)
 	}
@@ -142,7 +142,7 @@ func (w *restorer) open(info control.TreeInfo) error {
 func (w *restorer) checkDestination(resolved string) error {
 	for c := range strings.SplitSeq(filepath.ToSlash(resolved), "/") {
 		if id.IsReserved(c) {
-			return control.Errorf(control.CodeFailed, "restore to %q: %s is reserved for Lockstep", resolved, id.ReservedName).WithHint("choose another destination")
+			return api.Errorf(api.CodeFailed, "restore to %q: %s is reserved for Lockstep", resolved, id.ReservedName).WithHint("choose another destination")
 		}
 	}
 	home, err := ResolvePath(w.opts.Home)
@@ -150,7 +150,7 @@ func (w *restorer) checkDestination(resolved string) error {
 		return err
 	}
 	if resolved == home || strings.HasPrefix(resolved, home+string(filepath.Separator)) {
-		return control.Errorf(control.CodeFailed, "restore to %q: the destination is inside the node's home directory", resolved).WithHint("choose another destination")
+		return api.Errorf(api.CodeFailed, "restore to %q: the destination is inside the node's home directory", resolved).WithHint("choose another destination")
 	}
 	return nil
 }

@@ -21,8 +21,8 @@ type Result struct {
 	Replaced uint64 `json:"replaced"`
 	Same     uint64 `json:"same"`
 	// Failed counts the paths that could not be restored. Problems lists the first 100.
-	Failed   uint64                `json:"failed"`
-	Problems []control.BlockedPath `json:"problems"`
+	Failed   uint64            `json:"failed"`
+	Problems []api.BlockedPath `json:"problems"`
 	// SetAsideIn lists the directories that hold the files displaced from synced folders.
 	SetAsideIn []string       `json:"set_aside_in"`
 	List       []PlannedEntry `json:"list,omitempty"` // for the caller to fill from Options.Planned
@@ -40,7 +40,7 @@ type PlannedEntry struct {
 func (w *restorer) recordProblem(x *staged, err error) {
 	w.res.Failed++
 	if len(w.res.Problems) < maxProblems {
-		w.res.Problems = append(w.res.Problems, control.NewBlockedPath(string(x.path), err.Error()))
+		w.res.Problems = append(w.res.Problems, api.NewBlockedPath(string(x.path), err.Error()))
 	}
 }
 
@@ -78,7 +78,7 @@ func (w *restorer) plan(act string, x *staged) {
 		return
 	}
 	e := PlannedEntry{Action: act, Kind: x.state.Kind, Size: x.state.Size}
-	e.Path, e.PathB64 = control.EncodePath(string(x.path))
+	e.Path, e.PathB64 = api.EncodePath(string(x.path))
 	w.opts.Planned(e)
 }
 

@@ -119,11 +119,11 @@ func removeTree(dir string) error {
 
 // Checkout makes the tree match a revision of folder. It writes only the files that differ.
 func (s *Scratch) Checkout(ctx context.Context, folder string, rev uint64, progress func(Progress)) error {
-	var info control.TreeInfo
-	var items []control.TreeItem
+	var info api.TreeInfo
+	var items []api.TreeItem
 	want := make(map[id.Path]string)
-	r := control.TreeRequest{Target: control.Target{Folder: folder}, Rev: revision(rev), Lease: true}
-	return s.svc.Tree(ctx, r, func(it control.TreeItem) error {
+	r := api.TreeRequest{Target: api.Target{Folder: folder}, Rev: revision(rev), Lease: true}
+	return s.svc.Tree(ctx, r, func(it api.TreeItem) error {
 		switch {
 		case it.Info != nil:
 			info = *it.Info
@@ -131,14 +131,14 @@ func (s *Scratch) Checkout(ctx context.Context, folder string, rev uint64, progr
 		case it.End:
 			return s.write(ctx, info, items, want, progress)
 		}
-		raw, err := control.DecodePath(it.Path, it.PathB64)
+		raw, err := api.DecodePath(it.Path, it.PathB64)
 		items, want[id.Path(raw)] = append(items, it), it.State.Kind
 		return err
 	})
 }
 
 // write makes the tree match items. want maps each listed path to its kind.
-func (s *Scratch) write(ctx context.Context, info control.TreeInfo, items []control.TreeItem, want map[id.Path]string, progress func(Progress)) (err error) {
+func (s *Scratch) write(ctx context.Context, info api.TreeInfo, items []api.TreeItem, want map[id.Path]string, progress func(Progress)) (err error) {
 	if st, err := os.Lstat(s.tree); err == nil && !st.IsDir() { // replaced by the command under test
 		if err := os.Remove(s.tree); err != nil {
 			return fmt.Errorf("prepare scratch directory: %w", err)
@@ -166,7 +166,7 @@ func (s *Scratch) write(ctx context.Context, info control.TreeInfo, items []cont
 		return err
 	}
 	if w.res.Failed > 0 {
-		return control.Errorf(control.CodeFailed, "cannot check out %s@%d: some paths could not be written (%d in total)",
+		return api.Errorf(api.CodeFailed, "cannot check out %s@%d: some paths could not be written (%d in total)",
 			info.Folder, info.Revision, w.res.Failed).WithPaths(w.res.Problems)
 	}
 	return s.record(root, items)
@@ -204,13 +204,13 @@ func (s *Scratch) prune(root vfs.FS, dir id.Path, want map[id.Path]string) error
 
 // record caches each file's stat and hash, so that the next checkout need not read unchanged
 // files.
-func (s *Scratch) record(root vfs.FS, items []control.TreeItem) error {
+func (s *Scratch) record(root vfs.FS, items []api.TreeItem) error {
 	clear(s.hashes)
 	for _, it := range items {
 		if it.State.Kind != vfs.File.String() {
 			continue
 		}
-		raw, _ := control.DecodePath(it.Path, it.PathB64)
+		raw, _ := api.DecodePath(it.Path, it.PathB64)
 		st, err := root.Lstat(id.Path(raw))
 		if err != nil {
 			return fmt.Errorf("prepare scratch directory: %w", err)

@@ -48,7 +48,7 @@ type restorer struct {
 	root        string  // absolute path of fs
 	rootInfo    os.FileInfo
 	createdRoot bool // root did not exist before
-	info        control.TreeInfo
+	info        api.TreeInfo
 	res         Result
 
 	// scratch is set for a throwaway checkout, which skips fsync.
@@ -70,7 +70,7 @@ type restorer struct {
 type staged struct {
 	path    id.Path // destination, relative to fs
 	from    id.Path // source, relative to the folder
-	state   control.PathState
+	state   api.PathState
 	mode    uint32
 	replace bool
 	created bool     // the directory did not exist
@@ -87,15 +87,15 @@ func newRestorer(ctx context.Context, svc Source, opts Options) *restorer {
 		opts:       opts,
 		archives:   map[string]*archive{},
 		failedDirs: map[id.Path]bool{},
-		res:        Result{DryRun: opts.DryRun, Problems: []control.BlockedPath{}, SetAsideIn: []string{}},
+		res:        Result{DryRun: opts.DryRun, Problems: []api.BlockedPath{}, SetAsideIn: []string{}},
 	}
 }
 
 // handleItem handles one item of the daemon's tree listing.
-func (w *restorer) handleItem(it control.TreeItem) error {
+func (w *restorer) handleItem(it api.TreeItem) error {
 	if it.Info != nil {
 		w.info = *it.Info
-		raw, err := control.DecodePath(it.Info.Path, it.Info.PathB64)
+		raw, err := api.DecodePath(it.Info.Path, it.Info.PathB64)
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (w *restorer) handleItem(it control.TreeItem) error {
 	if it.End {
 		return w.flush() // the revision is pinned only until the stream ends
 	}
-	raw, err := control.DecodePath(it.Path, it.PathB64)
+	raw, err := api.DecodePath(it.Path, it.PathB64)
 	if err != nil {
 		return err
 	}
@@ -260,7 +260,7 @@ func (w *restorer) setMode(x *staged) error {
 }
 
 func (w *restorer) restoreSymlink(x *staged, existing vfs.Stat) error {
-	target, err := control.DecodePath(x.state.Target, x.state.TargetB64)
+	target, err := api.DecodePath(x.state.Target, x.state.TargetB64)
 	if err != nil {
 		return err
 	}
@@ -458,5 +458,5 @@ func (w *restorer) handleError(x *staged, err error) error {
 // isFatal reports whether err would also affect the remaining files.
 func isFatal(ctx context.Context, err error) bool {
 	return err != nil && (ctx.Err() != nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) ||
-		control.CodeOf(err) == control.CodeNotRunning)
+		api.CodeOf(err) == api.CodeNotRunning)
 }

@@ -1,4 +1,4 @@
-package control_test
+package api_test
 
 import (
 	"bytes"
@@ -15,28 +15,28 @@ func TestConflictResolveUpload(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	refuse, read := false, int64(0)
-	controltest.Serve(t, home, &controltest.Fake{OnResolve: func(r control.ResolveRequest, with io.Reader) (res control.ResolveResult, err error) {
+	apitest.Serve(t, home, &apitest.Fake{OnResolve: func(r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 		if refuse {
-			return res, control.Errorf(control.CodeFailed, "it is resolved already")
+			return res, api.Errorf(api.CodeFailed, "it is resolved already")
 		}
 		read, err = io.Copy(io.Discard, with)
 		res.ID, res.Resolution = r.ID(), r.Keep
 		return res, err
 	}})
-	c := control.NewClient(home)
-	resolve := func(size int64, r io.Reader) (control.ResolveResult, error) {
-		return c.ConflictResolve(t.Context(), control.ResolveRequest{
-			ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: control.KeepWith, With: &control.WithFile{Size: size}, Message: "größer",
+	c := api.NewClient(home)
+	resolve := func(size int64, r io.Reader) (api.ResolveResult, error) {
+		return c.ConflictResolve(t.Context(), api.ResolveRequest{
+			ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: api.KeepWith, With: &api.WithFile{Size: size}, Message: "größer",
 		}, r)
 	}
 	const large = 20 << 20
 	for _, n := range []int64{0, 1, large} {
 		res, err := resolve(n, bytes.NewReader(make([]byte, n)))
-		if err != nil || read != n || res.ID != "docs#1" || res.Resolution != control.KeepWith {
+		if err != nil || read != n || res.ID != "docs#1" || res.Resolution != api.KeepWith {
 			t.Errorf("%d: read %d, %+v, %v", n, read, res, err)
 		}
 	}
-	if res, err := c.ConflictResolve(t.Context(), control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: "both"}, nil); err != nil || res.Resolution != "both" {
+	if res, err := c.ConflictResolve(t.Context(), api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: "both"}, nil); err != nil || res.Resolution != "both" {
 		t.Errorf("%+v %v", res, err)
 	}
 	// A read error must reach the caller, and a partial upload must not succeed.

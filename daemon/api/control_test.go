@@ -1,4 +1,4 @@
-package control_test
+package api_test
 
 import (
 	"bytes"
@@ -38,12 +38,12 @@ func home(t *testing.T) string {
 func TestStatusJSONKeys(t *testing.T) {
 	t.Parallel()
 	h := home(t)
-	controltest.Serve(t, h, &controltest.Fake{
-		OnStatus: func(control.StatusRequest) (control.Status, error) {
-			return control.Status{Folders: []control.FolderStatus{{Name: "docs", HeadRevision: 3}}}, nil
+	apitest.Serve(t, h, &apitest.Fake{
+		OnStatus: func(api.StatusRequest) (api.Status, error) {
+			return api.Status{Folders: []api.FolderStatus{{Name: "docs", HeadRevision: 3}}}, nil
 		},
 	})
-	st, err := control.NewClient(h).Status(t.Context(), control.StatusRequest{})
+	st, err := api.NewClient(h).Status(t.Context(), api.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,32 +79,32 @@ func TestStatusJSONKeys(t *testing.T) {
 func TestErrorsKeepTheirClass(t *testing.T) {
 	t.Parallel()
 	h := home(t)
-	cause := control.Errorf(control.CodeTimeout, "wait for %q: 2 files are missing", "docs").
+	cause := api.Errorf(api.CodeTimeout, "wait for %q: 2 files are missing", "docs").
 		WithHint("is node b online?").
-		WithPaths([]control.BlockedPath{control.NewBlockedPath("a\xff", "no member online has it")})
-	controltest.Serve(t, h, &controltest.Fake{
-		OnWait: func(context.Context, control.WaitRequest) (control.WaitResult, error) {
-			return control.WaitResult{}, cause
+		WithPaths([]api.BlockedPath{api.NewBlockedPath("a\xff", "no member online has it")})
+	apitest.Serve(t, h, &apitest.Fake{
+		OnWait: func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+			return api.WaitResult{}, cause
 		},
-		OnFolders: func() ([]control.Folder, error) { return nil, fmt.Errorf("list folders: %w", cause) },
-		OnNodes:   func() ([]control.ClusterMember, error) { return nil, errors.New("plain") },
+		OnFolders: func() ([]api.Folder, error) { return nil, fmt.Errorf("list folders: %w", cause) },
+		OnNodes:   func() ([]api.ClusterMember, error) { return nil, errors.New("plain") },
 	})
-	c := control.NewClient(h)
-	_, err := c.Wait(t.Context(), control.WaitRequest{Timeout: time.Second})
-	e, ok := errors.AsType[*control.Error](err)
-	if !ok || e.Code != control.CodeTimeout || e.Hint != "is node b online?" || len(e.Paths) != 1 {
+	c := api.NewClient(h)
+	_, err := c.Wait(t.Context(), api.WaitRequest{Timeout: time.Second})
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok || e.Code != api.CodeTimeout || e.Hint != "is node b online?" || len(e.Paths) != 1 {
 		t.Fatalf("wait: %#v", err)
 	}
-	if p, err := control.DecodePath(e.Paths[0].Path, e.Paths[0].PathB64); err != nil || p != "a\xff" {
+	if p, err := api.DecodePath(e.Paths[0].Path, e.Paths[0].PathB64); err != nil || p != "a\xff" {
 		t.Errorf("path: %q, %v", p, err)
 	}
-	if _, err := c.Wait(t.Context(), control.WaitRequest{}); control.CodeOf(err) != control.CodeUsage {
+	if _, err := c.Wait(t.Context(), api.WaitRequest{}); api.CodeOf(err) != api.CodeUsage {
 		t.Errorf("wait without a timeout: %v", err)
 	}
-	if _, err := c.Folders(t.Context()); control.CodeOf(err) != control.CodeTimeout || !strings.HasPrefix(err.Error(), "list folders: ") {
+	if _, err := c.Folders(t.Context()); api.CodeOf(err) != api.CodeTimeout || !strings.HasPrefix(err.Error(), "list folders: ") {
 		t.Errorf("wrapped: %v", err)
 	}
-	if _, err := c.Nodes(t.Context()); control.CodeOf(err) != control.CodeFailed || err.Error() != "plain" {
+	if _, err := c.Nodes(t.Context()); api.CodeOf(err) != api.CodeFailed || err.Error() != "plain" {
 		t.Errorf("plain: %v", err)
 	}
 }
@@ -114,8 +114,8 @@ func TestNotRunning(t *testing.T) {
 	h := home(t)
 	check := func(name, home string) {
 		t.Helper()
-		_, err := control.NewClient(home).Status(t.Context(), control.StatusRequest{})
-		if control.CodeOf(err) != control.CodeNotRunning || !strings.Contains(err.Error(), home) {
+		_, err := api.NewClient(home).Status(t.Context(), api.StatusRequest{})
+		if api.CodeOf(err) != api.CodeNotRunning || !strings.Contains(err.Error(), home) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -130,8 +130,8 @@ func TestNotRunning(t *testing.T) {
 	l.Close()
 	check("stale socket", h)
 
-	controltest.Serve(t, h, &controltest.Fake{}) // replaces the stale one
-	if _, err := control.NewClient(h).Nodes(t.Context()); control.CodeOf(err) != control.CodeFailed {
+	apitest.Serve(t, h, &apitest.Fake{}) // replaces the stale one
+	if _, err := api.NewClient(h).Nodes(t.Context()); api.CodeOf(err) != api.CodeFailed {
 		t.Errorf("after the restart: %v", err)
 	}
 }
@@ -140,13 +140,13 @@ func TestTimeout(t *testing.T) {
 	t.Parallel()
 	h := home(t)
 	block := make(chan struct{})
-	controltest.Serve(t, h, &controltest.Fake{
-		OnNodes: func() ([]control.ClusterMember, error) { <-block; return nil, nil },
+	apitest.Serve(t, h, &apitest.Fake{
+		OnNodes: func() ([]api.ClusterMember, error) { <-block; return nil, nil },
 	})
 	t.Cleanup(func() { close(block) })
-	c := control.NewClient(h)
+	c := api.NewClient(h)
 	c.Timeout = 20 * time.Millisecond
-	if _, err := c.Nodes(t.Context()); control.CodeOf(err) != control.CodeTimeout {
+	if _, err := c.Nodes(t.Context()); api.CodeOf(err) != api.CodeTimeout {
 		t.Errorf("got %v", err)
 	}
 }
@@ -159,11 +159,11 @@ func TestSocketIsPrivate(t *testing.T) {
 	}
 	for name, h := range map[string]string{"short": home(t), "long": long} {
 		t.Run(name, func(t *testing.T) {
-			l, err := control.Listen(h)
+			l, err := api.Listen(h)
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := control.SocketPath(h)
+			p := api.SocketPath(h)
 			if len(p) > 100 {
 				t.Errorf("%q is %d bytes long", p, len(p))
 			}
@@ -174,7 +174,7 @@ func TestSocketIsPrivate(t *testing.T) {
 			if st.Mode().Perm() != 0o600 {
 				t.Errorf("mode %v", st.Mode())
 			}
-			if _, err := control.Listen(h); !errors.Is(err, control.ErrInUse) {
+			if _, err := api.Listen(h); !errors.Is(err, api.ErrInUse) {
 				t.Errorf("second daemon: %v", err)
 			}
 			l.Close()
@@ -190,30 +190,30 @@ func TestStreams(t *testing.T) {
 	const n = 5000
 	h := home(t)
 	var fail error
-	controltest.Serve(t, h, &controltest.Fake{
-		OnLog: func(r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+	apitest.Serve(t, h, &apitest.Fake{
+		OnLog: func(r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 			for i := range n {
-				e := control.LogEntry{Commit: &control.LogCommit{Revision: uint64(n - i), Message: "edit"}}
+				e := api.LogEntry{Commit: &api.LogCommit{Revision: uint64(n - i), Message: "edit"}}
 				if err := emit(e); err != nil {
-					return control.Freshness{}, err
+					return api.Freshness{}, err
 				}
 			}
-			return control.Freshness{LeaderContactS: 1.5}, fail
+			return api.Freshness{LeaderContactS: 1.5}, fail
 		},
 	})
-	c := control.NewClient(h)
+	c := api.NewClient(h)
 	var got int
-	count := func(control.LogEntry) error { got++; return nil }
-	f, err := c.Log(t.Context(), control.LogRequest{}, count)
+	count := func(api.LogEntry) error { got++; return nil }
+	f, err := c.Log(t.Context(), api.LogRequest{}, count)
 	if err != nil || got != n || f.LeaderContactS != 1.5 {
 		t.Errorf("got %d entries, freshness %v, %v", got, f, err)
 	}
-	fail = control.Errorf(control.CodeNoQuorum, "quorum lost mid-stream")
-	if _, err := c.Log(t.Context(), control.LogRequest{}, count); control.CodeOf(err) != control.CodeNoQuorum {
+	fail = api.Errorf(api.CodeNoQuorum, "quorum lost mid-stream")
+	if _, err := c.Log(t.Context(), api.LogRequest{}, count); api.CodeOf(err) != api.CodeNoQuorum {
 		t.Errorf("error in mid-stream: %v", err)
 	}
 	stop := errors.New("enough")
-	if _, err := c.Log(t.Context(), control.LogRequest{}, func(control.LogEntry) error { return stop }); !errors.Is(err, stop) {
+	if _, err := c.Log(t.Context(), api.LogRequest{}, func(api.LogEntry) error { return stop }); !errors.Is(err, stop) {
 		t.Errorf("stopped by the reader: %v", err)
 	}
 }
@@ -222,13 +222,13 @@ func TestCat(t *testing.T) {
 	t.Parallel()
 	h := home(t)
 	body := bytes.Repeat([]byte("0123456789"), 100_000)
-	info := control.CatInfo{Folder: "docs", Path: "é", Revision: 7, Size: int64(len(body))}
+	info := api.CatInfo{Folder: "docs", Path: "é", Revision: 7, Size: int64(len(body))}
 	var send int
 	var fail error
-	controltest.Serve(t, h, &controltest.Fake{
-		OnCat: func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	apitest.Serve(t, h, &apitest.Fake{
+		OnCat: func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 			if r.Target.Rel != "a\xff" {
-				return control.Errorf(control.CodeFailed, "no such path %q", r.Target.Rel)
+				return api.Errorf(api.CodeFailed, "no such path %q", r.Target.Rel)
 			}
 			if _, err := start(info).Write(body[:send]); err != nil {
 				return err
@@ -236,12 +236,12 @@ func TestCat(t *testing.T) {
 			return fail
 		},
 	})
-	c := control.NewClient(h)
-	cat := func(rel string) (string, control.CatInfo, error) {
+	c := api.NewClient(h)
+	cat := func(rel string) (string, api.CatInfo, error) {
 		var buf bytes.Buffer
-		var got control.CatInfo
-		err := c.Cat(t.Context(), control.CatRequest{Target: control.Target{Folder: "docs", Rel: control.RawPath(rel)}},
-			func(i control.CatInfo) io.Writer { got = i; return &buf })
+		var got api.CatInfo
+		err := c.Cat(t.Context(), api.CatRequest{Target: api.Target{Folder: "docs", Rel: api.RawPath(rel)}},
+			func(i api.CatInfo) io.Writer { got = i; return &buf })
 		return buf.String(), got, err
 	}
 	send = len(body)
@@ -255,7 +255,7 @@ func TestCat(t *testing.T) {
 	if _, _, err := cat("a\xff"); err == nil {
 		t.Error("truncated content did not cause an error")
 	}
-	fail = control.Errorf(control.CodeFailed, "chunk é is missing")
+	fail = api.Errorf(api.CodeFailed, "chunk é is missing")
 	if _, _, err := cat("a\xff"); err == nil || !strings.Contains(err.Error(), "chunk é") {
 		t.Errorf("error in mid-stream: %v", err)
 	}
@@ -264,22 +264,22 @@ func TestCat(t *testing.T) {
 func TestShutdownEndsRequests(t *testing.T) {
 	t.Parallel()
 	h := home(t)
-	l, err := control.Listen(h)
+	l, err := api.Listen(h)
 	if err != nil {
 		t.Fatal(err)
 	}
 	started := make(chan struct{})
-	f := &controltest.Fake{OnWait: func(ctx context.Context, _ control.WaitRequest) (control.WaitResult, error) {
+	f := &apitest.Fake{OnWait: func(ctx context.Context, _ api.WaitRequest) (api.WaitResult, error) {
 		close(started)
 		<-ctx.Done()
-		return control.WaitResult{}, context.Cause(ctx)
+		return api.WaitResult{}, context.Cause(ctx)
 	}}
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
-	go func() { served <- control.NewServer(f, slog.New(slog.DiscardHandler)).Run(ctx, l) }()
+	go func() { served <- api.NewServer(f, slog.New(slog.DiscardHandler)).Run(ctx, l) }()
 	waited := make(chan error, 1)
 	go func() {
-		_, err := control.NewClient(h).Wait(t.Context(), control.WaitRequest{Timeout: time.Hour})
+		_, err := api.NewClient(h).Wait(t.Context(), api.WaitRequest{Timeout: time.Hour})
 		waited <- err
 	}()
 	<-started
@@ -295,12 +295,12 @@ func TestShutdownEndsRequests(t *testing.T) {
 func TestDebugRoutes(t *testing.T) {
 	t.Parallel()
 	h := home(t)
-	controltest.Serve(t, h, &controltest.Fake{
-		OnTrace: func(r control.TraceRequest) ([]control.Step, error) {
-			return []control.Step{{Name: string(r.Target.Rel)}}, nil
+	apitest.Serve(t, h, &apitest.Fake{
+		OnTrace: func(r api.TraceRequest) ([]api.Step, error) {
+			return []api.Step{{Name: string(r.Target.Rel)}}, nil
 		},
 	})
-	c := control.NewClient(h)
+	c := api.NewClient(h)
 	var buf bytes.Buffer
 	if err := c.Profile(t.Context(), "goroutine", &buf); err != nil || buf.Len() == 0 {
 		t.Errorf("%d bytes, %v", buf.Len(), err)
@@ -308,7 +308,7 @@ func TestDebugRoutes(t *testing.T) {
 	if err := c.Profile(t.Context(), "../nothing", &buf); err == nil {
 		t.Error("unknown request: no error")
 	}
-	steps, err := c.Trace(t.Context(), control.TraceRequest{Target: control.Target{Folder: "d", Rel: "a\xff b"}})
+	steps, err := c.Trace(t.Context(), api.TraceRequest{Target: api.Target{Folder: "d", Rel: "a\xff b"}})
 	if err != nil || len(steps) != 1 || !strings.HasPrefix(steps[0].Name, "a") {
 		t.Errorf("%v, %v", steps, err)
 	}
@@ -318,15 +318,15 @@ func TestPathEncoding(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		p := string(rapid.SliceOf(rapid.Byte()).Draw(t, "path"))
-		text, b64 := control.EncodePath(p)
-		if back, err := control.DecodePath(text, b64); err != nil || back != p {
+		text, b64 := api.EncodePath(p)
+		if back, err := api.DecodePath(text, b64); err != nil || back != p {
 			t.Fatalf("%q -> %q %q -> %q, %v", p, text, b64, back, err)
 		}
-		raw, err := json.Marshal(control.RawPath(p))
+		raw, err := json.Marshal(api.RawPath(p))
 		if err != nil {
 			t.Fatal(err)
 		}
-		var back control.RawPath
+		var back api.RawPath
 		if err := json.Unmarshal(raw, &back); err != nil || string(back) != p {
 			t.Fatalf("%q -> %s -> %q, %v", p, raw, back, err)
 		}
@@ -336,13 +336,13 @@ func TestPathEncoding(t *testing.T) {
 func TestStatusJSONIncludesNoticeText(t *testing.T) {
 	t.Parallel()
 	h := home(t)
-	controltest.Serve(t, h, &controltest.Fake{OnStatus: func(control.StatusRequest) (control.Status, error) {
-		return control.Status{
-			Cluster:       control.ClusterStatus{Halted: true, Reasons: []*reason.Reason{{Code: reason.StoppedPreparing, Detail: "its log is corrupt"}}},
+	apitest.Serve(t, h, &apitest.Fake{OnStatus: func(api.StatusRequest) (api.Status, error) {
+		return api.Status{
+			Cluster:       api.ClusterStatus{Halted: true, Reasons: []*reason.Reason{{Code: reason.StoppedPreparing, Detail: "its log is corrupt"}}},
 			NoticeReasons: []*reason.Reason{{Code: reason.ChunksRepaired, Count: 2}},
 		}, nil
 	}})
-	st, err := control.NewClient(h).Status(t.Context(), control.StatusRequest{})
+	st, err := api.NewClient(h).Status(t.Context(), api.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -367,7 +367,7 @@ func TestStatusJSONIncludesNoticeText(t *testing.T) {
 func TestClientRendersReasons(t *testing.T) {
 	t.Parallel()
 	h := home(t)
-	l, err := control.Listen(h)
+	l, err := api.Listen(h)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +380,7 @@ func TestClientRendersReasons(t *testing.T) {
 	go srv.Serve(l)
 	defer srv.Close()
 
-	st, err := control.NewClient(h).Status(t.Context(), control.StatusRequest{})
+	st, err := api.NewClient(h).Status(t.Context(), api.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -397,14 +397,14 @@ func TestVerifyStreamsProgress(t *testing.T) {
 	h := home(t)
 	received, markReceived := context.WithTimeout(t.Context(), 30*time.Second)
 	defer markReceived()
-	controltest.Serve(t, h, &controltest.Fake{
-		OnVerify: func(_ control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
-			err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Done: 1, Total: 2}})
+	apitest.Serve(t, h, &apitest.Fake{
+		OnVerify: func(_ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+			err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Done: 1, Total: 2}})
 			<-received.Done()
-			return control.VerifyResult{}, err
+			return api.VerifyResult{}, err
 		},
 	})
-	_, err := control.NewClient(h).Verify(t.Context(), control.VerifyRequest{}, func(control.VerifyItem) error {
+	_, err := api.NewClient(h).Verify(t.Context(), api.VerifyRequest{}, func(api.VerifyItem) error {
 		defer markReceived()
 		return received.Err()
 	})

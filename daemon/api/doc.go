@@ -1,4 +1,4 @@
-// Package control implements the API through which local programs control a running node. It
+// Package api implements the API through which local programs control a running node. It
 // defines the request and response types, the Service interface, a Server and a Client. The
 // JSON form of the responses is also the CLI's --json output, which is documented in
 // docs/cli.md.
@@ -25,4 +25,4 @@
 //
 // Responses explain states and failures with the codes of package reason. The text fields
 // beside them are produced by package render and are for display only.
-package control
+package api

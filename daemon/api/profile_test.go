@@ -1,4 +1,4 @@
-package control_test
+package api_test
 
 import (
 	"bytes"
@@ -44,8 +44,8 @@ func contend(end <-chan struct{}) {
 // Block and mutex profiling must be enabled only during a request.
 func TestBlockAndMutexProfiles(t *testing.T) {
 	h := home(t)
-	controltest.Serve(t, h, &controltest.Fake{})
-	c := control.NewClient(h)
+	apitest.Serve(t, h, &apitest.Fake{})
+	c := api.NewClient(h)
 	end := make(chan struct{})
 	var all sync.WaitGroup
 	all.Go(func() { contend(end) })
@@ -88,7 +88,7 @@ func TestBlockAndMutexProfiles(t *testing.T) {
 }
 
 // profile fetches and decompresses a profile, so that it can be searched for function names.
-func profile(t *testing.T, c *control.Client, name string) string {
+func profile(t *testing.T, c *api.Client, name string) string {
 	var buf bytes.Buffer
 	if err := c.Profile(t.Context(), name, &buf); err != nil {
 		t.Errorf("%s: %v", name, err)

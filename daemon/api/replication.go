@@ -1,4 +1,4 @@
-package control
+package api
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 

@@ -1,4 +1,4 @@
-package control_test
+package api_test
 
 import (
 	"fmt"
@@ -23,13 +23,13 @@ func TestConcurrentListen(t *testing.T) {
 			t.Fatal(err)
 		}
 		all.Go(func() {
-			l, err := control.Listen(h)
+			l, err := api.Listen(h)
 			if err != nil {
 				t.Error(err)
 				return
 			}
 			t.Cleanup(func() { _ = l.Close() })
-			if st, err := os.Stat(control.SocketPath(h)); err != nil || st.Mode().Type() != os.ModeSocket {
+			if st, err := os.Stat(api.SocketPath(h)); err != nil || st.Mode().Type() != os.ModeSocket {
 				t.Errorf("no socket: %v", err)
 			}
 		})

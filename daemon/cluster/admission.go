@@ -46,11 +46,11 @@ func (a *Admission) sign(node id.Node) []byte {
 }
 
 // Invite commits a single-use invite and returns its token.
-func (a *Admission) Invite(ctx context.Context, r control.InviteRequest) (control.Invite, error) {
+func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite, error) {
 	roles := map[string]meta.Role{"": meta.RoleAuto, "auto": meta.RoleAuto, "voter": meta.RoleVoter, "learner": meta.RoleLearner}
 	role, ok := roles[r.Role]
 	if !ok {
-		return control.Invite{}, control.Errorf(control.CodeUsage, "invalid role %q: use auto, voter or learner", r.Role)
+		return api.Invite{}, api.Errorf(api.CodeUsage, "invalid role %q: use auto, voter or learner", r.Role)
 	}
 	if r.TTL <= 0 {
 		r.TTL = time.Hour
@@ -59,16 +59,16 @@ func (a *Admission) Invite(ctx context.Context, r control.InviteRequest) (contro
 	defer cancel()
 	const action = "create invite"
 	if err := a.opts.Quorum.WaitLeader(ctx); err != nil {
-		return control.Invite{}, a.opts.Quorum.CommitError(action, err, "")
+		return api.Invite{}, a.opts.Quorum.CommitError(action, err, "")
 	}
 	secret := join.NewSecret()
 	expires := a.opts.Quorum.LeaderTime().Add(r.TTL)
 	out, err := a.opts.Proposer.Do(ctx, meta.InviteCmd{Op: meta.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires})
 	if err != nil {
-		return control.Invite{}, a.opts.Quorum.CommitError(action, err, "no token was issued; try again later")
+		return api.Invite{}, a.opts.Quorum.CommitError(action, err, "no token was issued; try again later")
 	}
 	if out.Kind == meta.Refused {
-		return control.Invite{}, errors.New(out.Reason)
+		return api.Invite{}, errors.New(out.Reason)
 	}
 	self := a.opts.Members.Self()
 	t := join.Token{
@@ -77,9 +77,9 @@ func (a *Admission) Invite(ctx context.Context, r control.InviteRequest) (contro
 		Others: tokenMembers(a.opts.Addresses, a.opts.Members.Nodes(), a.opts.Peers.Online),
 	}
 	if err := t.Check(); err != nil {
-		return control.Invite{}, fmt.Errorf("%s: %w", action, err)
+		return api.Invite{}, fmt.Errorf("%s: %w", action, err)
 	}
-	return control.Invite{Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
+	return api.Invite{Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
 }
 
 // Precheck validates a join request against local state, without committing anything.

@@ -35,13 +35,13 @@ func TestInviteExpired(t *testing.T) {
 
 // Temporary and permanent failures have different codes.
 func TestJoinErrors(t *testing.T) {
-	for err, want := range map[error]control.Code{
-		join.ErrUnavailable: control.CodeNoQuorum, join.ErrUndecided: control.CodeNoQuorum, join.ErrBusy: control.CodeTimeout,
-		context.DeadlineExceeded: control.CodeTimeout, join.ErrUsedToken: control.CodeFailed, join.ErrUnreachable: control.CodeFailed,
+	for err, want := range map[error]api.Code{
+		join.ErrUnavailable: api.CodeNoQuorum, join.ErrUndecided: api.CodeNoQuorum, join.ErrBusy: api.CodeTimeout,
+		context.DeadlineExceeded: api.CodeTimeout, join.ErrUsedToken: api.CodeFailed, join.ErrUnreachable: api.CodeFailed,
 	} {
 		got := JoinError("/h", fmt.Errorf("wrapped: %w", err))
-		if control.CodeOf(got) != want || !errors.Is(got, err) {
-			t.Errorf("%v: code %q, %v", err, control.CodeOf(got), got)
+		if api.CodeOf(got) != want || !errors.Is(got, err) {
+			t.Errorf("%v: code %q, %v", err, api.CodeOf(got), got)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func RequestAdmission(ctx context.Context, h home.Dir, c home.Config, token join
 // ConfirmAdmission calls join.Confirm and explains a failure to the user.
 func ConfirmAdmission(ctx context.Context, ident *transport.Identity, r join.Response) error {
 	if err := join.Confirm(ctx, ident, r); err != nil {
-		return control.Errorf(control.CodeFailed, "join: confirm the admission: %w", err).
+		return api.Errorf(api.CodeFailed, "join: confirm the admission: %w", err).
 			WithHint("to finish, run the same command or `lockstep daemon` before the token expires")
 	}
 	return nil
@@ -93,26 +93,26 @@ func JoinError(dir string, err error) error {
 	case errors.Is(err, join.ErrBadToken):
 		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
 	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):
-		return control.Errorf(control.CodeNoQuorum, "join: %w", err).
+		return api.Errorf(api.CodeNoQuorum, "join: %w", err).
 			WithHint("nothing was changed and the token is still valid; try again when more nodes are online")
 	case errors.Is(err, join.ErrUndecided):
-		return control.Errorf(control.CodeNoQuorum, "join: %w", err).
+		return api.Errorf(api.CodeNoQuorum, "join: %w", err).
 			WithHint("this node will be admitted when the cluster has a quorum, unless the token expires first; to finish, run the same command again with the same home directory (%s)", dir)
 	case errors.Is(err, transport.ErrIncompatible):
-		return control.Errorf(control.CodeFailed, "join: %w", err).WithHint("install the same version of Lockstep on every machine")
+		return api.Errorf(api.CodeFailed, "join: %w", err).WithHint("install the same version of Lockstep on every machine")
 	case errors.Is(err, join.ErrUnreachable):
-		return control.Errorf(control.CodeFailed, "join: %w", err).
+		return api.Errorf(api.CodeFailed, "join: %w", err).
 			WithHint("this machine must be able to connect to one member; check that it is running and that its firewall allows the port; if it is a cloud server or behind port forwarding, run `lockstep node set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; if only this machine accepts connections, run `lockstep up` here and its join command on the other machine")
 	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken), errors.Is(err, join.ErrUnknownToken):
-		return control.Errorf(control.CodeFailed, "join: %w", err).
+		return api.Errorf(api.CodeFailed, "join: %w", err).
 			WithHint("a token works once and then expires; run `lockstep invite` on the other machine to get a new one")
 	case errors.Is(err, join.ErrInviterRemoved):
-		return control.Errorf(control.CodeFailed, "join: %w", err).
+		return api.Errorf(api.CodeFailed, "join: %w", err).
 			WithHint("run `lockstep invite` on a machine that is still in the cluster (`lockstep node ls`)")
 	case errors.Is(err, join.ErrBusy):
-		return control.Errorf(control.CodeTimeout, "join: %w", err)
+		return api.Errorf(api.CodeTimeout, "join: %w", err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return control.Errorf(control.CodeTimeout, "join: %w", err).
+		return api.Errorf(api.CodeTimeout, "join: %w", err).
 			WithHint("the node may have been admitted; to finish, run the same command again with the same home directory (%s)", dir)
 	}
 	return fmt.Errorf("join: %w", err)

@@ -162,17 +162,17 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, folder.ErrPaused):
 		return err
 	case q.Removed():
-		return control.Errorf(control.CodeFailed, "%s: this node was removed from the cluster", action).WithHint("%s", HintFilesUntouched)
+		return api.Errorf(api.CodeFailed, "%s: this node was removed from the cluster", action).WithHint("%s", HintFilesUntouched)
 	case errors.Is(err, ErrNoQuorum):
 		hint = "nothing was changed; try again when `lockstep status` shows a quorum"
 	case errors.Is(err, folder.ErrPaused):
-		return control.Errorf(control.CodeFailed, "%s: %w", action, err).WithHint("resume it with `lockstep folder resume NAME`")
+		return api.Errorf(api.CodeFailed, "%s: %w", action, err).WithHint("resume it with `lockstep folder resume NAME`")
 	}
 	cause := &reason.Reason{Code: reason.CommitTimedOut, Detail: action}
 	if missing := q.MissingVoters(); len(missing) > 0 {
 		cause.Code, cause.Nodes = reason.CommitNoQuorum, missing
 	}
-	return control.NewError(control.CodeNoQuorum, cause).WithHint("%s", hint)
+	return api.NewError(api.CodeNoQuorum, cause).WithHint("%s", hint)
 }
 
 // HintQueued is the usual timeout hint for CommitError.
@@ -183,8 +183,8 @@ const HintFilesUntouched = "your files are untouched, but changes made here are 
 
 // Freshness reports how current this node's state is. If linearizable is set, it first catches
 // up with the leader.
-func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (control.Freshness, error) {
-	f := control.Freshness{LeaderContactS: -1}
+func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshness, error) {
+	f := api.Freshness{LeaderContactS: -1}
 	if leader := q.opts.Raft.Leader(); leader == q.opts.Members.Self() {
 		f.LeaderContactS = 0
 	} else if seen := q.opts.Peers.LastSeen(leader); !seen.IsZero() {

@@ -12,12 +12,12 @@ import (
 
 // Activity counts a folder's retained revisions by time. Each bucket costs one search of the time
 // index, however many revisions it has.
-func (s *Service) Activity(ctx context.Context, r control.ActivityRequest) (res control.Activity, err error) {
+func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.Activity, err error) {
 	f, err := s.folders.ByName(r.Folder)
 	if err != nil {
 		return res, err
 	}
-	v, err := s.view(control.Rev{}, f.ID)
+	v, err := s.view(api.Rev{}, f.ID)
 	if err != nil {
 		return res, err
 	}
@@ -58,10 +58,10 @@ func (s *Service) Activity(ctx context.Context, r control.ActivityRequest) (res 
 }
 
 // emptyBuckets validates r, applies its defaults and divides its time range.
-func emptyBuckets(r control.ActivityRequest, first, now time.Time) ([]control.ActivityBucket, error) {
-	if r.Buckets < 0 || r.Buckets > control.MaxActivityBuckets {
-		return nil, control.Errorf(control.CodeUsage, "invalid number of buckets %d", r.Buckets).
-			WithHint("use a number from 1 to %d", control.MaxActivityBuckets)
+func emptyBuckets(r api.ActivityRequest, first, now time.Time) ([]api.ActivityBucket, error) {
+	if r.Buckets < 0 || r.Buckets > api.MaxActivityBuckets {
+		return nil, api.Errorf(api.CodeUsage, "invalid number of buckets %d", r.Buckets).
+			WithHint("use a number from 1 to %d", api.MaxActivityBuckets)
 	}
 	if r.Until.IsZero() {
 		r.Until = now
@@ -74,14 +74,14 @@ func emptyBuckets(r control.ActivityRequest, first, now time.Time) ([]control.Ac
 	}
 	// The upper limit keeps the range within a time.Duration.
 	if !r.Until.After(r.Since) || r.Until.After(r.Since.AddDate(200, 0, 0)) {
-		return nil, control.Errorf(control.CodeUsage, "invalid time range from %s to %s", r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339)).
+		return nil, api.Errorf(api.CodeUsage, "invalid time range from %s to %s", r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339)).
 			WithHint("choose a start before the end, and at most 200 years before it")
 	}
-	buckets := make([]control.ActivityBucket, cmp.Or(r.Buckets, control.DefaultActivityBuckets))
+	buckets := make([]api.ActivityBucket, cmp.Or(r.Buckets, api.DefaultActivityBuckets))
 	width := r.Until.Sub(r.Since) / time.Duration(len(buckets))
 	for i := range buckets {
 		start := r.Since.Add(width * time.Duration(i))
-		buckets[i] = control.ActivityBucket{Start: start, End: start.Add(width)}
+		buckets[i] = api.ActivityBucket{Start: start, End: start.Add(width)}
 	}
 	buckets[len(buckets)-1].End = r.Until // the width was rounded down
 	return buckets, nil

@@ -15,7 +15,7 @@ func TestActivity(t *testing.T) {
 	minute := func(n int) time.Time { return start.Add(time.Duration(n) * time.Minute) }
 	check := func(since, until, first time.Time, want ...uint64) {
 		t.Helper()
-		a, err := fx.Activity(t.Context(), control.ActivityRequest{Folder: "docs", Since: since, Until: until, Buckets: len(want)})
+		a, err := fx.Activity(t.Context(), api.ActivityRequest{Folder: "docs", Since: since, Until: until, Buckets: len(want)})
 		var got []uint64
 		for i, b := range a.Buckets {
 			if i > 0 && !b.Start.Equal(a.Buckets[i-1].End) {
@@ -42,12 +42,12 @@ func TestActivity(t *testing.T) {
 	fx.CommitNow("put f c")
 	check(minute(194), minute(202), minute(20), 8, 0)
 
-	for _, r := range []control.ActivityRequest{
-		{Buckets: -1}, {Buckets: control.MaxActivityBuckets + 1},
+	for _, r := range []api.ActivityRequest{
+		{Buckets: -1}, {Buckets: api.MaxActivityBuckets + 1},
 		{Since: minute(2), Until: minute(1)}, {Since: start.AddDate(-500, 0, 0)},
 	} {
 		r.Folder = "docs"
-		if _, err := fx.Activity(t.Context(), r); control.CodeOf(err) != control.CodeUsage {
+		if _, err := fx.Activity(t.Context(), r); api.CodeOf(err) != api.CodeUsage {
 			t.Errorf("%+v: %v, want a usage error", r, err)
 		}
 	}

@@ -10,21 +10,21 @@ import (
 // BenchmarkWide browses a directory of 100,000 files.
 func BenchmarkWide(b *testing.B) {
 	fx := largeDirectory(b, 100_000)
-	head := fx.entries(control.LogRequest{Target: docs(""), Limit: 1})[0].Commit.Revision
-	fx.bench(b, "list parent", control.ListRequest{Target: docs("")})
-	fx.bench(b, "list first page", control.ListRequest{Target: docs("big")})
-	fx.bench(b, "list late page", control.ListRequest{Target: docs("big"), Cursor: formatCursor(100, "big/090000")})
-	fx.bench(b, "list old revision", control.ListRequest{Target: docs("big"), Rev: number(2)})
-	fx.bench(b, "list search", control.ListRequest{Target: docs("big"), Search: "none"})
-	fx.bench(b, "show", control.ShowRequest{Target: docs(""), Rev: headRev, Limit: 200})
-	fx.bench(b, "preview last revision", control.RollbackRequest{Target: docs(""), Rev: number(head - 1), DryRun: true})
-	fx.bench(b, "preview everything", control.RollbackRequest{Target: docs(""), Rev: number(1), DryRun: true})
+	head := fx.entries(api.LogRequest{Target: docs(""), Limit: 1})[0].Commit.Revision
+	fx.bench(b, "list parent", api.ListRequest{Target: docs("")})
+	fx.bench(b, "list first page", api.ListRequest{Target: docs("big")})
+	fx.bench(b, "list late page", api.ListRequest{Target: docs("big"), Cursor: formatCursor(100, "big/090000")})
+	fx.bench(b, "list old revision", api.ListRequest{Target: docs("big"), Rev: number(2)})
+	fx.bench(b, "list search", api.ListRequest{Target: docs("big"), Search: "none"})
+	fx.bench(b, "show", api.ShowRequest{Target: docs(""), Rev: headRev, Limit: 200})
+	fx.bench(b, "preview last revision", api.RollbackRequest{Target: docs(""), Rev: number(head - 1), DryRun: true})
+	fx.bench(b, "preview everything", api.RollbackRequest{Target: docs(""), Rev: number(1), DryRun: true})
 	fx.Commit("mv big moved")
-	fx.bench(b, "log after rename", control.LogRequest{Target: docs(""), Limit: 50, Sample: 3})
-	fx.bench(b, "log renamed directory", control.LogRequest{Target: docs("moved"), Limit: 50})
-	fx.bench(b, "show rename", control.ShowRequest{Target: docs(""), Rev: headRev, Limit: 1})
+	fx.bench(b, "log after rename", api.LogRequest{Target: docs(""), Limit: 50, Sample: 3})
+	fx.bench(b, "log renamed directory", api.LogRequest{Target: docs("moved"), Limit: 50})
+	fx.bench(b, "show rename", api.ShowRequest{Target: docs(""), Rev: headRev, Limit: 1})
 	fx.Commit("del moved")
-	fx.bench(b, "list deleted", control.ListRequest{Target: docs("moved"), Deleted: true})
+	fx.bench(b, "list deleted", api.ListRequest{Target: docs("moved"), Deleted: true})
 }
 
 // BenchmarkDeep browses 100,000 revisions of one file.
@@ -34,13 +34,13 @@ func BenchmarkDeep(b *testing.B) {
 		fx.Commit(fmt.Sprint("put d/f ", i))
 	}
 	for _, c := range []struct{ name, path string }{{"commits", ""}, {"directory", "d"}, {"file", "d/f"}} {
-		fx.bench(b, "log "+c.name, control.LogRequest{Target: docs(c.path), Limit: 50, Sample: 3})
-		fx.bench(b, "log "+c.name+" late page", control.LogRequest{Target: docs(c.path), Limit: 50, Sample: 3, Before: 100})
+		fx.bench(b, "log "+c.name, api.LogRequest{Target: docs(c.path), Limit: 50, Sample: 3})
+		fx.bench(b, "log "+c.name+" late page", api.LogRequest{Target: docs(c.path), Limit: 50, Sample: 3, Before: 100})
 	}
-	fx.bench(b, "list old revision", control.ListRequest{Target: docs("d"), Rev: number(2)})
-	fx.bench(b, "show", control.ShowRequest{Target: docs(""), Rev: number(2), Limit: 200})
-	fx.bench(b, "activity", control.ActivityRequest{Folder: "docs", Until: fx.Now})
-	fx.bench(b, "preview", control.RollbackRequest{Target: docs(""), Rev: number(50_000), DryRun: true})
+	fx.bench(b, "list old revision", api.ListRequest{Target: docs("d"), Rev: number(2)})
+	fx.bench(b, "show", api.ShowRequest{Target: docs(""), Rev: number(2), Limit: 200})
+	fx.bench(b, "activity", api.ActivityRequest{Folder: "docs", Until: fx.Now})
+	fx.bench(b, "preview", api.RollbackRequest{Target: docs(""), Rev: number(50_000), DryRun: true})
 }
 
 func discard[T any](T) error { return nil }
@@ -51,15 +51,15 @@ func (fx *fixture) bench(b *testing.B, name string, request any) {
 		for b.Loop() {
 			var err error
 			switch r := request.(type) {
-			case control.ListRequest:
+			case api.ListRequest:
 				_, err = fx.List(b.Context(), r)
-			case control.LogRequest:
+			case api.LogRequest:
 				_, err = fx.Log(b.Context(), r, discard)
-			case control.ShowRequest:
+			case api.ShowRequest:
 				err = fx.Show(b.Context(), r, discard)
-			case control.ActivityRequest:
+			case api.ActivityRequest:
 				_, err = fx.Activity(b.Context(), r)
-			case control.RollbackRequest:
+			case api.RollbackRequest:
 				_, err = fx.Rollback(b.Context(), r, discard)
 			default:
 				b.Fatalf("unknown request %T", r)

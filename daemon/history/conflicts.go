@@ -24,7 +24,7 @@ type ConflictOptions struct {
 	Machine *meta.Machine
 	Chunks  *chunks.Store
 	Members *cluster.Members
-	Folders *folders.Manager
+	Folders *manager.Manager
 	Quorum  Quorum
 }
 
@@ -35,7 +35,7 @@ type ConflictService struct {
 	machine *meta.Machine
 	chunks  *chunks.Store
 	members *cluster.Members
-	folders *folders.Manager
+	folders *manager.Manager
 	quorum  Quorum
 
 	lastShown shownRevisions
@@ -87,7 +87,7 @@ func (l *shownRevisions) get(k conflictKey) id.Revision {
 
 // Conflicts emits each folder's open conflicts, newest first. With r.All it includes closed
 // ones.
-func (s *ConflictService) Conflicts(ctx context.Context, r control.ConflictsRequest, emit func(control.Conflict) error) error {
+func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest, emit func(api.Conflict) error) error {
 	v := s.machine.View()
 	defer v.Close()
 	recs, err := v.Folders()
@@ -117,41 +117,41 @@ func (s *ConflictService) Conflicts(ctx context.Context, r control.ConflictsRequ
 		}
 	}
 	if !found {
-		return control.Errorf(control.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return api.Errorf(api.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
 	}
 	return nil
 }
 
-func (s *ConflictService) describe(folder string, c meta.Conflict) control.Conflict {
-	out := control.Conflict{
+func (s *ConflictService) describe(folder string, c meta.Conflict) api.Conflict {
+	out := api.Conflict{
 		ID: fmt.Sprintf("%s#%d", folder, c.Number), Folder: folder,
 		BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser),
 		WinnerNode: s.members.Name(c.WinnerNode), LoserNode: s.members.Name(c.LoserNode),
 		Kind: c.Kind.String(), State: c.State.String(), Time: c.Time,
 		ResolvedBy: s.members.Name(c.ResolvedBy), Resolution: c.Resolution,
 	}
-	out.Path, out.PathB64 = control.EncodePath(string(c.Path))
+	out.Path, out.PathB64 = api.EncodePath(string(c.Path))
 	if !c.Hidden {
-		out.CopyPath, out.CopyPathB64 = control.EncodePath(string(c.CopyPath))
+		out.CopyPath, out.CopyPathB64 = api.EncodePath(string(c.CopyPath))
 	}
 	return out
 }
 
-func (s *ConflictService) find(v *meta.View, r control.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+func (s *ConflictService) find(v *meta.View, r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
 	f, err := s.folders.ByName(r.Folder)
 	if err != nil {
 		return f, meta.Conflict{}, err
 	}
 	x, ok, err := v.Conflict(f.ID, r.Number)
 	if err == nil && !ok {
-		err = control.Errorf(control.CodeFailed, "there is no conflict %s", r.ID()).WithHint("see `lockstep conflicts --all`")
+		err = api.Errorf(api.CodeFailed, "there is no conflict %s", r.ID()).WithHint("see `lockstep conflicts --all`")
 	}
 	return f, x, err
 }
 
 // ConflictShow returns a conflict with its base, current and other versions, and remembers the
 // revision at which the user saw them.
-func (s *ConflictService) ConflictShow(_ context.Context, r control.ConflictRequest) (d control.ConflictDetail, err error) {
+func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest) (d api.ConflictDetail, err error) {
 	v := s.machine.View()
 	defer v.Close()
 	f, x, err := s.find(v, r)
@@ -166,8 +166,8 @@ func (s *ConflictService) ConflictShow(_ context.Context, r control.ConflictRequ
 	if err != nil {
 		return d, err
 	}
-	d = control.ConflictDetail{Conflict: s.describe(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
-	for to, y := range map[**control.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
+	d = api.ConflictDetail{Conflict: s.describe(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
+	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
 			return d, err
 		}
@@ -176,7 +176,7 @@ func (s *ConflictService) ConflictShow(_ context.Context, r control.ConflictRequ
 	return d, nil
 }
 
-func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*control.ConflictSide, error) {
+func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.ConflictSide, error) {
 	if y.Entry.Kind == meta.Absent {
 		return nil, nil
 	}
@@ -184,11 +184,11 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 	if err != nil {
 		return nil, err
 	}
-	out := &control.ConflictSide{
+	out := &api.ConflictSide{
 		Revision: uint64(y.Revision), Time: c.Time, Node: s.members.Name(c.Node), Kind: y.Entry.Kind.String(),
 		Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
-	out.Path, out.PathB64 = control.EncodePath(string(y.Path))
+	out.Path, out.PathB64 = api.EncodePath(string(y.Path))
 	switch y.Entry.Kind {
 	case meta.File:
 		t := y.Entry.MTime.Time()
@@ -200,17 +200,17 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 }
 
 var keepChoices = map[string]meta.Keep{
-	control.KeepCurrent: meta.KeepWinner, control.KeepOther: meta.KeepLoser,
-	control.KeepBoth: meta.KeepBoth, control.KeepWith: meta.KeepWith,
+	api.KeepCurrent: meta.KeepWinner, api.KeepOther: meta.KeepLoser,
+	api.KeepBoth: meta.KeepBoth, api.KeepWith: meta.KeepWith,
 }
 
 // ConflictResolve commits the user's resolution of an open conflict. If r.With is set, with
 // supplies the replacement content. It fails if another node has changed the file since the
 // conflict was shown.
-func (s *ConflictService) ConflictResolve(ctx context.Context, r control.ResolveRequest, with io.Reader) (res control.ResolveResult, err error) {
+func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
-		return res, control.Errorf(control.CodeUsage, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
+		return res, api.Errorf(api.CodeUsage, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
 	}
 	f, x, e, err := s.findOpen(r.ConflictRequest)
 	if err != nil {
@@ -234,20 +234,20 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r control.Resolve
 		return res, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return res, control.Errorf(control.CodeFailed, "%s: %s", op, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
+		return res, api.Errorf(api.CodeFailed, "%s: %s", op, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
 	}
 	v := s.machine.View()
 	defer v.Close()
 	if x, _, err = v.Conflict(f.ID, x.Number); err != nil {
 		return res, err
 	}
-	return control.ResolveResult{
-		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision), OnDisk: folders.WaitApplied(requestCtx, e, out.Revision),
+	return api.ResolveResult{
+		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision), OnDisk: manager.WaitApplied(requestCtx, e, out.Revision),
 	}, nil
 }
 
 // findOpen returns the requested conflict, provided it is open and this node syncs its folder.
-func (s *ConflictService) findOpen(r control.ConflictRequest) (meta.Folder, meta.Conflict, *folder.Engine, error) {
+func (s *ConflictService) findOpen(r api.ConflictRequest) (meta.Folder, meta.Conflict, *folder.Engine, error) {
 	v := s.machine.View()
 	defer v.Close()
 	f, x, err := s.find(v, r)
@@ -256,22 +256,22 @@ func (s *ConflictService) findOpen(r control.ConflictRequest) (meta.Folder, meta
 	}
 	switch x.State {
 	case meta.ConflictResolved:
-		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
+		return f, x, nil, api.Errorf(api.CodeFailed, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
 			WithHint("see `lockstep conflicts show %s`", r.ID())
 	case meta.ConflictAutomatic:
-		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: the conflict was resolved automatically", r.ID()).
+		return f, x, nil, api.Errorf(api.CodeFailed, "resolve %s: the conflict was resolved automatically", r.ID()).
 			WithHint("see `lockstep conflicts show %s`", r.ID())
 	}
 	e := s.folders.Engine(f.ID)
 	if e == nil {
-		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: folder %q is not on this node; resolve it on a node that syncs it", r.ID(), f.Name)
+		return f, x, nil, api.Errorf(api.CodeFailed, "resolve %s: folder %q is not on this node; resolve it on a node that syncs it", r.ID(), f.Name)
 	}
 	return f, x, e, nil
 }
 
 // prepare commits local changes and sets the revision that cmd is based on. A replacement file
 // inherits the mode of the file it replaces.
-func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r control.ResolveRequest, cmd *meta.ResolveCmd) error {
+func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
 	op := "resolve " + r.ID()
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -319,13 +319,13 @@ func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r contr
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
 // That is head if this node has since changed the file or its conflict copy. A change by
 // another node is an error.
-func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r control.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
+func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
 	c, ok, err := v.Commit(x.Folder, rev)
 	if err != nil {
 		return c, err
 	}
 	if !ok {
-		return c, control.Errorf(control.CodeFailed, "resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
+		return c, api.Errorf(api.CodeFailed, "resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
 	}
 	for _, p := range []id.Path{x.Path, x.CopyPath} {
 		at, _, err := v.At(x.Folder, p, head.Revision)
@@ -340,8 +340,8 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r control.Re
 			return c, err
 		}
 		if commit.Node != s.self {
-			text, _ := control.EncodePath(string(p))
-			return c, control.Errorf(control.CodeFailed, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
+			text, _ := api.EncodePath(string(p))
+			return c, api.Errorf(api.CodeFailed, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
 				WithHint("review it again with `lockstep conflicts show %s`", r.ID())
 		}
 		c = head
@@ -351,9 +351,9 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r control.Re
 
 // storeReplacement durably stores a user-supplied file and returns its entry. The content is
 // streamed because the daemon may lack permission to read the client's files.
-func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine, w control.WithFile, r io.Reader) (out meta.Entry, err error) {
+func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine, w api.WithFile, r io.Reader) (out meta.Entry, err error) {
 	if w.Size < 0 {
-		return out, control.Errorf(control.CodeUsage, "invalid file size %d", w.Size)
+		return out, api.Errorf(api.CodeUsage, "invalid file size %d", w.Size)
 	}
 	spool, err := os.CreateTemp(string(s.home), ".given-*")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // Show emits a commit followed by its changes within the target path.
-func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(control.ShowItem) error) error {
+func (s *Service) Show(ctx context.Context, r api.ShowRequest, emit func(api.ShowItem) error) error {
 	f, _, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
 		return err
@@ -33,13 +33,13 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	if err != nil {
 		return err
 	}
-	head := control.ShowCommit{Folder: f.Name, LogCommit: *s.logCommit(v, c.Commit), Tags: []string{}, Notice: c.notice}
+	head := api.ShowCommit{Folder: f.Name, LogCommit: *s.logCommit(v, c.Commit), Tags: []string{}, Notice: c.notice}
 	for _, t := range tags {
 		if t.Revision == c.Revision {
 			head.Tags = append(head.Tags, t.Name)
 		}
 	}
-	if err := emit(control.ShowItem{Commit: &head}); err != nil {
+	if err := emit(api.ShowItem{Commit: &head}); err != nil {
 		return err
 	}
 	remaining := r.Limit
@@ -48,7 +48,7 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := emit(control.ShowItem{Change: &x}); err != nil {
+		if err := emit(api.ShowItem{Change: &x}); err != nil {
 			return err
 		}
 		if remaining--; remaining == 0 {
@@ -60,11 +60,11 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 }
 
 // sampleChanges returns up to n changes of revision r, at a cost that does not depend on its size.
-func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []control.PathChange, err error) {
+func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []api.PathChange, err error) {
 	if n == 0 {
 		return nil, nil
 	}
-	err = v.Log(f, "", r, r, control.MaxLogSample, func(before, after meta.Version) error {
+	err = v.Log(f, "", r, r, api.MaxLogSample, func(before, after meta.Version) error {
 		if sample = append(sample, pathChange(v, f, f, before, after, after.From)); len(sample) == n {
 			return errStop
 		}
@@ -74,13 +74,13 @@ func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []co
 }
 
 // pathChange describes the difference between old and cur. from is the source of a copy, if any.
-func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Version, from id.Path) control.PathChange {
+func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Version, from id.Path) api.PathChange {
 	lost := cur.Lost.Kind != meta.Absent
 	if lost {
 		cur.Entry = cur.Lost
 	}
 	moved := old.Path != cur.Path && old.Entry.Kind != meta.Absent && cur.Entry.Kind != meta.Absent
-	out := control.PathChange{Old: pathState(v, oldFolder, old), New: pathState(v, newFolder, cur)}
+	out := api.PathChange{Old: pathState(v, oldFolder, old), New: pathState(v, newFolder, cur)}
 	if moved {
 		from = old.Path
 		out.Action, out.Edited = "rename", !old.Entry.SameContent(cur.Entry)
@@ -94,17 +94,17 @@ func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Vers
 	if cur.Entry.Kind == meta.Absent {
 		p = old.Path
 	}
-	out.Path, out.PathB64 = control.EncodePath(string(p))
-	out.From, out.FromB64 = control.EncodePath(string(from))
+	out.Path, out.PathB64 = api.EncodePath(string(p))
+	out.From, out.FromB64 = api.EncodePath(string(from))
 	return out
 }
 
-func pathState(v *meta.View, f id.Folder, x meta.Version) *control.PathState {
+func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 	e := x.Entry
 	if e.Kind == meta.Absent {
 		return nil
 	}
-	out := &control.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
+	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
 	out.User, out.Group, out.Xattrs = e.User, e.Group, []byte(e.Xattrs)
 	if e.Kind == meta.File || !e.MTime.IsZero() {
 		out.MTime = new(e.MTime.Time())
@@ -113,7 +113,7 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *control.PathState {
 	case meta.File:
 		out.Content, out.Purged = e.Content.String(), x.Purged
 	case meta.Symlink:
-		out.Target, out.TargetB64 = control.EncodePath(e.Target)
+		out.Target, out.TargetB64 = api.EncodePath(e.Target)
 	}
 	return out
 }
@@ -130,22 +130,22 @@ type diffSide struct {
 // Diff emits a header followed by the differences between two paths at two revisions. Renames
 // are detected only if both sides name the same path. A time before a folder's first revision
 // means the empty folder.
-func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(control.DiffItem) error) error {
+func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
 	oldFolder, _, _, err1 := s.folders.Resolve(r.Old)
 	newFolder, _, _, err2 := s.folders.Resolve(r.New)
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	var upTo control.Rev
-	if n := max(r.OldRev.Number, r.NewRev.Number); control.IsQueued(n) {
-		upTo = control.Rev{Kind: control.RevNumber, Number: n}
+	var upTo api.Rev
+	if n := max(r.OldRev.Number, r.NewRev.Number); api.IsQueued(n) {
+		upTo = api.Rev{Kind: api.RevNumber, Number: n}
 	}
 	v, err := s.view(upTo, oldFolder.ID, newFolder.ID)
 	if err != nil {
 		return err
 	}
 	defer v.Close()
-	var info control.DiffInfo
+	var info api.DiffInfo
 	old, err := s.resolveSide(v, r.Old, r.OldRev, nil)
 	if err != nil {
 		return err
@@ -157,8 +157,8 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 	info.Folder, info.OldRevision = old.folder.Name, publicNumber(v, old.folder.ID, old.rev)
 	info.NewFolder, info.NewRevision = cur.folder.Name, publicNumber(v, cur.folder.ID, cur.rev)
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
-	info.OldPath, info.OldPathB64 = control.EncodePath(string(old.path))
-	info.NewPath, info.NewPathB64 = control.EncodePath(string(cur.path))
+	info.OldPath, info.OldPathB64 = api.EncodePath(string(old.path))
+	info.NewPath, info.NewPathB64 = api.EncodePath(string(cur.path))
 	a, err := old.kind(v)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 		return s.notExistError(v, cur.folder, cur.path, cur.rev)
 	}
 	info.File = a != meta.Dir && b != meta.Dir
-	if err := emit(control.DiffItem{Info: &info}); err != nil {
+	if err := emit(api.DiffItem{Info: &info}); err != nil {
 		return err
 	}
 	movedDirs := map[id.Path]id.Path{} // old paths by new path
@@ -191,7 +191,7 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 				movedDirs[cur.Path] = old.Path
 			}
 		}
-		return emit(control.DiffItem{Change: &x})
+		return emit(api.DiffItem{Change: &x})
 	}
 	if !same {
 		return diffByName(v, old, cur, report)
@@ -205,7 +205,7 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 	})
 }
 
-func (s *Service) resolveSide(v *meta.View, t control.Target, r control.Rev, info *control.DiffInfo) (diffSide, error) {
+func (s *Service) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.DiffInfo) (diffSide, error) {
 	f, e, p, err := s.folders.Resolve(t)
 	if err != nil {
 		return diffSide{}, err
@@ -226,9 +226,9 @@ func (s *Service) resolveSide(v *meta.View, t control.Target, r control.Rev, inf
 
 // resolveOrEmpty is like resolve, but returns revision 0 if r refers to a point
 // before the folder's first commit.
-func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (resolved, error) {
+func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
 	switch {
-	case r.Kind == control.RevTime:
+	case r.Kind == api.RevTime:
 		rev, err := v.NewestSaved(f.ID, r.Time)
 		if err != nil {
 			return resolved{}, err
@@ -236,7 +236,7 @@ func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r contr
 		if rev == 0 {
 			return resolved{notice: fmt.Sprintf("%q is before the first revision of folder %q; comparing with an empty folder", r.Text, f.Name)}, nil
 		}
-	case r.Kind == control.RevHead && r.Back == 0:
+	case r.Kind == api.RevHead && r.Back == 0:
 		head, err := v.Head(f.ID)
 		return resolved{Commit: head}, err
 	}

@@ -19,12 +19,12 @@ func (s *Service) saveChanges(ctx context.Context, e *folder.Engine) (offline bo
 }
 
 // planningView returns the history in which to plan a rollback or an undelete.
-func (s *Service) planningView(f id.Folder, r control.Rev, dryRun, offline bool) (*meta.View, error) {
+func (s *Service) planningView(f id.Folder, r api.Rev, dryRun, offline bool) (*meta.View, error) {
 	switch {
-	case offline, dryRun && control.IsQueued(r.Number):
+	case offline, dryRun && api.IsQueued(r.Number):
 		return s.queuedView(f)
 	case dryRun:
-		return s.view(control.Rev{}, f)
+		return s.view(api.Rev{}, f)
 	}
 	return s.machine.View(), nil
 }
@@ -32,7 +32,7 @@ func (s *Service) planningView(f id.Folder, r control.Rev, dryRun, offline bool)
 // editLocally changes the files on this node, and returns the public number of the resulting head.
 func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder, edits []folder.Edit) (uint64, error) {
 	if err := e.Edit(ctx, edits); err != nil {
-		return 0, control.Errorf(control.CodeFailed, "%w", err).
+		return 0, api.Errorf(api.CodeFailed, "%w", err).
 			WithHint("try again later, name fewer paths, or use `lockstep restore` to copy what is available")
 	}
 	if err := e.Capture(ctx); err != nil {

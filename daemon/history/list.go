@@ -14,15 +14,15 @@ import (
 )
 
 // maxListScan limits the paths examined for one page, in case few of them match.
-const maxListScan = 10 * control.MaxListLimit
+const maxListScan = 10 * api.MaxListLimit
 
 // List returns one page of a directory's entries. Its cost depends neither on the size of the
 // directory nor on the length of the history.
-func (s *Service) List(ctx context.Context, r control.ListRequest) (page control.ListPage, err error) {
+func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPage, err error) {
 	if r.Limit < 0 || strings.ContainsRune(string(r.Prefix), 0) {
-		return page, control.Errorf(control.CodeUsage, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
+		return page, api.Errorf(api.CodeUsage, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
 	}
-	limit := min(cmp.Or(r.Limit, control.MaxListLimit), control.MaxListLimit)
+	limit := min(cmp.Or(r.Limit, api.MaxListLimit), api.MaxListLimit)
 	var after id.Path
 	if r.Cursor != "" {
 		if r.Rev, after, err = parseCursor(r.Cursor); err != nil {
@@ -39,7 +39,7 @@ func (s *Service) List(ctx context.Context, r control.ListRequest) (page control
 	}
 	defer v.Close()
 	var c resolved
-	if r.Rev.Kind == "" || r.Rev.Kind == control.RevHead && r.Rev.Back == 0 {
+	if r.Rev.Kind == "" || r.Rev.Kind == api.RevHead && r.Rev.Back == 0 {
 		c.Commit, err = v.Head(f.ID) // unlike resolve, this accepts a folder without commits
 	} else {
 		c, err = s.resolve(v, f, p, r.Rev)
@@ -55,8 +55,8 @@ func (s *Service) List(ctx context.Context, r control.ListRequest) (page control
 	if p != "" && self.Entry.Kind == meta.Absent && (!r.Deleted || self.Revision == 0) {
 		return page, s.notExistError(v, f, p, c.Revision)
 	}
-	page = control.ListPage{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Notice: c.notice, List: []control.ListEntry{}}
-	page.Path, page.PathB64 = control.EncodePath(string(p))
+	page = api.ListPage{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Notice: c.notice, List: []api.ListEntry{}}
+	page.Path, page.PathB64 = api.EncodePath(string(p))
 
 	search, scanned := strings.ToLower(r.Search), 0
 	visit := func(x meta.Version) error {
@@ -84,13 +84,13 @@ func (s *Service) List(ctx context.Context, r control.ListRequest) (page control
 }
 
 // listEntry describes x. It reports false if x is absent and cannot be undeleted.
-func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e control.ListEntry, ok bool, err error) {
+func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.ListEntry, ok bool, err error) {
 	if x.Entry.Kind == meta.Absent {
 		d, ok, err := deletionOf(v, f, x)
 		if err != nil || !ok {
 			return e, false, err
 		}
-		e.Deleted = &control.Deletion{
+		e.Deleted = &api.Deletion{
 			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.members.Name(d.commit.Node),
 			Save: saveOf(v, d.commit), LastRevision: publicNumber(v, f, d.until),
 		}
@@ -100,7 +100,7 @@ func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e contro
 	if err != nil {
 		return e, false, err
 	}
-	e.Path, e.PathB64 = control.EncodePath(string(x.Path))
+	e.Path, e.PathB64 = api.EncodePath(string(x.Path))
 	e.PathState, e.Time, e.Node, e.Save = *pathState(v, f, x), c.Time, s.members.Name(c.Node), saveOf(v, c)
 	return e, true, nil
 }
@@ -110,12 +110,12 @@ func formatCursor(r uint64, after id.Path) string {
 	return fmt.Sprintf("%d.%s", r, base64.RawURLEncoding.EncodeToString([]byte(after)))
 }
 
-func parseCursor(s string) (control.Rev, id.Path, error) {
+func parseCursor(s string) (api.Rev, id.Path, error) {
 	number, encoded, _ := strings.Cut(s, ".")
 	n, errNumber := strconv.ParseUint(number, 10, 64)
 	after, errPath := base64.RawURLEncoding.DecodeString(encoded)
 	if errNumber != nil || errPath != nil || id.Path(after).Check() != nil {
-		return control.Rev{}, "", control.Errorf(control.CodeUsage, "invalid cursor %q", s).WithHint("start again without a cursor")
+		return api.Rev{}, "", api.Errorf(api.CodeUsage, "invalid cursor %q", s).WithHint("start again without a cursor")
 	}
-	return control.Rev{Kind: control.RevNumber, Number: n, Text: number}, id.Path(after), nil
+	return api.Rev{Kind: api.RevNumber, Number: n, Text: number}, id.Path(after), nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // list returns the paths on all pages, or the error, and the number of pages.
-func (fx *fixture) list(r control.ListRequest) (string, int) {
+func (fx *fixture) list(r api.ListRequest) (string, int) {
 	var paths []string
 	for pages := 1; ; pages++ {
 		page, err := fx.List(fx.T.Context(), r)
@@ -33,13 +33,13 @@ func (fx *fixture) list(r control.ListRequest) (string, int) {
 func TestList(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
-	if got, _ := fx.list(control.ListRequest{Target: docs("")}); got != "" {
+	if got, _ := fx.list(api.ListRequest{Target: docs("")}); got != "" {
 		t.Errorf("folder without commits: %q", got)
 	}
 	// "a-b" sorts between the directory "a" and its contents, and "a0" directly after them.
 	fx.Commit("put a/x 1", "put a/s/Tax 1", "put a-b 1", "put a0 1", "put m 1", "put z\xff 1")
 	fx.Commit("del a/s", "del a-b", "mv m n", "put b 1")
-	type req = control.ListRequest
+	type req = api.ListRequest
 	for _, c := range []struct {
 		path string
 		r    req
@@ -105,11 +105,11 @@ func largeDirectory(t testing.TB, files int) *fixture {
 func TestListLimitsWork(t *testing.T) {
 	t.Parallel()
 	fx := largeDirectory(t, maxListScan+1)
-	if got, pages := fx.list(control.ListRequest{Target: docs("")}); got != "big" || pages != 1 {
+	if got, pages := fx.list(api.ListRequest{Target: docs("")}); got != "big" || pages != 1 {
 		t.Errorf("parent: %q in %d pages", got, pages)
 	}
 	last := fmt.Sprintf("%06d", maxListScan)
-	if got, pages := fx.list(control.ListRequest{Target: docs("big"), Search: last}); got != "big/"+last || pages != 2 {
+	if got, pages := fx.list(api.ListRequest{Target: docs("big"), Search: last}); got != "big/"+last || pages != 2 {
 		t.Errorf("search: %q in %d pages", got, pages)
 	}
 }
@@ -135,7 +135,7 @@ func TestUndeleteSelection(t *testing.T) {
 	fx.Commit("put k 2", "put x 2")
 	fx.Commit("del d/a", "mv d/moved moved", "del x")
 	fx.Commit("del d")
-	type req = control.UndeleteRequest
+	type req = api.UndeleteRequest
 	for _, c := range []struct {
 		r               req
 		want            string
@@ -149,7 +149,7 @@ func TestUndeleteSelection(t *testing.T) {
 	} {
 		var got []string
 		c.r.DryRun = true
-		res, err := fx.Undelete(t.Context(), c.r, func(x control.RollbackChange) error {
+		res, err := fx.Undelete(t.Context(), c.r, func(x api.RollbackChange) error {
 			got = append(got, x.Path)
 			return nil
 		})

@@ -13,10 +13,10 @@ import (
 
 // Log emits the commits of a folder, or the versions of a file or directory, newest first. It
 // follows renames and omits pruned revisions.
-func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
-	if r.Sample < 0 || r.Sample > control.MaxLogSample {
-		return control.Freshness{}, control.Errorf(control.CodeUsage, "invalid sample size %d", r.Sample).
-			WithHint("use a number from 0 to %d", control.MaxLogSample)
+func (s *Service) Log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
+	if r.Sample < 0 || r.Sample > api.MaxLogSample {
+		return api.Freshness{}, api.Errorf(api.CodeUsage, "invalid sample size %d", r.Sample).
+			WithHint("use a number from 0 to %d", api.MaxLogSample)
 	}
 	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {
@@ -30,16 +30,16 @@ func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(contr
 	if err != nil {
 		return fresh, err
 	}
-	var upTo control.Rev
+	var upTo api.Rev
 	if n := max(r.Before, r.Through); n != 0 || r.Linearizable {
-		upTo = control.Rev{Kind: control.RevNumber, Number: n}
+		upTo = api.Rev{Kind: api.RevNumber, Number: n}
 	}
 	v, err := s.view(upTo, f.ID)
 	if err != nil {
 		return fresh, err
 	}
 	defer v.Close()
-	l := &logQuery{s: s, v: v, f: f, match: match, req: r, remaining: r.Limit, send: func(e control.LogEntry) error {
+	l := &logQuery{s: s, v: v, f: f, match: match, req: r, remaining: r.Limit, send: func(e api.LogEntry) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -66,15 +66,15 @@ type logQuery struct {
 	v         *meta.View
 	f         meta.Folder
 	match     patterns
-	req       control.LogRequest
+	req       api.LogRequest
 	remaining int
-	send      func(control.LogEntry) error
+	send      func(api.LogEntry) error
 	last      meta.Commit // caches the most recently read commit
 }
 
 // emit builds and sends an entry unless c was committed before the requested time range or saved
 // after it. It returns errStop once the limit is reached.
-func (l *logQuery) emit(c meta.Commit, e func() (control.LogEntry, error)) error {
+func (l *logQuery) emit(c meta.Commit, e func() (api.LogEntry, error)) error {
 	if !l.req.Since.IsZero() && c.Time.Before(l.req.Since) || !l.req.Until.IsZero() && c.SavedAt().After(l.req.Until) {
 		return nil
 	}
@@ -109,14 +109,14 @@ func (l *logQuery) listCommits() error {
 			continue
 		}
 		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
-			return l.emit(c, func() (control.LogEntry, error) {
+			return l.emit(c, func() (api.LogEntry, error) {
 				x := l.s.logCommit(l.v, c)
 				if c.Revision == run.Last+1 && i >= 0 {
 					x.DroppedBefore = uint64(run.Last - run.First + 1)
 				}
 				var err error
 				x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample)
-				return control.LogEntry{Commit: x}, err
+				return api.LogEntry{Commit: x}, err
 			})
 		})
 		if err != nil {
@@ -127,8 +127,8 @@ func (l *logQuery) listCommits() error {
 	return nil
 }
 
-func (s *Service) logCommit(v *meta.View, c meta.Commit) *control.LogCommit {
-	out := &control.LogCommit{
+func (s *Service) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
+	out := &api.LogCommit{
 		Revision: publicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.members.Name(c.Node), Origin: c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: saveOf(v, c),
 	}
@@ -155,12 +155,12 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 	if err != nil {
 		return err
 	}
-	return l.emit(c, func() (control.LogEntry, error) {
+	return l.emit(c, func() (api.LogEntry, error) {
 		old, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
 		if old.Revision == 0 && x.AfterGap {
 			old.Entry.Kind = x.Entry.Kind // The creation was pruned.
 		}
-		return control.LogEntry{Version: l.s.logVersion(l.v, c, x, old)}, err
+		return api.LogEntry{Version: l.s.logVersion(l.v, c, x, old)}, err
 	})
 }
 
@@ -185,7 +185,7 @@ func (l *logQuery) newest() (id.Revision, error) {
 	}
 	for excluded, n := range []uint64{l.req.Through, l.req.Before} {
 		limit := id.Revision(n)
-		if err == nil && control.IsQueued(n) {
+		if err == nil && api.IsQueued(n) {
 			limit, err = lookupSave(l.v, l.f, n)
 		}
 		if limit != 0 {
@@ -246,12 +246,12 @@ func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 	})
 }
 
-func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *control.LogVersion {
+func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *api.LogVersion {
 	lost := x.Lost.Kind != meta.Absent
 	if lost {
 		x.Entry = x.Lost
 	}
-	out := &control.LogVersion{
+	out := &api.LogVersion{
 		Revision: publicNumber(v, c.Folder, x.Revision), Save: saveOf(v, c), Time: c.Time, Node: s.members.Name(c.Node),
 		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
@@ -262,9 +262,9 @@ func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version
 	case x.To != "":
 		out.Action = "rename"
 	}
-	out.Path, out.PathB64 = control.EncodePath(string(x.Path))
-	out.From, out.FromB64 = control.EncodePath(string(x.From))
-	out.To, out.ToB64 = control.EncodePath(string(x.To))
+	out.Path, out.PathB64 = api.EncodePath(string(x.Path))
+	out.From, out.FromB64 = api.EncodePath(string(x.From))
+	out.To, out.ToB64 = api.EncodePath(string(x.To))
 	if x.Entry.Kind == meta.File {
 		t := x.Entry.MTime.Time()
 		out.MTime, out.Content, out.Purged = &t, x.Entry.Content.String(), x.Purged

@@ -26,17 +26,17 @@ func TestLogPaths(t *testing.T) {
 	fx := sample(t)
 	for _, c := range []struct {
 		path string
-		r    control.LogRequest
+		r    api.LogRequest
 		want []string
 	}{
-		{"f", control.LogRequest{}, []string{"2 delete f", "1 create f"}},
-		{"last", control.LogRequest{}, []string{"6 modify last", "5 rename last <- top", "4 rename top <- e/a", "3 rename e/a <- d/a", "2 modify d/a", "1 create d/a"}},
-		{"d/a", control.LogRequest{}, []string{"3 rename d/a -> e/a", "2 modify d/a", "1 create d/a"}},
-		{"e", control.LogRequest{}, []string{"4 rename e/a -> top", "4 create e/c", "3 rename e <- d", "2 modify d/a", "1 create d", "1 create d/a", "1 create d/b"}},
-		{"d", control.LogRequest{}, []string{"3 rename d -> e", "2 modify d/a", "1 create d", "1 create d/a", "1 create d/b"}},
-		{"", control.LogRequest{Match: []control.RawPath{"f", "la*"}}, []string{"6 modify last", "5 rename last <- top", "2 delete f", "1 create f"}},
-		{"e", control.LogRequest{Match: []control.RawPath{"*"}, Limit: 2}, []string{"4 rename e/a -> top", "4 create e/c"}},
-		{"e", control.LogRequest{Since: fx.Now.Add(-4 * time.Minute), Until: fx.Now.Add(-3 * time.Minute)}, []string{"3 rename e <- d", "2 modify d/a"}},
+		{"f", api.LogRequest{}, []string{"2 delete f", "1 create f"}},
+		{"last", api.LogRequest{}, []string{"6 modify last", "5 rename last <- top", "4 rename top <- e/a", "3 rename e/a <- d/a", "2 modify d/a", "1 create d/a"}},
+		{"d/a", api.LogRequest{}, []string{"3 rename d/a -> e/a", "2 modify d/a", "1 create d/a"}},
+		{"e", api.LogRequest{}, []string{"4 rename e/a -> top", "4 create e/c", "3 rename e <- d", "2 modify d/a", "1 create d", "1 create d/a", "1 create d/b"}},
+		{"d", api.LogRequest{}, []string{"3 rename d -> e", "2 modify d/a", "1 create d", "1 create d/a", "1 create d/b"}},
+		{"", api.LogRequest{Match: []api.RawPath{"f", "la*"}}, []string{"6 modify last", "5 rename last <- top", "2 delete f", "1 create f"}},
+		{"e", api.LogRequest{Match: []api.RawPath{"*"}, Limit: 2}, []string{"4 rename e/a -> top", "4 create e/c"}},
+		{"e", api.LogRequest{Since: fx.Now.Add(-4 * time.Minute), Until: fx.Now.Add(-3 * time.Minute)}, []string{"3 rename e <- d", "2 modify d/a"}},
 	} {
 		got, err := fx.log(c.path, c.r)
 		if err != nil || !slices.Equal(got, c.want) {
@@ -60,14 +60,14 @@ func TestLogSinceReadsNothingOlder(t *testing.T) {
 		fx.Commit(fmt.Sprint("put d/f ", i))
 	}
 	truncateVersions(t, db, "d/f", 11, 200)
-	r := control.LogRequest{Since: fx.Now.Add(-2 * time.Minute)}
+	r := api.LogRequest{Since: fx.Now.Add(-2 * time.Minute)}
 	for _, path := range []string{"d/f", "d", ""} {
 		got, err := fx.log(path, r)
 		if want := []string{"200 modify d/f", "199 modify d/f", "198 modify d/f"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %q: %q (%v), want %q", path, got, err, want)
 		}
 	}
-	r = control.LogRequest{Since: fx.Now.Add(time.Minute)}
+	r = api.LogRequest{Since: fx.Now.Add(time.Minute)}
 	for _, path := range []string{"d/f", "d/gone", "d"} {
 		if got, err := fx.log(path, r); err != nil || len(got) > 0 {
 			t.Errorf("log %q since a future time: %q (%v), want nothing", path, got, err)
@@ -87,7 +87,7 @@ func TestLogUntilReadsNothingNewer(t *testing.T) {
 	fx := withService(historytest.NewIn(t, historytest.SingleDB{DB: db}))
 	fx.Commit("dir c", "put c/e 1")
 	fx.Commit("put c/e 2")
-	r := control.LogRequest{Until: fx.Now}
+	r := api.LogRequest{Until: fx.Now}
 	for i := 3; i <= 100; i++ {
 		fx.Commit(fmt.Sprint("put c/e ", i))
 	}
@@ -108,7 +108,7 @@ func TestLogUntilReadsNothingNewer(t *testing.T) {
 			t.Errorf("log %q: %q (%v), want %q", path, got, err, want)
 		}
 	}
-	r = control.LogRequest{Until: r.Until.Add(-time.Hour)}
+	r = api.LogRequest{Until: r.Until.Add(-time.Hour)}
 	for _, path := range []string{"d/f", "c/e", "d"} {
 		if got, err := fx.log(path, r); err != nil || len(got) > 0 {
 			t.Errorf("log %q until before the first revision: %q (%v), want nothing", path, got, err)
@@ -149,7 +149,7 @@ func BenchmarkLogTimeRange(b *testing.B) {
 	for i := range 20000 {
 		fx.Commit(fmt.Sprint("put d/f ", i))
 	}
-	for name, r := range map[string]control.LogRequest{
+	for name, r := range map[string]api.LogRequest{
 		"since": {Since: fx.Now.Add(-2 * time.Hour), Limit: 60},
 		"until": {Until: first.Add(2 * time.Hour), Limit: 60},
 	} {
@@ -176,12 +176,12 @@ func TestLogTimeRangeMatchesFullLog(t *testing.T) {
 		fx := newFixture(t)
 		stamps, paths := fx.randomHistory(rnd, 40)
 		for _, path := range paths {
-			full, err := fx.log(path, control.LogRequest{})
+			full, err := fx.log(path, api.LogRequest{})
 			if err != nil {
 				t.Fatalf("seed %d: log %q: %v", seed, path, err)
 			}
 			for range 8 {
-				r := control.LogRequest{Until: stamps[1+rnd.IntN(len(stamps)-1)]}
+				r := api.LogRequest{Until: stamps[1+rnd.IntN(len(stamps)-1)]}
 				if rnd.IntN(3) == 0 {
 					r.Since = r.Until.Add(-time.Duration(rnd.IntN(20)) * time.Minute)
 				}
@@ -304,12 +304,12 @@ func TestLogBeforeMatchesFullLog(t *testing.T) {
 		fx := newFixture(t)
 		stamps, paths := fx.randomHistory(rand.New(rand.NewPCG(seed, 0)), 40)
 		for _, path := range append(paths, "") {
-			want := fx.entries(control.LogRequest{Target: docs(path)})
+			want := fx.entries(api.LogRequest{Target: docs(path)})
 			for before := uint64(len(stamps)) + 1; before > 0; before-- {
-				want = slices.DeleteFunc(want, func(e control.LogEntry) bool {
+				want = slices.DeleteFunc(want, func(e api.LogEntry) bool {
 					return e.Commit != nil && e.Commit.Revision >= before || e.Version != nil && e.Version.Revision >= before
 				})
-				if got := fx.entries(control.LogRequest{Target: docs(path), Before: before}); !reflect.DeepEqual(got, want) {
+				if got := fx.entries(api.LogRequest{Target: docs(path), Before: before}); !reflect.DeepEqual(got, want) {
 					t.Fatalf("seed %d: log %q before %d differs: %d entries, want %d", seed, path, before, len(got), len(want))
 				}
 			}
@@ -317,10 +317,10 @@ func TestLogBeforeMatchesFullLog(t *testing.T) {
 	}
 }
 
-func (fx *fixture) entries(r control.LogRequest) []control.LogEntry {
+func (fx *fixture) entries(r api.LogRequest) []api.LogEntry {
 	fx.T.Helper()
-	got := []control.LogEntry{}
-	if _, err := fx.Log(fx.T.Context(), r, func(e control.LogEntry) error { got = append(got, e); return nil }); err != nil {
+	got := []api.LogEntry{}
+	if _, err := fx.Log(fx.T.Context(), r, func(e api.LogEntry) error { got = append(got, e); return nil }); err != nil {
 		fx.T.Fatal(err)
 	}
 	return got
@@ -337,7 +337,7 @@ func TestLogSample(t *testing.T) {
 	fx.Commit("mv e z")
 	fx.Commit("mv z a")
 	var got []string
-	for _, e := range fx.entries(control.LogRequest{Target: docs(""), Sample: 2}) {
+	for _, e := range fx.entries(api.LogRequest{Target: docs(""), Sample: 2}) {
 		var changes []string
 		for _, x := range e.Commit.Sample {
 			changes = append(changes, formatChange(x))
@@ -351,7 +351,7 @@ func TestLogSample(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if _, err := fx.log("", control.LogRequest{Sample: -1}); control.CodeOf(err) != control.CodeUsage {
+	if _, err := fx.log("", api.LogRequest{Sample: -1}); api.CodeOf(err) != api.CodeUsage {
 		t.Errorf("negative sample: %v", err)
 	}
 }

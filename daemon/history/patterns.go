@@ -33,11 +33,11 @@ func (ps patterns) match(p, under id.Path) bool {
 	return len(ps) == 0
 }
 
-func compilePatterns(list []control.RawPath) (out patterns, err error) {
+func compilePatterns(list []api.RawPath) (out patterns, err error) {
 	for _, s := range list {
 		p, ok := compilePattern(string(s))
 		if !ok {
-			return nil, control.Errorf(control.CodeUsage, "invalid pattern %q: use a glob such as *.go, docs/*.txt or **/old/*", string(s))
+			return nil, api.Errorf(api.CodeUsage, "invalid pattern %q: use a glob such as *.go, docs/*.txt or **/old/*", string(s))
 		}
 		out = append(out, p)
 	}

@@ -29,7 +29,7 @@ func TestPatterns(t *testing.T) {
 		{"a\xff*", []id.Path{"a\xffz"}, []id.Path{"a\xfe"}},
 		{"x\ny", []id.Path{"x\ny"}, []id.Path{"x"}},
 	} {
-		ps, err := compilePatterns([]control.RawPath{control.RawPath(c.pattern)})
+		ps, err := compilePatterns([]api.RawPath{api.RawPath(c.pattern)})
 		if err != nil {
 			t.Errorf("%q: %v", c.pattern, err)
 			continue
@@ -46,11 +46,11 @@ func TestPatterns(t *testing.T) {
 		}
 	}
 	for _, s := range []string{"", "/", "[", "[a", "[]", "[!]", `a\`, "a\x00", "[z-a]"} {
-		if _, err := compilePatterns([]control.RawPath{control.RawPath(s)}); err == nil {
+		if _, err := compilePatterns([]api.RawPath{api.RawPath(s)}); err == nil {
 			t.Errorf("invalid pattern %q was accepted", s)
 		}
 	}
-	ps, err := compilePatterns([]control.RawPath{"a/*.c", "*.h"})
+	ps, err := compilePatterns([]api.RawPath{"a/*.c", "*.h"})
 	if err != nil || !ps.match("src/a/x.c", "src") || !ps.match("src/y.h", "src") || ps.match("src/x.c", "src") {
 		t.Errorf("patterns relative to a directory do not match as expected: %v", err)
 	}
@@ -63,7 +63,7 @@ func FuzzPattern(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if ps, err := compilePatterns([]control.RawPath{control.RawPath(pattern)}); err == nil {
+		if ps, err := compilePatterns([]api.RawPath{api.RawPath(pattern)}); err == nil {
 			ps.match(p, "")
 		}
 	})

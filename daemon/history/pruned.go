@@ -40,7 +40,7 @@ func CountRevisions(list []meta.RevisionRange) (n uint64) {
 // substitute returns a retained revision to use in place of a pruned one, and a notice for the
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
-func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r control.Rev, pruned id.Revision) (id.Revision, string, error) {
+func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
 	_, before, after, err := v.Retained(f.ID, pruned)
 	if err != nil {
 		return 0, "", err
@@ -52,7 +52,7 @@ func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r control.R
 	if same != 0 {
 		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", pruned, f.Name, same, displayPath(p)), nil
 	}
-	if r.Kind == control.RevTime && before != 0 {
+	if r.Kind == api.RevTime && before != 0 {
 		c, _, err := v.Commit(f.ID, before)
 		return before, fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
 			pruned, f.Name, before, c.Time.Local().Format(time.DateTime)), err
@@ -61,7 +61,7 @@ func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r control.R
 	if before == 0 {
 		near = fmt.Sprintf("the oldest retained revision is %d", after)
 	}
-	return 0, "", control.Errorf(control.CodeFailed, "revision %d of folder %q was pruned by its retention policy; %s", pruned, f.Name, near).
+	return 0, "", api.Errorf(api.CodeFailed, "revision %d of folder %q was pruned by its retention policy; %s", pruned, f.Name, near).
 		WithHint("see `lockstep log %s`", f.Name)
 }
 

@@ -34,45 +34,45 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 	t.Parallel()
 	fx := prunedSample(t)
 	ctx := context.Background()
-	back := control.Rev{Kind: control.RevHead, Back: 5, Text: "head~5"} // 3
-	for name, run := range map[string]func(control.Rev) error{
-		"show": func(r control.Rev) error {
-			return fx.Show(ctx, control.ShowRequest{Target: docs(""), Rev: r}, func(control.ShowItem) error { return nil })
+	back := api.Rev{Kind: api.RevHead, Back: 5, Text: "head~5"} // 3
+	for name, run := range map[string]func(api.Rev) error{
+		"show": func(r api.Rev) error {
+			return fx.Show(ctx, api.ShowRequest{Target: docs(""), Rev: r}, func(api.ShowItem) error { return nil })
 		},
-		"show of a path": func(r control.Rev) error {
-			return fx.Show(ctx, control.ShowRequest{Target: docs("f"), Rev: r}, func(control.ShowItem) error { return nil })
+		"show of a path": func(r api.Rev) error {
+			return fx.Show(ctx, api.ShowRequest{Target: docs("f"), Rev: r}, func(api.ShowItem) error { return nil })
 		},
-		"diff": func(r control.Rev) error {
-			_, _, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: r, New: docs(""), NewRev: headRev})
+		"diff": func(r api.Rev) error {
+			_, _, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: r, New: docs(""), NewRev: headRev})
 			return err
 		},
-		"diff, new side": func(r control.Rev) error {
-			_, _, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: r})
+		"diff, new side": func(r api.Rev) error {
+			_, _, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: r})
 			return err
 		},
-		"cat": func(r control.Rev) error {
+		"cat": func(r api.Rev) error {
 			v, _, _, _, err := fx.openRevision(docs("f"), r)
 			if err == nil {
 				err = v.Close()
 			}
 			return err
 		},
-		"restore": func(r control.Rev) error {
-			return fx.Tree(ctx, control.TreeRequest{Target: docs("d"), Rev: r}, func(control.TreeItem) error { return nil })
+		"restore": func(r api.Rev) error {
+			return fx.Tree(ctx, api.TreeRequest{Target: docs("d"), Rev: r}, func(api.TreeItem) error { return nil })
 		},
-		"rollback": func(r control.Rev) error {
-			_, err := fx.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: r, DryRun: true}, func(control.RollbackChange) error { return nil })
+		"rollback": func(r api.Rev) error {
+			_, err := fx.Rollback(ctx, api.RollbackRequest{Target: docs(""), Rev: r, DryRun: true}, func(api.RollbackChange) error { return nil })
 			return err
 		},
-		"tag": func(r control.Rev) error {
+		"tag": func(r api.Rev) error {
 			v := fx.Machine.View()
 			defer v.Close()
 			f, _, _ := v.Folder(fx.Folder)
-			_, err := fx.prepareTag(f, control.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
+			_, err := fx.prepareTag(f, api.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
 			return err
 		},
 	} {
-		for _, r := range []control.Rev{number(3), back} {
+		for _, r := range []api.Rev{number(3), back} {
 			if err := run(r); err == nil || !strings.Contains(err.Error(), `revision 3 of folder "docs" was pruned by its retention policy; the nearest retained revisions are 1 and 5`) {
 				t.Errorf("%s@%s: %v", name, r, err)
 			}
@@ -82,7 +82,7 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 		}
 	}
 	fx.Prune(1, 1)
-	if _, _, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(2), New: docs(""), NewRev: headRev}); err == nil || !strings.Contains(err.Error(), "the oldest retained revision is 5") {
+	if _, _, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: number(2), New: docs(""), NewRev: headRev}); err == nil || !strings.Contains(err.Error(), "the oldest retained revision is 5") {
 		t.Error(err)
 	}
 }
@@ -105,7 +105,7 @@ func TestTimeResolvesToRetainedRevision(t *testing.T) {
 		{7, 8, ""},
 	} {
 		at := first.Add(time.Duration(c.minutes) * time.Minute)
-		head, _ := fx.show("", control.Rev{Kind: control.RevTime, Time: at, Text: "then"}, 0)
+		head, _ := fx.show("", api.Rev{Kind: api.RevTime, Time: at, Text: "then"}, 0)
 		if head.Revision != c.want || c.notice == "" != (head.Notice == "") || !strings.HasPrefix(head.Notice, c.notice) {
 			t.Errorf("after %d minutes: revision %d, %q", c.minutes, head.Revision, head.Notice)
 		}
@@ -126,7 +126,7 @@ func TestFileAtPrunedRevision(t *testing.T) {
 		{"d/a", 3, 1}, // unchanged since an earlier revision
 		{"new", 7, 8},
 	} {
-		res, err := fx.Rollback(context.Background(), control.RollbackRequest{Target: docs(c.path), Rev: number(c.rev), DryRun: true}, func(control.RollbackChange) error { return nil })
+		res, err := fx.Rollback(context.Background(), api.RollbackRequest{Target: docs(c.path), Rev: number(c.rev), DryRun: true}, func(api.RollbackChange) error { return nil })
 		if err != nil || res.Target != c.target || res.Notice == "" {
 			t.Errorf("%s@%d: revision %d, %q, %v", c.path, c.rev, res.Target, res.Notice, err)
 		}
@@ -139,7 +139,7 @@ func TestLogSkipsPrunedRevisions(t *testing.T) {
 	t.Parallel()
 	fx := prunedSample(t)
 	var got []string
-	_, err := fx.Log(t.Context(), control.LogRequest{Target: docs("")}, func(e control.LogEntry) error {
+	_, err := fx.Log(t.Context(), api.LogRequest{Target: docs("")}, func(e api.LogEntry) error {
 		got = append(got, fmt.Sprint(e.Commit.Revision, " ", e.Commit.DroppedBefore))
 		return nil
 	})
@@ -151,12 +151,12 @@ func TestLogSkipsPrunedRevisions(t *testing.T) {
 		"h":   {"3 rename h <- g", "1 create g"},
 		"new": {"7 modify new", "4 create new"},
 	} {
-		if got, err := fx.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
+		if got, err := fx.log(path, api.LogRequest{}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %s: %q, %v; want %q", path, got, err, want)
 		}
 	}
 	fx.Prune(1, 1)
-	if got, err := fx.log("f", control.LogRequest{}); err != nil || !slices.Equal(got, []string{"8 modify f", "5 modify f"}) {
+	if got, err := fx.log("f", api.LogRequest{}); err != nil || !slices.Equal(got, []string{"8 modify f", "5 modify f"}) {
 		t.Errorf("log f after pruning its creation: %q, %v", got, err)
 	}
 	if _, got := fx.show("", number(8), 0); !slices.Equal(got, []string{"modify f"}) {
@@ -177,13 +177,13 @@ func TestLogFollowsPrunedRename(t *testing.T) {
 	fx.Commit("put g fourth") // 6
 	fx.Prune(2, 3)
 	for range 2 {
-		got, err := fx.log("g", control.LogRequest{})
+		got, err := fx.log("g", api.LogRequest{})
 		if want := []string{"6 modify g", "4 rename g <- f", "1 create f"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q, want %q: %v", got, want, err)
 		}
 		fx.Prune(5, 5)
 	}
-	_, got, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
+	_, got, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
 	if want := []string{"rename g <- f edited", "create other"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, want %q: %v", got, want, err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func purgedError(folder string, x meta.Version) error {
-	return control.Errorf(control.CodeFailed, "the content of %s at revision %d was purged", displayPath(x.Path), x.Revision).
+	return api.Errorf(api.CodeFailed, "the content of %s at revision %d was purged", displayPath(x.Path), x.Revision).
 		WithHint("see `lockstep purge --list %s`", folder)
 }
 

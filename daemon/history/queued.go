@@ -26,14 +26,14 @@ const (
 
 // view returns the history in which to resolve r. It includes the folders' queued saves, unless those
 // are about to be committed. The caller must close it.
-func (s *Service) view(r control.Rev, folders ...id.Folder) (*meta.View, error) {
-	if r.Kind == control.RevTag || r.Kind == control.RevNumber && !control.IsQueued(r.Number) {
+func (s *Service) view(r api.Rev, folders ...id.Folder) (*meta.View, error) {
+	if r.Kind == api.RevTag || r.Kind == api.RevNumber && !api.IsQueued(r.Number) {
 		return s.machine.View(), nil
 	}
 	for _, f := range folders {
 		waiting := false
 		err := s.local.Queue(f, 0, func(it local.Item) error {
-			if waiting = r.Kind == control.RevNumber || s.quorum.Leader().IsZero(); !waiting {
+			if waiting = r.Kind == api.RevNumber || s.quorum.Leader().IsZero(); !waiting {
 				cmd, _ := propose.Decode(it.Body) // queuedView reports an error.
 				commit, ok := cmd.(meta.CommitCmd)
 				if !ok {
@@ -125,12 +125,12 @@ func (c *viewCache) drop() {
 // saveID returns the number by which clients know c while it is queued. It consists of the time of the
 // save in milliseconds and three digits of the sequence number, so the commit does not change it.
 func saveID(c meta.Commit) uint64 {
-	return control.FirstQueued + uint64(max(cmp.Or(c.Saved, c.Time).UnixMilli(), 0))*1000 + uint64(c.Sequence)%1000
+	return api.FirstQueued + uint64(max(cmp.Or(c.Saved, c.Time).UnixMilli(), 0))*1000 + uint64(c.Sequence)%1000
 }
 
 // lookupSave returns the revision with the given saveID, which may have been committed since.
 func lookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err error) {
-	newest, err := v.NewestSaved(f.ID, time.UnixMilli(int64((n-control.FirstQueued)/1000+1)))
+	newest, err := v.NewestSaved(f.ID, time.UnixMilli(int64((n-api.FirstQueued)/1000+1)))
 	if err != nil {
 		return 0, err
 	}
@@ -142,7 +142,7 @@ func lookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err e
 		return errStop
 	})
 	if err == nil {
-		err = control.Errorf(control.CodeFailed, "folder %q has no save %s on this node", f.Name, control.FormatRevision(n)).
+		err = api.Errorf(api.CodeFailed, "folder %q has no save %s on this node", f.Name, api.FormatRevision(n)).
 			WithHint("it may be queued on another node, or another node committed the same change first; see `lockstep log %s`", f.Name)
 	}
 	return found, ignoreStop(err)
@@ -167,16 +167,16 @@ func publicNumber(v *meta.View, f id.Folder, r id.Revision) uint64 {
 
 // label formats r for a message.
 func label(v *meta.View, f id.Folder, r id.Revision) string {
-	return control.FormatRevision(publicNumber(v, f, r))
+	return api.FormatRevision(publicNumber(v, f, r))
 }
 
 // saveOf describes when c was saved and whether it is queued.
-func saveOf(v *meta.View, c meta.Commit) (s control.Save) {
+func saveOf(v *meta.View, c meta.Commit) (s api.Save) {
 	if c.Time.Sub(c.SavedAt()) >= time.Second {
 		s.Saved = c.SavedAt()
 	}
-	if n := publicNumber(v, c.Folder, c.Revision); control.IsQueued(n) {
-		s.Queued = control.FormatRevision(n)
+	if n := publicNumber(v, c.Folder, c.Revision); api.IsQueued(n) {
+		s.Queued = api.FormatRevision(n)
 	}
 	return s
 }

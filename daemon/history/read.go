@@ -21,7 +21,7 @@ import (
 // Tree emits a summary followed by every entry under the target at a revision. With r.Hold, the
 // revision is leased to the client, and readable through Cat, until the final call to emit
 // returns.
-func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
+func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
 	var lease *Lease
 	if r.Lease {
 		lease = s.leases.Acquire()
@@ -35,8 +35,8 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 	if r.Lease {
 		lease.declare(revisionScope(f.ID, committedUpTo(v, f.ID, c.Revision)))
 	}
-	info := control.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
-	info.Path, info.PathB64 = control.EncodePath(string(p))
+	info := api.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
+	info.Path, info.PathB64 = api.EncodePath(string(p))
 	purged := 0
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
 		if x.Purged {
@@ -71,26 +71,26 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 		info.Lease, release = s.views.add(v, f)
 		defer release()
 	}
-	if err := emit(control.TreeItem{Info: &info}); err != nil {
+	if err := emit(api.TreeItem{Info: &info}); err != nil {
 		return err
 	}
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
 		if err := ctx.Err(); err != nil || x.Purged {
 			return err
 		}
-		it := control.TreeItem{State: pathState(v, f.ID, x)}
-		it.Path, it.PathB64 = control.EncodePath(string(x.Path))
+		it := api.TreeItem{State: pathState(v, f.ID, x)}
+		it.Path, it.PathB64 = api.EncodePath(string(x.Path))
 		return emit(it)
 	})
 	if err != nil || !r.Lease {
 		return err
 	}
-	return emit(control.TreeItem{End: true})
+	return emit(api.TreeItem{End: true})
 }
 
 // Cat writes a version of a file to the writer returned by start, fetching missing chunks from
 // peers. For a symlink it writes the target.
-func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 		return err
 	}
 	if p == "" || x.Entry.Kind == meta.Dir {
-		return control.Errorf(control.CodeFailed, "%s@%s is a directory", r.Target, r.Rev).
+		return api.Errorf(api.CodeFailed, "%s@%s is a directory", r.Target, r.Rev).
 			WithHint("specify a file, or use `lockstep restore` for a directory")
 	}
 	x.Entry = entryAt(x, c.Revision)
@@ -127,8 +127,8 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 	if x.Purged {
 		return purgedError(f.Name, x)
 	}
-	info := control.CatInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
-	info.Path, info.PathB64 = control.EncodePath(string(p))
+	info := api.CatInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
+	info.Path, info.PathB64 = api.EncodePath(string(p))
 	if x.Entry.Kind == meta.Symlink {
 		info.Size = int64(len(x.Entry.Target))
 		_, err := io.WriteString(start(info), x.Entry.Target)
@@ -145,7 +145,7 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 	defer src.Close()
 	_, err = io.Copy(start(info), src)
 	if errors.Is(err, chunks.ErrMissing) {
-		err = control.Errorf(control.CodeFailed, "the content is not available on this node or any reachable member: %w", err).
+		err = api.Errorf(api.CodeFailed, "the content is not available on this node or any reachable member: %w", err).
 			WithHint("%s", s.missingHint(v, f, author.Node))
 	}
 	return err
@@ -200,7 +200,7 @@ func (h *leasedViews) add(v *meta.View, f meta.Folder) (name string, release fun
 
 // viewFor returns the view, folder and path for a Cat request. A leased view supplies its own
 // folder record, because the folder may since have been renamed or removed.
-func (s *Service) viewFor(r control.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
+func (s *Service) viewFor(r api.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
 	if r.Lease == "" {
 		if f, _, p, err = s.folders.Resolve(r.Target); err != nil {
 			return nil, f, p, nil, err
@@ -212,12 +212,12 @@ func (s *Service) viewFor(r control.CatRequest) (v *meta.View, f meta.Folder, p 
 		}
 		return v, f, p, func() { v.Close() }, err
 	}
-	if p, err = folders.ParseRelative(string(r.Target.Rel)); err != nil {
+	if p, err = manager.ParseRelative(string(r.Target.Rel)); err != nil {
 		return nil, f, p, nil, err
 	}
 	all, ok := s.views.all.Load(r.Lease)
 	if !ok || !all.(*leasedView).reading.TryRLock() {
-		return nil, f, p, nil, control.Errorf(control.CodeFailed, "read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
+		return nil, f, p, nil, api.Errorf(api.CodeFailed, "read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
 	}
 	x := all.(*leasedView)
 	return x.v, x.f, p, x.reading.RUnlock, nil

@@ -20,7 +20,7 @@ type resolved struct {
 }
 
 // openRevision resolves PATH@REV. On success the caller must close the view.
-func (s *Service) openRevision(t control.Target, r control.Rev) (v *meta.View, f meta.Folder, p id.Path, c resolved, err error) {
+func (s *Service) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Folder, p id.Path, c resolved, err error) {
 	if f, _, p, err = s.folders.Resolve(t); err != nil {
 		return nil, f, p, c, err
 	}
@@ -35,17 +35,17 @@ func (s *Service) openRevision(t control.Target, r control.Rev) (v *meta.View, f
 
 // resolve returns the commit to read for path p at r, substituting a retained revision for a
 // pruned one where possible. An empty p means the whole folder.
-func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (resolved, error) {
+func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
 	commit, err := s.lookupCommit(v, f, r)
 	c := resolved{Commit: commit, path: p}
 	switch {
 	case err != nil:
-	case r.Kind == control.RevTime:
+	case r.Kind == api.RevTime:
 		if err = c.includeLateSaves(v, f.ID, r.Time); err == nil && c.Revision == 0 {
-			err = control.Errorf(control.CodeFailed, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime)).
+			err = api.Errorf(api.CodeFailed, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime)).
 				WithHint("see `lockstep log %s`", f.Name)
 		}
-	case r.Kind == control.RevNumber && control.IsQueued(r.Number):
+	case r.Kind == api.RevNumber && api.IsQueued(r.Number):
 		err = c.followSave(v)
 	}
 	if err != nil {
@@ -72,27 +72,27 @@ func joinNotices(a, b string) string {
 
 // lookupCommit returns the commit that r refers to, even if it was pruned. For a time, that is the
 // last commit by then, and is zero if there is none.
-func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r control.Rev) (meta.Commit, error) {
+func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
 	head, err := v.Head(f.ID)
 	if err != nil {
 		return head, err
 	}
 	var want id.Revision
 	switch r.Kind {
-	case control.RevNumber:
-		if n := id.Revision(r.Number); control.IsQueued(r.Number) {
+	case api.RevNumber:
+		if n := id.Revision(r.Number); api.IsQueued(r.Number) {
 			if want, err = lookupSave(v, f, r.Number); err != nil {
 				return head, err
 			}
 		} else if committedUpTo(v, f.ID, n) == n {
 			want = n
 		}
-	case control.RevHead:
+	case api.RevHead:
 		if r.Back >= uint64(head.Revision) && r.Back > 0 {
-			return head, control.Errorf(control.CodeFailed, "folder %q has only %d revisions", f.Name, head.Revision)
+			return head, api.Errorf(api.CodeFailed, "folder %q has only %d revisions", f.Name, head.Revision)
 		}
 		want = head.Revision - id.Revision(r.Back)
-	case control.RevTime:
+	case api.RevTime:
 		var later []id.Revision
 		if want, later, err = v.RevisionAt(f.ID, r.Time); err != nil {
 			return head, err
@@ -103,22 +103,22 @@ func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r control.Rev) (meta
 		if len(later) > 0 {
 			return head, s.ambiguousTimeError(v, f, r, want, later)
 		}
-	case control.RevTag:
+	case api.RevTag:
 		t, ok, err := v.Tag(f.ID, r.Text)
 		if err != nil {
 			return head, err
 		}
 		if !ok {
-			return head, control.Errorf(control.CodeFailed, "folder %q has no tag %q", f.Name, r.Text).
+			return head, api.Errorf(api.CodeFailed, "folder %q has no tag %q", f.Name, r.Text).
 				WithHint("see `lockstep tags %s`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"", f.Name)
 		}
 		want = t.Revision
 	default:
-		return head, control.Errorf(control.CodeUsage, "revision %q: unknown kind %q", r.Text, string(r.Kind))
+		return head, api.Errorf(api.CodeUsage, "revision %q: unknown kind %q", r.Text, string(r.Kind))
 	}
 	c, ok, err := v.Commit(f.ID, want)
-	if err == nil && !ok && r.Kind != control.RevTime {
-		err = control.Errorf(control.CodeFailed, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, label(v, f.ID, head.Revision)).
+	if err == nil && !ok && r.Kind != api.RevTime {
+		err = api.Errorf(api.CodeFailed, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, label(v, f.ID, head.Revision)).
 			WithHint("see `lockstep log %s`", f.Name)
 	}
 	return c, err
@@ -130,7 +130,7 @@ const maxCandidates = 20
 // ambiguousTimeError lists the revisions that a time could mean when timestamps are out of
 // order. want is the newest revision with a timestamp up to that time, and later holds older
 // revisions with timestamps after it.
-func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r control.Rev, want id.Revision, later []id.Revision) error {
+func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision) error {
 	type candidate struct {
 		r      id.Revision
 		reason string
@@ -142,22 +142,22 @@ func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r control.Rev,
 	if before := later[0] - 1; before > 0 && len(list) <= maxCandidates {
 		list = append(list, candidate{before, "last revision before the inconsistent timestamps"})
 	}
-	var paths []control.BlockedPath
+	var paths []api.BlockedPath
 	for i, x := range list {
 		if i == maxCandidates {
-			paths = append(paths, control.BlockedPath{Path: f.Name, Reason: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
+			paths = append(paths, api.BlockedPath{Path: f.Name, Reason: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
 			break
 		}
 		c, _, err := v.Commit(f.ID, x.r)
 		if err != nil {
 			return err
 		}
-		paths = append(paths, control.BlockedPath{
+		paths = append(paths, api.BlockedPath{
 			Path:   fmt.Sprintf("%s@%s", f.Name, label(v, f.ID, x.r)),
 			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.reason),
 		})
 	}
-	return control.Errorf(control.CodeFailed, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
+	return api.Errorf(api.CodeFailed, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
 		r.Text, f.Name).WithHint("choose one of these revisions by number").WithPaths(paths)
 }
 
@@ -175,9 +175,9 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		}
 		author := s.members.Name(c.Node)
 		if x.To != "" {
-			return control.Errorf(control.CodeFailed, "%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
+			return api.Errorf(api.CodeFailed, "%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
 		}
-		notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, label(v, f.ID, x.Revision), author)
+		notFound := api.Errorf(api.CodeFailed, "%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, label(v, f.ID, x.Revision), author)
 		retained, err := retainedBefore(v, f.ID, x.Revision)
 		if err != nil {
 			return err
@@ -195,7 +195,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 	if first.Path == "" {
 		return noHistoryError(f, p)
 	}
-	notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %s: it first appears in revision %s", name, at, label(v, f.ID, first.Revision))
+	notFound := api.Errorf(api.CodeFailed, "%s does not exist at revision %s: it first appears in revision %s", name, at, label(v, f.ID, first.Revision))
 	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
@@ -207,7 +207,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 }
 
 func noHistoryError(f meta.Folder, p id.Path) error {
-	return control.Errorf(control.CodeFailed, "folder %q has no history of %q", f.Name, string(p)).
+	return api.Errorf(api.CodeFailed, "folder %q has no history of %q", f.Name, string(p)).
 		WithHint("the path after the colon is relative to the folder's root, which `lockstep status` shows")
 }
 

@@ -17,14 +17,14 @@ import (
 
 // Rollback commits a new revision that returns the target to an earlier state. With r.DryRun it
 // emits the changes instead. Without a quorum, it edits the local files.
-func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit func(control.RollbackChange) error) (control.RollbackResult, error) {
-	var res control.RollbackResult
+func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+	var res api.RollbackResult
 	f, e, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
 		return res, err
 	}
 	res.Folder, res.DryRun = f.Name, r.DryRun
-	res.Path, res.PathB64 = control.EncodePath(string(p))
+	res.Path, res.PathB64 = api.EncodePath(string(p))
 	offline := false
 	if e != nil && !r.DryRun {
 		if offline, err = s.prepareRollback(ctx, e, r); err != nil {
@@ -68,7 +68,7 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 		return res, err
 	}
 	if c.path != p && !r.DryRun {
-		return res, control.Errorf(control.CodeFailed, "%s", c.notice).WithHint("roll it back on a node that sends changes to this folder")
+		return res, api.Errorf(api.CodeFailed, "%s", c.notice).WithHint("roll it back on a node that sends changes to this folder")
 	}
 	if err := s.checker.CheckRestorable(ctx, v, f, source, c.Revision, head.Revision); err != nil {
 		return res, err
@@ -79,7 +79,7 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	}
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
-		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; roll it back on a node that syncs it", f.Name)
+		return res, api.Errorf(api.CodeFailed, "folder %q is not on this node; roll it back on a node that syncs it", f.Name)
 	}
 	commit, err := s.submitRollback(ctx, e, "roll back", r.Target, cmd)
 	if err != nil || commit.Revision == 0 {
@@ -98,13 +98,13 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if x.Revision != 0 {
 		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", displayPath(x.Path), x.Revision, res.Target)
 	}
-	res.OnDisk = folders.WaitApplied(ctx, e, commit.Revision)
+	res.OnDisk = manager.WaitApplied(ctx, e, commit.Revision)
 	return res, err
 }
 
 // prepareRollback calls saveChanges. If r.Seen is set, it also catches up with the leader, so that
 // checkSeen has the current head.
-func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r control.RollbackRequest) (offline bool, err error) {
+func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r api.RollbackRequest) (offline bool, err error) {
 	if offline, err = s.saveChanges(ctx, e); err != nil {
 		return false, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
 	}
@@ -117,7 +117,7 @@ func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r contr
 // editList calls fn for each change of a rollback, parents first.
 type editList func(fn func(folder.Edit) error) error
 
-func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *control.RollbackResult) error {
+func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *api.RollbackResult) error {
 	var edits []folder.Edit
 	err := changes(func(x folder.Edit) error {
 		if e.Includes(x) {
@@ -149,7 +149,7 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 		return p, err
 	}
 	if now.Entry.Kind == meta.Dir {
-		return p, control.Errorf(control.CodeFailed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
+		return p, api.Errorf(api.CodeFailed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
 			WithHint("roll back %s:%s@%s to restore it under that name", f.Name, displayPath(old), label(v, f.ID, target))
 	}
 	return old, nil
@@ -162,20 +162,20 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 	if seen == 0 {
 		return nil
 	}
-	if control.IsQueued(number) {
+	if api.IsQueued(number) {
 		i := slices.IndexFunc(v.Queued(f.ID), func(c meta.Commit) bool { return saveID(c) == number })
 		if i < 0 { // Other nodes' changes may now precede it.
-			return control.Errorf(control.CodeFailed, "queued saves have been committed since your preview").WithHint(hint)
+			return api.Errorf(api.CodeFailed, "queued saves have been committed since your preview").WithHint(hint)
 		}
 		seen = v.Queued(f.ID)[i].Revision
 	} else if seen > committedUpTo(v, f.ID, head) {
-		return control.Errorf(control.CodeFailed, "folder %q has no revision %d", f.Name, seen).WithHint(hint)
+		return api.Errorf(api.CodeFailed, "folder %q has no revision %d", f.Name, seen).WithHint(hint)
 	}
 	x, err := lastChange(v, f.ID, p, seen, head)
 	if err != nil || x.Revision == 0 {
 		return err
 	}
-	return control.Errorf(control.CodeFailed, "%s changed in revision %s, after your preview at revision %s",
+	return api.Errorf(api.CodeFailed, "%s changed in revision %s, after your preview at revision %s",
 		displayPath(x.Path), label(v, f.ID, x.Revision), label(v, f.ID, seen)).WithHint(hint)
 }
 
@@ -198,7 +198,7 @@ func flush(ctx context.Context, e *folder.Engine) error {
 
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
 // describe the request in errors.
-func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op string, t control.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
+func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op string, t api.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
 	ctx, cancel := s.quorum.CommitContext(ctx)
 	defer cancel()
 	if err := s.quorum.WaitLeader(ctx); err != nil {
@@ -209,7 +209,7 @@ func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op strin
 		return meta.Commit{}, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return meta.Commit{}, control.Errorf(control.CodeFailed, "%s %s: %s", op, t, out.Reason)
+		return meta.Commit{}, api.Errorf(api.CodeFailed, "%s %s: %s", op, t, out.Reason)
 	}
 	v := s.machine.View()
 	defer v.Close()
@@ -218,17 +218,17 @@ func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op strin
 }
 
 // previewRollback emits and counts the changes that a rollback would make.
-func previewRollback(ctx context.Context, changes editList, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
+func previewRollback(ctx context.Context, changes editList, res *api.RollbackResult, emit func(api.RollbackChange) error) error {
 	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
 	return changes(func(x folder.Edit) error {
 		path, prev, cur := x.Path, x.Old, x.New
 		res.Changes++
-		c := control.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
+		c := api.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
 		if cur.Kind == meta.Absent {
 			c.Kind, c.Size = prev.Kind.String(), prev.Size
 		}
 		res.Counts[c.Action]++
-		c.Path, c.PathB64 = control.EncodePath(string(path))
+		c.Path, c.PathB64 = api.EncodePath(string(path))
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -288,7 +288,7 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 				return err
 			}
 		default:
-			return control.Errorf(control.CodeFailed, "roll back %s: %s is now a %s", displayPath(p), displayPath(p[:i]), now.Entry.Kind).
+			return api.Errorf(api.CodeFailed, "roll back %s: %s is now a %s", displayPath(p), displayPath(p[:i]), now.Entry.Kind).
 				WithHint("roll back %s instead", displayPath(p[:i]))
 		}
 	}

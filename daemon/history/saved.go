@@ -94,7 +94,7 @@ func (c *resolved) followSave(v *meta.View) error {
 		c.path, c.notice = path, divertedNotice(c.path, path)
 	}
 	if c.notice == "" && committedUpTo(v, c.Folder, c.Revision) == c.Revision {
-		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other nodes committed first", control.FormatRevision(saveID(c.Commit)), c.Revision)
+		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other nodes committed first", api.FormatRevision(saveID(c.Commit)), c.Revision)
 	}
 	return errors.Join(err1, err2)
 }

@@ -48,7 +48,7 @@ func TestTimeSelectsLateSaves(t *testing.T) {
 		{"home/f", 10, 1, ""}, {"trip", 10, 10, ""}, {"home", 10, 1, ""}, {"trip", 21, 19, "pruned"},
 		{"", 10, 1, "omits"}, {"", 100, 100, ""}, {"", 499, 200, ""}, {"", 500, 202, ""},
 	} {
-		page, err := fx.List(t.Context(), control.ListRequest{Target: docs(c.path), Rev: control.Rev{Kind: control.RevTime, Time: hour(c.hour)}})
+		page, err := fx.List(t.Context(), api.ListRequest{Target: docs(c.path), Rev: api.Rev{Kind: api.RevTime, Time: hour(c.hour)}})
 		if err != nil || page.Revision != c.want || !strings.Contains(page.Notice, c.notice) || c.notice == "" && page.Notice != "" {
 			t.Errorf("%+v: got revision %d, notice %q, error %v", c, page.Revision, page.Notice, err)
 		}
@@ -76,9 +76,9 @@ func TestLogPagesThroughLongQueue(t *testing.T) {
 	if err := b.Commit(false); err != nil {
 		t.Fatal(err)
 	}
-	r, next := control.LogRequest{Target: docs(""), Limit: 75, Sample: 1}, saves
+	r, next := api.LogRequest{Target: docs(""), Limit: 75, Sample: 1}, saves
 	for range saves / r.Limit {
-		_, err := fx.Log(t.Context(), r, func(e control.LogEntry) error {
+		_, err := fx.Log(t.Context(), r, func(e api.LogEntry) error {
 			if next--; e.Commit.Sample[0].Path != fmt.Sprint(next) || (e.Commit.Queued != "") != (next > 0) {
 				return fmt.Errorf("got %+v, want save %d", e.Commit, next)
 			}

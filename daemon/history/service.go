@@ -22,7 +22,7 @@ type Quorum interface {
 	CommitContext(ctx context.Context) (context.Context, context.CancelFunc)
 	WaitLeader(ctx context.Context) error
 	CommitError(action string, err error, hint string) error
-	Freshness(ctx context.Context, linearizable bool) (control.Freshness, error)
+	Freshness(ctx context.Context, linearizable bool) (api.Freshness, error)
 }
 
 // RestoreChecker reports whether the content needed for a rollback still exists.
@@ -37,7 +37,7 @@ type Options struct {
 	Chunks  *chunks.Store
 	Members *cluster.Members
 	Peers   *peers.Peers
-	Folders *folders.Manager
+	Folders *manager.Manager
 	Quorum  Quorum
 	Leases  *Leases
 	Puller  fetch.Puller
@@ -52,7 +52,7 @@ type Service struct {
 	chunks  *chunks.Store
 	members *cluster.Members
 	peers   *peers.Peers
-	folders *folders.Manager
+	folders *manager.Manager
 	quorum  Quorum
 	leases  *Leases
 	puller  fetch.Puller
@@ -91,6 +91,6 @@ func ignoreStop(err error) error {
 
 // displayPath escapes p for use in messages.
 func displayPath(p id.Path) string {
-	text, _ := control.EncodePath(string(p))
+	text, _ := api.EncodePath(string(p))
 	return text
 }

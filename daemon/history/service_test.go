@@ -32,8 +32,8 @@ func withService(h *historytest.Fixture) *fixture {
 // localQuorum supports only reads.
 type localQuorum struct{ Quorum }
 
-func (localQuorum) Freshness(context.Context, bool) (control.Freshness, error) {
-	return control.Freshness{}, nil
+func (localQuorum) Freshness(context.Context, bool) (api.Freshness, error) {
+	return api.Freshness{}, nil
 }
 
 func (localQuorum) Leader() id.Node { return id.Node{} }
@@ -44,17 +44,17 @@ func (allRestorable) CheckRestorable(context.Context, *meta.View, meta.Folder, i
 	return nil
 }
 
-func number(r uint64) control.Rev {
-	return control.Rev{Kind: control.RevNumber, Number: r, Text: fmt.Sprint(r)}
+func number(r uint64) api.Rev {
+	return api.Rev{Kind: api.RevNumber, Number: r, Text: fmt.Sprint(r)}
 }
 
-func docs(path string) control.Target {
-	return control.Target{Folder: "docs", Rel: control.RawPath(path)}
+func docs(path string) api.Target {
+	return api.Target{Folder: "docs", Rel: api.RawPath(path)}
 }
 
-var headRev = control.Rev{Kind: control.RevHead, Text: "head"}
+var headRev = api.Rev{Kind: api.RevHead, Text: "head"}
 
-func formatChange(x control.PathChange) string {
+func formatChange(x api.PathChange) string {
 	s := x.Action + " " + x.Path
 	if x.From != "" {
 		s += " <- " + x.From
@@ -68,11 +68,11 @@ func formatChange(x control.PathChange) string {
 	return s
 }
 
-func (fx *fixture) show(path string, r control.Rev, limit int) (control.ShowCommit, []string) {
+func (fx *fixture) show(path string, r api.Rev, limit int) (api.ShowCommit, []string) {
 	fx.T.Helper()
-	var c control.ShowCommit
+	var c api.ShowCommit
 	var got []string
-	err := fx.Show(context.Background(), control.ShowRequest{Target: docs(path), Rev: r, Limit: limit}, func(it control.ShowItem) error {
+	err := fx.Show(context.Background(), api.ShowRequest{Target: docs(path), Rev: r, Limit: limit}, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			c = *it.Commit
 		} else {
@@ -86,13 +86,13 @@ func (fx *fixture) show(path string, r control.Rev, limit int) (control.ShowComm
 	return c, got
 }
 
-func (fx *fixture) log(path string, r control.LogRequest) (got []string, err error) {
+func (fx *fixture) log(path string, r api.LogRequest) (got []string, err error) {
 	fx.T.Helper()
 	r.Target = docs(path)
 	if path == "" && len(r.Match) == 0 {
-		r.Match = []control.RawPath{"*"} // list versions instead of commits
+		r.Match = []api.RawPath{"*"} // list versions instead of commits
 	}
-	_, err = fx.Log(fx.T.Context(), r, func(e control.LogEntry) error {
+	_, err = fx.Log(fx.T.Context(), r, func(e api.LogEntry) error {
 		x := e.Version
 		s := fmt.Sprintf("%d %s %s", x.Revision, x.Action, x.Path)
 		if x.From != "" {
@@ -124,13 +124,13 @@ func TestShow(t *testing.T) {
 	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v3", Revision: 3})
 	for _, c := range []struct {
 		path  string
-		rev   control.Rev
+		rev   api.Rev
 		limit int
 		want  []string
 	}{
 		{"", number(1), 0, []string{"create d", "create d/a", "create d/b", "create f"}},
 		{"", number(2), 0, []string{"modify d/a", "delete f"}},
-		{"", control.Rev{Kind: control.RevTag, Text: "v3"}, 0, []string{"rename e <- d"}},
+		{"", api.Rev{Kind: api.RevTag, Text: "v3"}, 0, []string{"rename e <- d"}},
 		{"", number(4), 0, []string{"create e/c", "rename top <- e/a"}},
 		{"", number(5), 0, []string{"rename last <- top"}},
 		{"", headRev, 0, []string{"modify last"}},
@@ -149,8 +149,8 @@ func TestShow(t *testing.T) {
 	}
 }
 
-func (fx *fixture) diff(r control.DiffRequest) (info control.DiffInfo, got []string, err error) {
-	err = fx.Diff(context.Background(), r, func(it control.DiffItem) error {
+func (fx *fixture) diff(r api.DiffRequest) (info api.DiffInfo, got []string, err error) {
+	err = fx.Diff(context.Background(), r, func(it api.DiffItem) error {
 		if it.Info != nil {
 			info = *it.Info
 		} else {
@@ -182,7 +182,7 @@ func TestDiff(t *testing.T) {
 		{"f", 1, "last", 6, true, []string{"modify last <- f"}},
 		{"", 6, "", 6, false, nil},
 	} {
-		info, got, err := fx.diff(control.DiffRequest{Old: docs(c.old), OldRev: number(c.a), New: docs(c.cur), NewRev: number(c.b)})
+		info, got, err := fx.diff(api.DiffRequest{Old: docs(c.old), OldRev: number(c.a), New: docs(c.cur), NewRev: number(c.b)})
 		if err != nil {
 			t.Error(err)
 			continue
@@ -193,7 +193,7 @@ func TestDiff(t *testing.T) {
 			t.Errorf("diff %q@%d %q@%d: file %t, %q, want %q", c.old, c.a, c.cur, c.b, info.File, got, c.want)
 		}
 	}
-	for _, r := range []control.DiffRequest{
+	for _, r := range []api.DiffRequest{
 		{Old: docs("nothing"), OldRev: number(1), New: docs("nothing"), NewRev: headRev},
 		{Old: docs("f"), OldRev: number(2), New: docs("f"), NewRev: number(3)},
 		{Old: docs("f"), OldRev: number(1), New: docs("nothing"), NewRev: headRev},
@@ -219,11 +219,11 @@ func TestSwappedNames(t *testing.T) {
 		"d/b": {"2 rename d/b <- d/a", "1 create d/a"},
 		"d":   {"3 modify d/a", "2 rename d/a <- d/b", "2 rename d/b <- d/a", "1 create d", "1 create d/a", "1 create d/b"},
 	} {
-		if got, err := fx.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
+		if got, err := fx.log(path, api.LogRequest{}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %s: %q (%v), want %q", path, got, err, want)
 		}
 	}
-	_, got, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
+	_, got, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
 	if want := []string{"rename d/a <- d/b edited", "rename d/b <- d/a"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("diff: %q (%v), want %q", got, err, want)
 	}
@@ -267,12 +267,12 @@ func TestAmbiguousTime(t *testing.T) {
 	defer v.Close()
 	f := meta.Folder{ID: fx.Folder, Name: "docs"}
 	at := func(m time.Duration) (meta.Commit, error) {
-		c, err := fx.resolve(v, f, "", control.Rev{Kind: control.RevTime, Time: start.Add(m * time.Minute), Text: "then"})
+		c, err := fx.resolve(v, f, "", api.Rev{Kind: api.RevTime, Time: start.Add(m * time.Minute), Text: "then"})
 		return c.Commit, err
 	}
 	_, err := at(3)
-	e, ok := errors.AsType[*control.Error](err)
-	if !ok || e.Code != control.CodeFailed {
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok || e.Code != api.CodeFailed {
 		t.Fatalf("%v", err)
 	}
 	var got []string
@@ -315,8 +315,8 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 		for target := uint64(1); target <= 6; target++ {
 			fx := sample(t)
 			var listed []string
-			res, err := fx.Rollback(context.Background(), control.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
-				func(c control.RollbackChange) error { listed = append(listed, c.Path); return nil })
+			res, err := fx.Rollback(context.Background(), api.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
+				func(c api.RollbackChange) error { listed = append(listed, c.Path); return nil })
 			if renamedLater := path == "e" && target < 3; renamedLater != (err != nil) || err != nil && !strings.Contains(err.Error(), "was named d ") {
 				t.Fatalf("rollback %q to %d: %v", path, target, err)
 			} else if renamedLater {
@@ -355,8 +355,8 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 func TestTree(t *testing.T) {
 	t.Parallel()
 	fx := sample(t)
-	tree := func(path string, r uint64) (info control.TreeInfo, got []string, err error) {
-		err = fx.Tree(context.Background(), control.TreeRequest{Target: docs(path), Rev: number(r)}, func(it control.TreeItem) error {
+	tree := func(path string, r uint64) (info api.TreeInfo, got []string, err error) {
+		err = fx.Tree(context.Background(), api.TreeRequest{Target: docs(path), Rev: number(r)}, func(it api.TreeItem) error {
 			if it.Info != nil {
 				info = *it.Info
 			} else {
@@ -383,15 +383,15 @@ func TestTree(t *testing.T) {
 func TestTimeBeforeFirstRevision(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
-	early := control.Rev{Kind: control.RevTime, Time: fx.Now.Add(-2 * time.Hour), Text: "2h ago"}
-	if _, got, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: early, New: docs(""), NewRev: headRev}); err != nil || len(got) != 0 {
+	early := api.Rev{Kind: api.RevTime, Time: fx.Now.Add(-2 * time.Hour), Text: "2h ago"}
+	if _, got, err := fx.diff(api.DiffRequest{Old: docs(""), OldRev: early, New: docs(""), NewRev: headRev}); err != nil || len(got) != 0 {
 		t.Errorf("diff of a folder without revisions = %q, %v; want no changes", got, err)
 	}
 	fx.Commit("dir d", "put d/a one", "put f one")
 	fx.Commit("mv f g")
 	fx.Commit("put d/a two")
 
-	if got, err := fx.log("g", control.LogRequest{Since: early.Time}); err != nil || len(got) != 2 {
+	if got, err := fx.log("g", api.LogRequest{Since: early.Time}); err != nil || len(got) != 2 {
 		t.Errorf("log since then = %q, %v; want both versions", got, err)
 	}
 	for _, pruned := range []bool{false, true} {
@@ -400,7 +400,7 @@ func TestTimeBeforeFirstRevision(t *testing.T) {
 		}
 		for _, c := range []struct {
 			path     string
-			from, to control.Rev
+			from, to api.Rev
 			want     []string
 		}{
 			{"", early, headRev, []string{"create d", "create d/a", "create g"}},
@@ -409,7 +409,7 @@ func TestTimeBeforeFirstRevision(t *testing.T) {
 			{"", headRev, early, []string{"delete d", "delete d/a", "delete g"}},
 			{"", early, early, nil},
 		} {
-			info, got, err := fx.diff(control.DiffRequest{Old: docs(c.path), OldRev: c.from, New: docs(c.path), NewRev: c.to})
+			info, got, err := fx.diff(api.DiffRequest{Old: docs(c.path), OldRev: c.from, New: docs(c.path), NewRev: c.to})
 			if err != nil || !slices.Equal(got, c.want) || len(info.Notices) == 0 {
 				t.Errorf("pruned=%t: diff %q from %s to %s = %q, notices %q, %v; want %q and a notice",
 					pruned, c.path, c.from, c.to, got, info.Notices, err, c.want)
@@ -417,8 +417,8 @@ func TestTimeBeforeFirstRevision(t *testing.T) {
 		}
 	}
 
-	_, rollbackErr := fx.Rollback(t.Context(), control.RollbackRequest{Target: docs(""), Rev: early}, nil)
-	restoreErr := fx.Tree(t.Context(), control.TreeRequest{Target: docs(""), Rev: early}, nil)
+	_, rollbackErr := fx.Rollback(t.Context(), api.RollbackRequest{Target: docs(""), Rev: early}, nil)
+	restoreErr := fx.Tree(t.Context(), api.TreeRequest{Target: docs(""), Rev: early}, nil)
 	for name, err := range map[string]error{"rollback": rollbackErr, "restore": restoreErr} {
 		if err == nil || !strings.Contains(err.Error(), "before the folder's first revision") {
 			t.Errorf("%s: got %v, want a refusal", name, err)

@@ -13,28 +13,28 @@ import (
 )
 
 // Tag creates or removes a tag. Tagged revisions are never pruned.
-func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, error) {
-	var none control.Tag
+func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
+	var none api.Tag
 	if err := id.CheckName(r.Name); err != nil {
-		return none, control.Errorf(control.CodeUsage, "tag: %w", err)
+		return none, api.Errorf(api.CodeUsage, "tag: %w", err)
 	}
 	if r.Name == "head" || strings.Trim(r.Name, "0123456789") == "" {
-		return none, control.Errorf(control.CodeUsage, "invalid tag name %q: it would be mistaken for a revision", r.Name)
+		return none, api.Errorf(api.CodeUsage, "invalid tag name %q: it would be mistaken for a revision", r.Name)
 	}
 	f, e, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
 		return none, err
 	}
 	if p != "" {
-		return none, control.Errorf(control.CodeUsage, "tag %s: only a whole folder can be tagged", r.Name).
+		return none, api.Errorf(api.CodeUsage, "tag %s: only a whole folder can be tagged", r.Name).
 			WithHint("omit the path %q", displayPath(p))
 	}
 	if e == nil {
-		return none, control.Errorf(control.CodeFailed, "folder %q is not on this node", f.Name).WithHint("tag it on a node that syncs it")
+		return none, api.Errorf(api.CodeFailed, "folder %q is not on this node", f.Name).WithHint("tag it on a node that syncs it")
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if !r.Remove && r.Rev.Kind == control.RevHead && r.Rev.Back == 0 {
+	if !r.Remove && r.Rev.Kind == api.RevHead && r.Rev.Back == 0 {
 		// The user expects a tag of the head to include the files as they are now.
 		if err := e.Flush(ctx); err != nil {
 			return none, s.quorum.CommitError("commit local changes before tagging", err, "no tag was set")
@@ -54,7 +54,7 @@ func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, e
 		return none, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return none, control.Errorf(control.CodeFailed, "tag: %s", out.Reason).WithHint("see `lockstep tags %s`", f.Name)
+		return none, api.Errorf(api.CodeFailed, "tag: %s", out.Reason).WithHint("see `lockstep tags %s`", f.Name)
 	}
 	if r.Remove {
 		return tag, nil
@@ -76,39 +76,39 @@ func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, e
 
 // prepareTag validates r and sets cmd.Revision. For a removal it returns the existing tag;
 // otherwise only the result's Notice is set.
-func (s *Service) prepareTag(f meta.Folder, r control.TagRequest, cmd *meta.TagCmd) (control.Tag, error) {
+func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *meta.TagCmd) (api.Tag, error) {
 	v := s.machine.View()
 	defer v.Close()
 	old, ok, err := v.Tag(f.ID, r.Name)
 	switch {
 	case err != nil:
-		return control.Tag{}, err
+		return api.Tag{}, err
 	case r.Remove && !ok:
-		return control.Tag{}, control.Errorf(control.CodeFailed, "folder %q has no tag %q", f.Name, r.Name).
+		return api.Tag{}, api.Errorf(api.CodeFailed, "folder %q has no tag %q", f.Name, r.Name).
 			WithHint("see `lockstep tags %s`", f.Name)
 	case r.Remove:
 		return s.describeTag(v, f, old)
 	case ok:
-		return control.Tag{}, control.Errorf(control.CodeFailed, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
+		return api.Tag{}, api.Errorf(api.CodeFailed, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
 			WithHint("choose another name, or run `lockstep tag --delete %s %s` first", r.Name, f.Name)
 	}
 	c, err := s.resolve(v, f, "", r.Rev)
 	if err == nil && c.Revision == 0 {
-		err = control.Errorf(control.CodeFailed, "folder %q has no revisions yet", f.Name)
+		err = api.Errorf(api.CodeFailed, "folder %q has no revisions yet", f.Name)
 	}
 	cmd.Revision = c.Revision
-	return control.Tag{Notice: c.notice}, err
+	return api.Tag{Notice: c.notice}, err
 }
 
 // Tags lists the tags of one folder, or of all folders sorted by folder name.
-func (s *Service) Tags(ctx context.Context, r control.TagsRequest) ([]control.Tag, error) {
+func (s *Service) Tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error) {
 	v := s.machine.View()
 	defer v.Close()
 	recs, err := v.Folders()
 	if err != nil {
 		return nil, err
 	}
-	var out []control.Tag
+	var out []api.Tag
 	found := r.Folder == ""
 	for _, f := range recs {
 		if f.Removed || r.Folder != "" && f.Name != r.Folder {
@@ -128,15 +128,15 @@ func (s *Service) Tags(ctx context.Context, r control.TagsRequest) ([]control.Ta
 		}
 	}
 	if !found {
-		return nil, control.Errorf(control.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return nil, api.Errorf(api.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
 	}
-	slices.SortStableFunc(out, func(a, b control.Tag) int { return strings.Compare(a.Folder, b.Folder) })
+	slices.SortStableFunc(out, func(a, b api.Tag) int { return strings.Compare(a.Folder, b.Folder) })
 	return out, nil
 }
 
-func (s *Service) describeTag(v *meta.View, f meta.Folder, t meta.Tag) (control.Tag, error) {
+func (s *Service) describeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag, error) {
 	c, _, err := v.Commit(f.ID, t.Revision)
-	return control.Tag{
+	return api.Tag{
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
 		Node: s.members.Name(t.Node), RevisionTime: c.Time,
 	}, err

@@ -60,18 +60,18 @@ func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool,
 //
 // It skips paths that exist on this node's disk, and the state machine skips those that exist when
 // the command is applied. It may create several revisions, which remain if a later one fails.
-func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit func(control.RollbackChange) error) (control.UndeleteResult, error) {
+func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func(api.RollbackChange) error) (api.UndeleteResult, error) {
 	f, e, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
-		return control.UndeleteResult{}, err
+		return api.UndeleteResult{}, err
 	}
 	plan := undeletePlan{req: r, folder: f.ID, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
-	plan.res = control.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
-	plan.res.Path, plan.res.PathB64 = control.EncodePath(string(p))
+	plan.res = api.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
+	plan.res.Path, plan.res.PathB64 = api.EncodePath(string(p))
 	offline := false
 	if !r.DryRun {
 		if e == nil {
-			return plan.res, control.Errorf(control.CodeFailed, "folder %q is not on this node; run the command on a node that syncs it", f.Name)
+			return plan.res, api.Errorf(api.CodeFailed, "folder %q is not on this node; run the command on a node that syncs it", f.Name)
 		}
 		if offline, err = s.saveChanges(ctx, e); err != nil {
 			return plan.res, s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
@@ -80,7 +80,7 @@ func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit 
 	if e != nil {
 		plan.root, plan.res.Held = e.Root(), uint64(e.HeldDeletes())
 	}
-	v, err := s.planningView(f.ID, control.Rev{}, r.DryRun, offline)
+	v, err := s.planningView(f.ID, api.Rev{}, r.DryRun, offline)
 	if err != nil {
 		return plan.res, err
 	}
@@ -135,7 +135,7 @@ func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit 
 	return s.commitUndelete(ctx, e, &plan)
 }
 
-func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *undeletePlan) (control.UndeleteResult, error) {
+func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *undeletePlan) (api.UndeleteResult, error) {
 	const op = "undelete"
 	res := plan.res
 	res.Changes = 0
@@ -151,7 +151,7 @@ func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *un
 		}
 		res.Revision, res.Changes = max(res.Revision, uint64(c.Revision)), res.Changes+c.Changes
 	}
-	res.OnDisk = res.Revision != 0 && folders.WaitApplied(ctx, e, id.Revision(res.Revision))
+	res.OnDisk = res.Revision != 0 && manager.WaitApplied(ctx, e, id.Revision(res.Revision))
 	return res, nil
 }
 
@@ -174,17 +174,17 @@ func undeleteCommands(paths []deletion) (cmds []meta.RollbackCmd) {
 
 // undeletePlan selects the paths that an undelete recovers.
 type undeletePlan struct {
-	req    control.UndeleteRequest
+	req    api.UndeleteRequest
 	view   *meta.View
 	folder id.Folder
 	head   id.Revision
 	target id.Path
 	root   string // the folder's directory, or "" if this node does not sync it
-	emit   func(control.RollbackChange) error
+	emit   func(api.RollbackChange) error
 
 	dirs  map[id.Path]*plannedDir
 	paths []deletion
-	res   control.UndeleteResult
+	res   api.UndeleteResult
 
 	offline bool
 	edits   []folder.Edit // collected only if offline
@@ -305,8 +305,8 @@ func (u *undeletePlan) create(p id.Path, e meta.Entry, at id.Revision) error {
 	if !u.req.DryRun {
 		return nil
 	}
-	c := control.RollbackChange{Action: "create", Kind: e.Kind.String(), Size: e.Size}
-	c.Path, c.PathB64 = control.EncodePath(string(p))
+	c := api.RollbackChange{Action: "create", Kind: e.Kind.String(), Size: e.Size}
+	c.Path, c.PathB64 = api.EncodePath(string(p))
 	return u.emit(c)
 }
 
@@ -331,10 +331,10 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		case err != nil:
 			return err
 		case local == nil && u.root != "":
-			return control.Errorf(control.CodeFailed, "%s is missing on this node, but no deletion has been committed", name).
+			return api.Errorf(api.CodeFailed, "%s is missing on this node, but no deletion has been committed", name).
 				WithHint("see `lockstep why %s`; to undo held or local-only deletions, run `lockstep folder revert %s`", name, u.res.Folder)
 		case x.Entry.Kind != meta.Dir:
-			return control.Errorf(control.CodeFailed, "%s is not deleted", name).
+			return api.Errorf(api.CodeFailed, "%s is not deleted", name).
 				WithHint("to get an earlier version, see `lockstep log %s` and use `lockstep restore` or `lockstep rollback`", name)
 		}
 		return nil
@@ -343,11 +343,11 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 	case u.target == "" || len(u.paths) > 0:
 		return nil
 	case u.res.Occupied > 0:
-		return control.Errorf(control.CodeFailed, "undelete %s: another file is in its place or in that of a parent directory", name).
+		return api.Errorf(api.CodeFailed, "undelete %s: another file is in its place or in that of a parent directory", name).
 			WithHint("move that file away, or get a copy with `lockstep restore`")
 	case u.res.Older > 0:
 		return nil
 	}
-	return control.Errorf(control.CodeFailed, "undelete %s: it was forgotten, or its last version was pruned", name).
+	return api.Errorf(api.CodeFailed, "undelete %s: it was forgotten, or its last version was pruned", name).
 		WithHint("see `lockstep log %s`", name)
 }

@@ -29,7 +29,7 @@ func (h Dir) IdentityDir() string { return h.Path("identity") }
 func (h Dir) ConfigFile() string { return h.Path("node.json") }
 
 // LockFile is locked by the daemon and records how its last run ended.
-func (h Dir) LockFile() string { return control.LockPath(string(h)) }
+func (h Dir) LockFile() string { return api.LockPath(string(h)) }
 
 // MetaDir holds the replicated metadata.
 func (h Dir) MetaDir() string { return h.Path("meta") }

@@ -27,7 +27,7 @@ type Remote struct {
 }
 
 // NewRemote returns the remote that r describes, with its URL and key normalized. It has no ID or Writer yet.
-func NewRemote(r control.RemoteAddRequest) Remote {
+func NewRemote(r api.RemoteAddRequest) Remote {
 	return Remote{
 		Name: r.Name, URL: strings.TrimRight(r.URL, "/"), Endpoint: r.Endpoint, Region: r.Region, Profile: r.Profile,
 		Key: strings.ToUpper(strings.TrimSpace(r.Key)), AccessKey: r.AccessKey, SecretKey: r.SecretKey, SessionToken: r.SessionToken,

@@ -104,7 +104,7 @@ func (s *Stores) openFolder(f id.Folder) (vfs.FS, error) {
 	return ws.Open()
 }
 
-// RemovedNote is the local note that holds the result of folders.Manager.Removed.
+// RemovedNote is the local note that holds the result of manager.Manager.Removed.
 const RemovedNote = "removed"
 
 // FormerRootNote names the local note with the root that folder f had when it was last removed from this node.

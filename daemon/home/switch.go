@@ -129,7 +129,7 @@ type PendingFolder struct {
 	Name     string         `json:"name"`
 	Root     string         `json:"root"`
 	Settings local.Settings `json:"settings"`
-	// Prefer is as in control.FolderAddRequest.
+	// Prefer is as in api.FolderAddRequest.
 	Prefer string `json:"prefer,omitempty"`
 	// Error says why the last attempt to add the folder failed.
 	Error string `json:"error,omitempty"`

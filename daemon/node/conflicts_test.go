@@ -24,7 +24,7 @@ type conflictFixture struct {
 	*testing.T
 	ctx  context.Context
 	n    *node
-	c    *control.Client
+	c    *api.Client
 	root string
 	f    meta.Folder
 }
@@ -36,7 +36,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 		t.Fatal(err)
 	}
 	h := filepath.Join(base, "home")
-	x := &conflictFixture{T: t, c: control.NewClient(h), root: filepath.Join(base, "docs")}
+	x := &conflictFixture{T: t, c: api.NewClient(h), root: filepath.Join(base, "docs")}
 	x.must(os.Mkdir(x.root, 0o755))
 	x.must(Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}))
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
@@ -57,7 +57,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 		done <- nil
 		t.Fatalf("run: %v", err)
 	}
-	_, err = x.c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(x.root), Name: "docs"})
+	_, err = x.c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(x.root), Name: "docs"})
 	x.must(err)
 	x.f, err = x.n.folders.ByName("docs")
 	x.must(err)
@@ -73,7 +73,7 @@ func (x *conflictFixture) must(err error) {
 
 func (x *conflictFixture) wait() {
 	x.Helper()
-	_, err := x.c.Wait(x.ctx, control.WaitRequest{Timeout: time.Minute})
+	_, err := x.c.Wait(x.ctx, api.WaitRequest{Timeout: time.Minute})
 	x.must(err)
 }
 
@@ -97,23 +97,23 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	x.wait()
 }
 
-func (x *conflictFixture) show(n uint64) control.ConflictDetail {
+func (x *conflictFixture) show(n uint64) api.ConflictDetail {
 	x.Helper()
-	d, err := x.c.ConflictShow(x.ctx, control.ConflictRequest{Folder: "docs", Number: n})
+	d, err := x.c.ConflictShow(x.ctx, api.ConflictRequest{Folder: "docs", Number: n})
 	x.must(err)
 	return d
 }
 
-func (x *conflictFixture) cat(s *control.ConflictSide) string {
+func (x *conflictFixture) cat(s *api.ConflictSide) string {
 	x.Helper()
 	var buf bytes.Buffer
-	x.must(x.c.Cat(x.ctx, control.CatRequest{Target: control.Target{Folder: "docs", Rel: control.RawPath(s.Path)},
-		Rev: control.Rev{Kind: control.RevNumber, Number: s.Revision, Text: fmt.Sprint(s.Revision)}}, func(control.CatInfo) io.Writer { return &buf }))
+	x.must(x.c.Cat(x.ctx, api.CatRequest{Target: api.Target{Folder: "docs", Rel: api.RawPath(s.Path)},
+		Rev: api.Rev{Kind: api.RevNumber, Number: s.Revision, Text: fmt.Sprint(s.Revision)}}, func(api.CatInfo) io.Writer { return &buf }))
 	return buf.String()
 }
 
-func (x *conflictFixture) resolve(n uint64, keep string, with *control.WithFile, r io.Reader) (control.ResolveResult, error) {
-	return x.c.ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: n}, Keep: keep, With: with}, r)
+func (x *conflictFixture) resolve(n uint64, keep string, with *api.WithFile, r io.Reader) (api.ResolveResult, error) {
+	return x.c.ConflictResolve(x.ctx, api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: n}, Keep: keep, With: with}, r)
 }
 
 // listRoot returns the folder's files as name=content pairs.
@@ -141,28 +141,28 @@ func TestResolveConflictWithFile(t *testing.T) {
 	}
 	for _, bad := range []struct {
 		keep string
-		with *control.WithFile
+		with *api.WithFile
 		body string
-		code control.Code
+		code api.Code
 	}{
-		{"mine", nil, "", control.CodeUsage},
-		{"with", nil, "", control.CodeUsage},
-		{"other", &control.WithFile{Size: 1}, "x", control.CodeUsage},
-		{"with", &control.WithFile{Size: -1}, "", control.CodeUsage},
+		{"mine", nil, "", api.CodeUsage},
+		{"with", nil, "", api.CodeUsage},
+		{"other", &api.WithFile{Size: 1}, "x", api.CodeUsage},
+		{"with", &api.WithFile{Size: -1}, "", api.CodeUsage},
 	} {
-		if _, err := x.resolve(1, bad.keep, bad.with, strings.NewReader(bad.body)); control.CodeOf(err) != bad.code {
+		if _, err := x.resolve(1, bad.keep, bad.with, strings.NewReader(bad.body)); api.CodeOf(err) != bad.code {
 			t.Errorf("%+v: %v", bad, err)
 		}
 	}
 	// A truncated body must be rejected.
-	if _, err := x.n.api().ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
-		With: &control.WithFile{Size: 10}}, strings.NewReader("short")); err == nil || !strings.Contains(err.Error(), "received 5 bytes, expected 10") {
+	if _, err := x.n.api().ConflictResolve(x.ctx, api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
+		With: &api.WithFile{Size: 10}}, strings.NewReader("short")); err == nil || !strings.Contains(err.Error(), "received 5 bytes, expected 10") {
 		t.Errorf("%v", err)
 	}
 	if _, err := x.resolve(2, "both", nil, nil); err == nil || !strings.Contains(err.Error(), "there is no conflict docs#2") {
 		t.Errorf("%v", err)
 	}
-	res, err := x.resolve(1, "with", &control.WithFile{Size: 6, Mode: 0o666, MTime: 5e9}, strings.NewReader("merged"))
+	res, err := x.resolve(1, "with", &api.WithFile{Size: 6, Mode: 0o666, MTime: 5e9}, strings.NewReader("merged"))
 	x.must(err)
 	if res.State != "resolved" || res.Resolution != "with" || res.ResolvedBy != "a" || res.Revision != 3 {
 		t.Errorf("%+v", res)

@@ -77,9 +77,9 @@ type daemon struct {
 	log        *slog.Logger
 	record     *status.RunRecord
 	diskErrors *status.DiskErrors
-	socket     *control.SharedListener // nil until listenControl is called
+	socket     *api.SharedListener // nil until listenControl is called
 	readyOnce  sync.Once
-	uiLogin    control.UILoginFunc // nil if the web UI is off
+	uiLogin    api.UILoginFunc // nil if the web UI is off
 }
 
 // run restarts the node for as long as it stops for a reason that can be repaired.
@@ -104,7 +104,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 	if err := d.home.FinishSwitch(); err != nil {
 		return false, err
 	}
-	cause := recovery.Pending(d.home)
+	cause := rejoin.Pending(d.home)
 	if cause == nil {
 		err := d.home.Guard(func(fatal func(error)) error { return d.runNode(ctx, fatal) })
 		if _, corrupt := errors.AsType[*home.CorruptError](err); corrupt || ctx.Err() != nil {
@@ -124,7 +124,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 	}
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
 	err = d.home.Guard(func(fatal func(error)) error {
-		return recovery.Run(ctx, d.home, recovery.Options{
+		return rejoin.Run(ctx, d.home, rejoin.Options{
 			Log: d.log, Fatal: fatal, Ready: d.ready, Stop: d.opts.Stop, UILogin: d.uiLogin,
 			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
 		}, cause)
@@ -144,7 +144,7 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 	}
 	n := &node{
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
-		log: d.log, now: d.opts.now, started: time.Now(), locations: &folders.Locations{},
+		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal, stop: d.opts.Stop,
 		uiLogin: d.uiLogin,
 	}
@@ -165,11 +165,11 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 // across restarts, and closes as soon as ctx is done so that new clients fail fast.
 func (d *daemon) listenControl(ctx context.Context) (net.Listener, error) {
 	if d.socket == nil {
-		l, err := control.Listen(string(d.home))
+		l, err := api.Listen(string(d.home))
 		if err != nil {
 			return nil, err
 		}
-		d.socket = control.NewSharedListener(l)
+		d.socket = api.NewSharedListener(l)
 		context.AfterFunc(ctx, func() { _ = d.socket.Close() })
 	}
 	return d.socket.Listener(), nil

@@ -71,37 +71,37 @@ func startWith(t *testing.T, ctx context.Context, o RunOptions) (stop func()) {
 }
 
 // startWithFolder starts a node that syncs an empty folder named docs.
-func startWithFolder(t *testing.T) (h, root string, ctx context.Context, c *control.Client, stop func()) {
+func startWithFolder(t *testing.T) (h, root string, ctx context.Context, c *api.Client, stop func()) {
 	t.Helper()
 	base, h := newHome(t)
 	root, ctx = mkdir(t, base, "docs"), testContext(t)
-	c = control.NewClient(h)
+	c = api.NewClient(h)
 	stop = startNode(t, ctx, h)
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root)}); err != nil {
+	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	return h, root, ctx, c, stop
 }
 
 // commitEach writes each text to file in turn and waits for it to be committed.
-func commitEach(t *testing.T, ctx context.Context, c *control.Client, file string, texts ...[]byte) {
+func commitEach(t *testing.T, ctx context.Context, c *api.Client, file string, texts ...[]byte) {
 	t.Helper()
 	for _, text := range texts {
 		if err := os.WriteFile(file, text, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Wait(ctx, control.WaitRequest{Timeout: time.Minute}); err != nil {
+		if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func number(r uint64) control.Rev {
-	return control.Rev{Kind: control.RevNumber, Number: r, Text: fmt.Sprint(r)}
+func number(r uint64) api.Rev {
+	return api.Rev{Kind: api.RevNumber, Number: r, Text: fmt.Sprint(r)}
 }
 
-func docs(path string) control.Target {
-	return control.Target{Folder: "docs", Rel: control.RawPath(path)}
+func docs(path string) api.Target {
+	return api.Target{Folder: "docs", Rel: api.RawPath(path)}
 }
 
 // voterCluster runs three complete nodes in this process. All are voters, and the first is the
@@ -126,8 +126,8 @@ func voterCluster(b testing.TB) []*node {
 		if i == 0 {
 			err = Init(InitOptions{Home: h, Name: "n0", Listen: "127.0.0.1:0"})
 		} else {
-			var inv control.Invite
-			if inv, err = nodes[0].api().Invite(ctx, control.InviteRequest{Role: "auto"}); err == nil {
+			var inv api.Invite
+			if inv, err = nodes[0].api().Invite(ctx, api.InviteRequest{Role: "auto"}); err == nil {
 				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: "127.0.0.1:0"})
 			}
 		}
@@ -172,7 +172,7 @@ func sharedByTwo(t *testing.T, ctx context.Context) (a, b *node, root string) {
 	for _, s := range []*node{a, b} {
 		root, err := filepath.EvalSymlinks(t.TempDir())
 		if err == nil {
-			_, err = s.api().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
+			_, err = s.api().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root), Name: "docs"})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -24,7 +24,7 @@ import (
 type joinFixture struct {
 	t        *testing.T
 	ctx      context.Context
-	c        *control.Client
+	c        *api.Client
 	home     string
 	base     string
 	original string // the folder's first root
@@ -36,20 +36,20 @@ func newJoinFixture(t *testing.T) *joinFixture {
 	base, h := newHome(t)
 	ctx := testContext(t)
 	t.Cleanup(startNode(t, ctx, h))
-	r := &joinFixture{t: t, ctx: ctx, c: control.NewClient(h), home: h, base: base, original: mkdir(t, base, "was"), joining: mkdir(t, base, "back")}
+	r := &joinFixture{t: t, ctx: ctx, c: api.NewClient(h), home: h, base: base, original: mkdir(t, base, "was"), joining: mkdir(t, base, "back")}
 	r.ok(r.add(r.original, "", false))
 	return r
 }
 
-func (r *joinFixture) ok(_ control.FolderAddResult, err error) {
+func (r *joinFixture) ok(_ api.FolderAddResult, err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *joinFixture) add(dir, prefer string, dryRun bool) (control.FolderAddResult, error) {
-	return r.c.FolderAdd(r.ctx, control.FolderAddRequest{Path: control.RawPath(dir), Name: "docs", Prefer: prefer, DryRun: dryRun})
+func (r *joinFixture) add(dir, prefer string, dryRun bool) (api.FolderAddResult, error) {
+	return r.c.FolderAdd(r.ctx, api.FolderAddRequest{Path: api.RawPath(dir), Name: "docs", Prefer: prefer, DryRun: dryRun})
 }
 
 func (r *joinFixture) write(dir, p, text string) {
@@ -73,7 +73,7 @@ func (r *joinFixture) remove(dir, p string) {
 // waitSynced waits until the folder is in sync.
 func (r *joinFixture) waitSynced() {
 	r.t.Helper()
-	if _, err := r.c.Wait(r.ctx, control.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
+	if _, err := r.c.Wait(r.ctx, api.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -82,14 +82,14 @@ func (r *joinFixture) waitSynced() {
 func (r *joinFixture) removeFolder() {
 	r.t.Helper()
 	r.waitSynced()
-	if _, err := r.c.FolderRemove(r.ctx, control.FolderRemoveRequest{Name: "docs"}); err != nil {
+	if _, err := r.c.FolderRemove(r.ctx, api.FolderRemoveRequest{Name: "docs"}); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *joinFixture) folder() control.FolderStatus {
+func (r *joinFixture) folder() api.FolderStatus {
 	r.t.Helper()
-	st, err := r.c.Status(r.ctx, control.StatusRequest{})
+	st, err := r.c.Status(r.ctx, api.StatusRequest{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -159,16 +159,16 @@ func (r *joinFixture) checkTree(dir string, want map[string]string) {
 func (r *joinFixture) cat(p string, rev uint64) string {
 	r.t.Helper()
 	var out strings.Builder
-	target := control.Target{Folder: "docs", Rel: control.RawPath(p)}
-	q := control.CatRequest{Target: target, Rev: control.Rev{Kind: control.RevNumber, Number: rev, Text: fmt.Sprint(rev)}}
-	err := r.c.Cat(r.ctx, q, func(control.CatInfo) io.Writer { return &out })
+	target := api.Target{Folder: "docs", Rel: api.RawPath(p)}
+	q := api.CatRequest{Target: target, Rev: api.Rev{Kind: api.RevNumber, Number: rev, Text: fmt.Sprint(rev)}}
+	err := r.c.Cat(r.ctx, q, func(api.CatInfo) io.Writer { return &out })
 	if err != nil {
 		r.t.Fatalf("cat %s@%d: %v", p, rev, err)
 	}
 	return out.String()
 }
 
-func counts(p *control.FolderPlan) string {
+func counts(p *api.FolderPlan) string {
 	return fmt.Sprintf("equal %d older %d deleted %d there %d here %d different %d unread %d",
 		p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count, p.Different.Count, p.Unread.Count)
 }
@@ -241,7 +241,7 @@ func TestJoinFolderWithOldCopy(t *testing.T) {
 	if _, err := os.Lstat(filepath.Join(r.joining, id.ReservedName)); err == nil {
 		t.Error("a dry run marked the directory")
 	}
-	if st, err := r.c.Status(r.ctx, control.StatusRequest{}); err != nil || len(st.Folders) != 0 {
+	if st, err := r.c.Status(r.ctx, api.StatusRequest{}); err != nil || len(st.Folders) != 0 {
 		t.Errorf("a dry run added the folder: %+v, %v", st.Folders, err)
 	}
 	res, err := r.add(r.joining, "", false)
@@ -266,7 +266,7 @@ func TestJoinFolderWithOldCopy(t *testing.T) {
 		t.Errorf("%d conflicts, want 1", f.ConflictsOpen)
 	}
 	changes := uint64(0)
-	_, err = r.c.Log(r.ctx, control.LogRequest{Target: control.Target{Folder: "docs"}}, func(e control.LogEntry) error {
+	_, err = r.c.Log(r.ctx, api.LogRequest{Target: api.Target{Folder: "docs"}}, func(e api.LogEntry) error {
 		if e.Commit != nil && e.Commit.Revision > before {
 			changes += e.Commit.Changes
 		}
@@ -330,7 +330,7 @@ func TestPreferMine(t *testing.T) {
 func TestJoinFolderRequiresPreference(t *testing.T) {
 	t.Parallel()
 	r := newJoinFixture(t)
-	for i := range folders.PlanLimit + 1 {
+	for i := range manager.PlanLimit + 1 {
 		r.write(r.original, fmt.Sprintf("d/%03d", i), "theirs")
 		r.write(r.joining, fmt.Sprintf("d/%03d", i), "other!")
 	}
@@ -341,7 +341,7 @@ func TestJoinFolderRequiresPreference(t *testing.T) {
 	r.removeFolder()
 	before := r.head()
 	_, err := r.add(r.joining, "", false)
-	if control.CodeOf(err) != control.CodeFailed || !strings.Contains(err.Error(), "101 paths") || !strings.Contains(err.Error(), "1 older") || !strings.Contains(err.Error(), "--prefer") {
+	if api.CodeOf(err) != api.CodeFailed || !strings.Contains(err.Error(), "101 paths") || !strings.Contains(err.Error(), "1 older") || !strings.Contains(err.Error(), "--prefer") {
 		t.Fatalf("error: %v", err)
 	}
 	if _, err := os.Lstat(folder.MarkerPath(r.joining)); err == nil {
@@ -360,7 +360,7 @@ func TestJoinFolderRequiresPreference(t *testing.T) {
 	}
 	r.ok(r.add(r.joining, "both", false))
 	r.waitSynced()
-	if f := r.folder(); f.ConflictsOpen != folders.PlanLimit+1 || f.Files != 2*(folders.PlanLimit+1)+1 {
+	if f := r.folder(); f.ConflictsOpen != manager.PlanLimit+1 || f.Files != 2*(manager.PlanLimit+1)+1 {
 		t.Errorf("%d conflicts, %d files", f.ConflictsOpen, f.Files)
 	}
 }
@@ -386,7 +386,7 @@ func TestJoinOneFolderTwice(t *testing.T) {
 	}
 	wg.Wait()
 	won := slices.Index(errs, nil)
-	if won < 0 || control.CodeOf(errs[1-won]) != control.CodeFailed {
+	if won < 0 || api.CodeOf(errs[1-won]) != api.CodeFailed {
 		t.Fatalf("errors: %v", errs)
 	}
 	r.waitSynced()

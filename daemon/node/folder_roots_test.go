@@ -24,7 +24,7 @@ func TestParallelAdds(t *testing.T) {
 	ctx := testContext(t)
 	stop := startNode(t, ctx, h)
 	defer stop()
-	c := control.NewClient(h)
+	c := api.NewClient(h)
 	for round := range 5 {
 		out := mkdir(t, base, fmt.Sprintf("g%d", round))
 		in := mkdir(t, out, fmt.Sprintf("sub%d", round))
@@ -33,12 +33,12 @@ func TestParallelAdds(t *testing.T) {
 		var added []string
 		for _, p := range []string{out, out, in, out, in} {
 			wg.Go(func() {
-				r, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(p)})
+				r, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(p)})
 				mu.Lock()
 				defer mu.Unlock()
 				if err == nil {
 					added = append(added, r.Path)
-				} else if control.CodeOf(err) != control.CodeFailed {
+				} else if api.CodeOf(err) != api.CodeFailed {
 					t.Errorf("add %s: %v", p, err)
 				}
 			})
@@ -67,10 +67,10 @@ func TestNestedRoots(t *testing.T) {
 	ctx := testContext(t)
 	stop := startNode(t, ctx, h)
 	defer stop()
-	c := control.NewClient(h)
+	c := api.NewClient(h)
 	docs := mkdir(t, base, "docs")
 	mkdir(t, docs, "sub")
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(docs)}); err != nil {
+	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(docs)}); err != nil {
 		t.Fatal(err)
 	}
 	// A folder that another node syncs.
@@ -95,7 +95,7 @@ func TestNestedRoots(t *testing.T) {
 		"inside, by symlink":  {filepath.Join(link, "sub"), docs},
 		"unclean path":        {docs + "/sub/.." + "//", docs},
 	} {
-		_, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(tc.path), Name: "x"})
+		_, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(tc.path), Name: "x"})
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %v, want an error containing %s", name, err, tc.want)
 		}
@@ -107,7 +107,7 @@ func TestNestedRoots(t *testing.T) {
 	if err := os.Remove(folder.MarkerPath(foreign)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(filepath.Join(base, "other"))}); err != nil {
+	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(filepath.Join(base, "other"))}); err != nil {
 		t.Errorf("after the marker is gone: %v", err)
 	}
 }
@@ -129,14 +129,14 @@ func TestGitIgnoresMarker(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := testContext(t)
-	c := control.NewClient(home)
+	c := api.NewClient(home)
 	stop := startNode(t, ctx, home)
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "f"}); err != nil {
+	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
 	stop()
 	defer startNode(t, ctx, home)() // existing folders get the .gitignore at startup
-	if _, err := c.Wait(ctx, control.WaitRequest{Timeout: time.Minute}); err != nil {
+	if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	git := func(args ...string) string {
@@ -174,15 +174,15 @@ func TestFolderRemoveLeavesForeignMarker(t *testing.T) {
 	}
 	ctx := testContext(t)
 	defer startNode(t, ctx, home)()
-	c := control.NewClient(home)
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "f"}); err != nil {
+	c := api.NewClient(home)
+	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
 	other := id.NewFolder().String() + "\n"
 	if err := os.WriteFile(folder.MarkerPath(root), []byte(other), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderRemove(ctx, control.FolderRemoveRequest{Name: "f"}); err != nil {
+	if _, err := c.FolderRemove(ctx, api.FolderRemoveRequest{Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
 	if data, err := os.ReadFile(folder.MarkerPath(root)); err != nil || string(data) != other {

@@ -42,8 +42,8 @@ type historyNode struct {
 	*harness.Node
 	dirs int
 	head uint64
-	mid  control.LogCommit // revision head/2
-	last control.LogCommit // the fifth newest revision
+	mid  api.LogCommit // revision head/2
+	last api.LogCommit // the fifth newest revision
 }
 
 // TestMeasureHistory checks that the time of a history query depends on the size of its result
@@ -117,10 +117,10 @@ func (x *historyNode) subscribe(t *testing.T) {
 			}
 		}
 	}
-	if _, err := x.Client().FolderAdd(t.Context(), control.FolderAddRequest{Path: control.RawPath(x.Tree), Name: "docs"}); err != nil {
+	if _, err := x.Client().FolderAdd(t.Context(), api.FolderAddRequest{Path: api.RawPath(x.Tree), Name: "docs"}); err != nil {
 		t.Fatal(err)
 	}
-	r, err := x.Client().Wait(t.Context(), control.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute})
+	r, err := x.Client().Wait(t.Context(), api.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute})
 	if err != nil || len(r.Folders) != 1 || r.Folders[0].Revision != x.head {
 		t.Fatalf("%+v, %v: want the head unchanged at revision %d", r, err, x.head)
 	}
@@ -149,7 +149,7 @@ func (x *historyNode) measureStartup(t *testing.T) {
 		}
 		cpu = append(cpu, u.CPU-before.CPU)
 		// Include the initial scan in the peak memory.
-		if _, err := x.Client().Wait(t.Context(), control.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute}); err != nil {
+		if _, err := x.Client().Wait(t.Context(), api.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 		if u, err = x.Usage(); err != nil {
@@ -172,19 +172,19 @@ var historyQueries = []struct {
 	run   func(context.Context, *historyNode) (int, error)
 }{
 	{"log of a path", historyVersions, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.log(ctx, control.LogRequest{Target: docs("d0042/f07")})
+		return x.log(ctx, api.LogRequest{Target: docs("d0042/f07")})
 	}},
 	{"log of the folder, 20 newest", 20, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.log(ctx, control.LogRequest{Target: docs(""), Limit: 20})
+		return x.log(ctx, api.LogRequest{Target: docs(""), Limit: 20})
 	}},
 	{"log of the folder since the 5th newest", 5, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.log(ctx, control.LogRequest{Target: docs(""), Since: x.last.Time})
+		return x.log(ctx, api.LogRequest{Target: docs(""), Since: x.last.Time})
 	}},
 	{"log of a directory, 20 newest", 20, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.log(ctx, control.LogRequest{Target: docs("d0042"), Limit: 20})
+		return x.log(ctx, api.LogRequest{Target: docs("d0042"), Limit: 20})
 	}},
 	{"log of a directory of the first revision", 1, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.log(ctx, control.LogRequest{Target: docs(staticDir)})
+		return x.log(ctx, api.LogRequest{Target: docs(staticDir)})
 	}},
 	{"a directory of 100 at a revision", 101, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.tree(ctx, "d0042", number(x.head/2))
@@ -199,20 +199,20 @@ var historyQueries = []struct {
 		return x.diff(ctx, "d0042", x.head/historyVersions+1, x.head) // the first revision with all files
 	}},
 	{"a file at a tag", 1, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.tree(ctx, "d0042/f07", control.Rev{Kind: control.RevTag, Text: "t5"})
+		return x.tree(ctx, "d0042/f07", api.Rev{Kind: api.RevTag, Text: "t5"})
 	}},
 	{"a file at a time", 1, func(ctx context.Context, x *historyNode) (int, error) {
-		return x.tree(ctx, "d0042/f07", control.Rev{Kind: control.RevTime, Time: x.mid.Time})
+		return x.tree(ctx, "d0042/f07", api.Rev{Kind: api.RevTime, Time: x.mid.Time})
 	}},
 }
 
-func (x *historyNode) log(ctx context.Context, r control.LogRequest) (n int, err error) {
-	_, err = x.Client().Log(ctx, r, func(control.LogEntry) error { n++; return nil })
+func (x *historyNode) log(ctx context.Context, r api.LogRequest) (n int, err error) {
+	_, err = x.Client().Log(ctx, r, func(api.LogEntry) error { n++; return nil })
 	return n, err
 }
 
-func (x *historyNode) tree(ctx context.Context, path string, r control.Rev) (n int, err error) {
-	err = x.Client().Tree(ctx, control.TreeRequest{Target: docs(path), Rev: r}, func(it control.TreeItem) error {
+func (x *historyNode) tree(ctx context.Context, path string, r api.Rev) (n int, err error) {
+	err = x.Client().Tree(ctx, api.TreeRequest{Target: docs(path), Rev: r}, func(it api.TreeItem) error {
 		if it.Info == nil {
 			n++
 		}
@@ -222,8 +222,8 @@ func (x *historyNode) tree(ctx context.Context, path string, r control.Rev) (n i
 }
 
 func (x *historyNode) diff(ctx context.Context, path string, old, next uint64) (n int, err error) {
-	r := control.DiffRequest{Old: docs(path), New: docs(path), OldRev: number(old), NewRev: number(next)}
-	err = x.Client().Diff(ctx, r, func(it control.DiffItem) error {
+	r := api.DiffRequest{Old: docs(path), New: docs(path), OldRev: number(old), NewRev: number(next)}
+	err = x.Client().Diff(ctx, r, func(it api.DiffItem) error {
 		if it.Change != nil {
 			n++
 		}
@@ -254,8 +254,8 @@ func newHistoryNode(t *testing.T, binary string, dirs int) *historyNode {
 	if err := x.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for r, to := range map[uint64]*control.LogCommit{x.head / 2: &x.mid, x.head - 4: &x.last} {
-		err := x.Client().Show(t.Context(), control.ShowRequest{Target: docs(""), Rev: number(r)}, func(it control.ShowItem) error {
+	for r, to := range map[uint64]*api.LogCommit{x.head / 2: &x.mid, x.head - 4: &x.last} {
+		err := x.Client().Show(t.Context(), api.ShowRequest{Target: docs(""), Rev: number(r)}, func(it api.ShowItem) error {
 			if it.Commit != nil {
 				*to = it.Commit.LogCommit
 			}

@@ -17,13 +17,13 @@ func TestEditIgnoreRules(t *testing.T) {
 	_, root, ctx, c, stop := startWithFolder(t)
 	defer stop()
 	file := filepath.Join(root, ".lockstepignore")
-	get := func() (control.IgnoreRules, error) {
-		return c.IgnoreRules(ctx, control.IgnoreRulesRequest{Folder: "docs"})
+	get := func() (api.IgnoreRules, error) {
+		return c.IgnoreRules(ctx, api.IgnoreRulesRequest{Folder: "docs"})
 	}
-	set := func(text, version string) (control.IgnoreRules, error) {
-		return c.SetIgnoreRules(ctx, control.SetIgnoreRulesRequest{Folder: "docs", Text: text, Version: version})
+	set := func(text, version string) (api.IgnoreRules, error) {
+		return c.SetIgnoreRules(ctx, api.SetIgnoreRulesRequest{Folder: "docs", Text: text, Version: version})
 	}
-	if got, err := get(); err != nil || got != (control.IgnoreRules{File: ".lockstepignore"}) {
+	if got, err := get(); err != nil || got != (api.IgnoreRules{File: ".lockstepignore"}) {
 		t.Fatalf("without a file: %+v, %v", got, err)
 	}
 	saved, err := set("# [a comment\n*.[oa]\n\\[x\n", "")
@@ -31,7 +31,7 @@ func TestEditIgnoreRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	commitEach(t, ctx, c, filepath.Join(root, "main.o"), []byte("ignored"))
-	if page, err := c.List(ctx, control.ListRequest{Target: docs("")}); err != nil || len(page.List) != 1 || page.List[0].Path != saved.File {
+	if page, err := c.List(ctx, api.ListRequest{Target: docs("")}); err != nil || len(page.List) != 1 || page.List[0].Path != saved.File {
 		t.Errorf("committed %+v, %v; want only the ignore file", page.List, err)
 	}
 
@@ -87,8 +87,8 @@ func TestIgnoreRulesRefuseUnsafeFiles(t *testing.T) {
 			if err := prepare(filepath.Join(root, ".lockstepignore")); err != nil {
 				t.Fatal(err)
 			}
-			_, errGet := c.IgnoreRules(ctx, control.IgnoreRulesRequest{Folder: "docs"})
-			_, errSet := c.SetIgnoreRules(ctx, control.SetIgnoreRulesRequest{Folder: "docs", Text: "a\n"})
+			_, errGet := c.IgnoreRules(ctx, api.IgnoreRulesRequest{Folder: "docs"})
+			_, errSet := c.SetIgnoreRules(ctx, api.SetIgnoreRulesRequest{Folder: "docs", Text: "a\n"})
 			if !strings.Contains(fmt.Sprint(errGet), want) || !strings.Contains(fmt.Sprint(errSet), want) {
 				t.Errorf("read: %v; save: %v", errGet, errSet)
 			}

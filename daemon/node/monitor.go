@@ -41,7 +41,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		}
 		d.log.Info("serving /metrics and /healthz", "address", l.Addr().String())
 		wg.Go(func() {
-			if err := metrics.Serve(monitorCtx, l, control.NewClient(string(d.home)), d.log); err != nil {
+			if err := metrics.Serve(monitorCtx, l, api.NewClient(string(d.home)), d.log); err != nil {
 				d.log.Error("metrics are no longer served", "error", err)
 			}
 		})
@@ -49,7 +49,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 	if settings.UIListen != config.UIOff {
 		ui, err := webui.Listen(webui.Options{
 			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
-			TokenFile: d.home.UITokenFile(), Node: control.NewClient(string(d.home)), Log: d.log,
+			TokenFile: d.home.UITokenFile(), Node: api.NewClient(string(d.home)), Log: d.log,
 		})
 		switch {
 		case err == nil:

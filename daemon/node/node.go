@@ -62,14 +62,14 @@ type node struct {
 	corrupt signal[*home.CorruptError] // also quarantines a store
 	fatal   func(error)                // abandons it; see home.Dir.Guard
 	stop    func()                     // see RunOptions.Stop
-	uiLogin control.UILoginFunc        // nil if the web UI is off
+	uiLogin api.UILoginFunc            // nil if the web UI is off
 
 	// Stores.
 	stores    *home.Stores
 	machine   *meta.Machine
 	local     *local.DB
 	chunks    *chunks.Store
-	locations *folders.Locations
+	locations *manager.Locations
 
 	// Network and cluster.
 	addresses  *addrbook.Book
@@ -78,7 +78,7 @@ type node struct {
 	discovery  *discovery.Service
 	backend    *replication.Backend
 	peers      *peers.Peers
-	detector   *recovery.Detector
+	detector   *rejoin.Detector
 	uptime     *cluster.UptimeMeter
 	raft       *raftnode.Node
 	proposer   *propose.Proposer
@@ -88,7 +88,7 @@ type node struct {
 
 	// Folders.
 	share   *fetch.Share
-	folders *folders.Manager
+	folders *manager.Manager
 
 	// History and storage.
 	history   *history.Service
@@ -185,7 +185,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
 	})
 	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Release: n.remotes.ReleaseMemory, Log: n.log}
-	controlServer := control.NewServer(n.api(), n.log).WithStop(n.stop).WithUI(n.uiLogin)
+	controlServer := api.NewServer(n.api(), n.log).WithStop(n.stop).WithUI(n.uiLogin)
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
@@ -233,7 +233,7 @@ func (n *node) runCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	branches := &recovery.BranchCleaner{Home: n.home, Machine: n.machine, Folders: n.folders, Log: n.log, Fatal: n.fatal}
+	branches := &rejoin.BranchCleaner{Home: n.home, Machine: n.machine, Folders: n.folders, Log: n.log, Fatal: n.fatal}
 	g, ctx := errgroup.WithContext(ctx)
 	startAll(ctx, g, n.folders.RecreateMissing) // the engines wait for this, so it goes first
 	n.detector.GreetPeers(ctx)

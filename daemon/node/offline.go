@@ -46,4 +46,4 @@ func CheckFormat(dir string) error {
 }
 
 // Doctor runs the checks that do not need a running daemon on the home directory dir.
-func Doctor(dir string) control.DoctorReport { return status.DoctorOffline(dir) }
+func Doctor(dir string) api.DoctorReport { return status.DoctorOffline(dir) }

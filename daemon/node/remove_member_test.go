@@ -27,23 +27,23 @@ func TestRemoveMemberCommittingDuringHandover(t *testing.T) {
 	write := func() error {
 		text := strconv.FormatInt(files.Add(1), 10)
 		err := os.WriteFile(filepath.Join(root, text), []byte(text), 0o600)
-		_, werr := a.waiter.Wait(ctx, control.WaitRequest{All: true})
+		_, werr := a.waiter.Wait(ctx, api.WaitRequest{All: true})
 		return errors.Join(err, werr)
 	}
 	defer failpoint.Set("node/handover", nil)
 	failpoint.Set("node/handover", write)
-	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
+	if _, err := b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that keeps committing: %v", err)
 	}
 	failpoint.Set("node/handover", nil)
 	defer failpoint.Set("node/removing", nil)
 	failpoint.Set("node/removing", write)
-	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
+	if _, err := b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that commits at the last moment: %v", err)
 	}
 	failpoint.Set("node/removing", nil)
 	failpoint.Set("node/handover", sync.OnceValue(write))
-	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
+	if _, err := b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range files.Load() {
@@ -68,16 +68,16 @@ func TestRemoveMemberPreservesOldVersions(t *testing.T) {
 	write := func(i int) {
 		t.Helper()
 		must(os.WriteFile(filepath.Join(root, "x"), []byte(strconv.Itoa(i)), 0o600))
-		_, err := a.waiter.Wait(ctx, control.WaitRequest{})
+		_, err := a.waiter.Wait(ctx, api.WaitRequest{})
 		must(err)
 	}
 	pause := func(paused bool) {
 		t.Helper()
-		_, err := b.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: paused})
+		_, err := b.api().FolderPause(ctx, api.FolderPauseRequest{Name: "docs", Paused: paused})
 		must(err)
 	}
 	write(1)
-	_, err := a.waiter.Wait(ctx, control.WaitRequest{All: true})
+	_, err := a.waiter.Wait(ctx, api.WaitRequest{All: true})
 	must(err)
 	failpoint.Set("node/remove", func() error {
 		pause(true)
@@ -88,15 +88,15 @@ func TestRemoveMemberPreservesOldVersions(t *testing.T) {
 			t.Error("invalid test setup: the intermediate version was already pulled")
 		}
 		pause(false)
-		_, err := b.waiter.Wait(ctx, control.WaitRequest{})
+		_, err := b.waiter.Wait(ctx, api.WaitRequest{})
 		return err
 	})
 	defer failpoint.Set("node/remove", nil)
-	_, err = b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"})
+	_, err = b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"})
 	must(err)
 	for i := 1; i <= 4; i++ {
 		var got bytes.Buffer
-		err := b.api().Cat(ctx, control.CatRequest{Target: docs("x"), Rev: number(uint64(i))}, func(control.CatInfo) io.Writer { return &got })
+		err := b.api().Cat(ctx, api.CatRequest{Target: docs("x"), Rev: number(uint64(i))}, func(api.CatInfo) io.Writer { return &got })
 		if err != nil || got.String() != strconv.Itoa(i) {
 			t.Errorf("revision %d is %q: %v", i, &got, err)
 		}

@@ -17,9 +17,9 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 	defer stop()
 	file := filepath.Join(root, "f")
 	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
-	preview := func() control.RollbackRequest {
-		r := control.RollbackRequest{Target: docs("f"), Rev: number(1), DryRun: true}
-		res, err := c.Rollback(ctx, r, func(control.RollbackChange) error { return nil })
+	preview := func() api.RollbackRequest {
+		r := api.RollbackRequest{Target: docs("f"), Rev: number(1), DryRun: true}
+		res, err := c.Rollback(ctx, r, func(api.RollbackChange) error { return nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,10 +60,10 @@ func (q delayedQuorum) WaitLeader(ctx context.Context) error {
 
 func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 	base, h := newHome(t)
-	root, ctx, c := mkdir(t, base, "docs"), testContext(t), control.NewClient(h)
+	root, ctx, c := mkdir(t, base, "docs"), testContext(t), api.NewClient(h)
 	var n *node
 	defer startNode(t, ctx, h, func(x *node) { n = x })()
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root)}); err != nil {
+	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(root, "f")
@@ -72,14 +72,14 @@ func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 		Machine: n.machine, Local: n.local, Members: n.members, Folders: n.folders, Checker: n.scrubber,
 		Quorum: delayedQuorum{n.quorum, func() { commitEach(t, ctx, c, file, []byte("concurrent")) }},
 	})
-	res, err := svc.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: number(1)}, nil)
+	res, err := svc.Rollback(ctx, api.RollbackRequest{Target: docs(""), Rev: number(1)}, nil)
 	if err != nil || !strings.Contains(res.Notice, "f changed in revision") {
 		t.Errorf("rollback: %+v, %v", res, err)
 	}
-	if _, err := c.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: number(res.Previous)}, nil); err != nil {
+	if _, err := c.Rollback(ctx, api.RollbackRequest{Target: docs(""), Rev: number(res.Previous)}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Wait(ctx, control.WaitRequest{Timeout: time.Minute}); err != nil {
+	if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "concurrent" {

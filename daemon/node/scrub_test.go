@@ -33,7 +33,7 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		At    struct{ Step, Path string }
 	}
 	// interrupt starts the node, scrubs until the condition holds, and returns the saved progress.
-	interrupt := func(until func(control.ScrubStatus) bool) (saved progress) {
+	interrupt := func(until func(api.ScrubStatus) bool) (saved progress) {
 		var n *node
 		// At this rate the large file takes a minute.
 		defer startNode(t, ctx, h, func(x *node) { n, x.settings.ScrubRate = x, 64<<10 })()
@@ -43,7 +43,7 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		for !until(n.scrubber.Status()) && ctx.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
-		if st, err := c.Status(ctx, control.StatusRequest{}); err != nil || !st.Scrub.Running || st.Scrub.Last != nil {
+		if st, err := c.Status(ctx, api.StatusRequest{}); err != nil || !st.Scrub.Running || st.Scrub.Last != nil {
 			t.Errorf("status during the scrub: %+v, %v", st.Scrub, err)
 		}
 		cancel()
@@ -55,8 +55,8 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		}
 		return saved
 	}
-	before := interrupt(func(s control.ScrubStatus) bool { return s.Share > 0 })
-	after := interrupt(func(s control.ScrubStatus) bool { return s.Running })
+	before := interrupt(func(s api.ScrubStatus) bool { return s.Share > 0 })
+	after := interrupt(func(s api.ScrubStatus) bool { return s.Running })
 	if after != before || after.At.Step != "files" || after.At.Path == "" {
 		t.Errorf("progress is %+v after the restart and was %+v before; want the same position among the files", after, before)
 	}
@@ -66,11 +66,11 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 	if err := n.scrubber.ScrubNow(ctx); err != nil {
 		t.Error(err)
 	}
-	st, err := c.Status(ctx, control.StatusRequest{})
+	st, err := c.Status(ctx, api.StatusRequest{})
 	if err != nil || st.Scrub.Running || st.Scrub.Last == nil || st.Scrub.Next == nil || st.Scrub.Problems != 0 {
 		t.Errorf("status after the scrub: %+v, %v", st.Scrub, err)
 	}
-	res, err := c.Verify(ctx, control.VerifyRequest{}, func(control.VerifyItem) error { return nil })
+	res, err := c.Verify(ctx, api.VerifyRequest{}, func(api.VerifyItem) error { return nil })
 	if err != nil || res.Files != 301 || res.Packs == 0 || res.Revisions == 0 || res.Versions < 301 || res.Problems != 0 || res.HeadersOnly != 0 {
 		t.Errorf("Verify = %+v, %v", res, err)
 	}
@@ -86,12 +86,12 @@ func TestScrubFindsCorruption(t *testing.T) {
 	stop()
 	var n *node
 	defer startNode(t, ctx, h, func(x *node) { n, x.settings.ScrubRate = x, 0 })()
-	scrubbed := func() control.ScrubStatus {
+	scrubbed := func() api.ScrubStatus {
 		t.Helper()
 		if err := n.scrubber.ScrubNow(ctx); err != nil {
 			t.Fatal(err)
 		}
-		st, err := c.Status(ctx, control.StatusRequest{})
+		st, err := c.Status(ctx, api.StatusRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,7 +116,7 @@ func TestScrubFindsCorruption(t *testing.T) {
 	s := scrubbed()
 	named := false
 	for _, p := range s.Found {
-		named = named || p.Part == control.PartContent && p.Folder == "docs" && p.Path == "file" && p.Revision == 1
+		named = named || p.Part == api.PartContent && p.Folder == "docs" && p.Path == "file" && p.Revision == 1
 	}
 	if s.Problems != len(s.Found) || !named {
 		t.Errorf("status after corrupting an old version: %+v", s)

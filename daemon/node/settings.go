@@ -56,7 +56,7 @@ type PathSet struct {
 func Paths(dir string) PathSet {
 	h := home.Dir(dir)
 	return PathSet{
-		Home: dir, Config: h.SettingsFile(), Node: h.ConfigFile(), Identity: h.IdentityDir(), Socket: control.SocketPath(dir),
+		Home: dir, Config: h.SettingsFile(), Node: h.ConfigFile(), Identity: h.IdentityDir(), Socket: api.SocketPath(dir),
 		Metadata: h.MetaDir(), Raft: h.RaftDir(), Local: h.LocalDir(), Chunks: h.PacksDir(),
 		LogFile: h.LogFile(), CrashLog: h.CrashLogFile(),
 	}

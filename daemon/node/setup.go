@@ -101,9 +101,9 @@ func Join(ctx context.Context, o JoinOptions) error {
 }
 
 // JoinExisting applies a token to the node in dir, whose daemon must not be running. See
-// control.JoinRequest.
-func JoinExisting(ctx context.Context, dir string, r control.JoinRequest) (control.JoinResult, error) {
-	return recovery.JoinStopped(ctx, home.Dir(dir), r)
+// api.JoinRequest.
+func JoinExisting(ctx context.Context, dir string, r api.JoinRequest) (api.JoinResult, error) {
+	return rejoin.JoinStopped(ctx, home.Dir(dir), r)
 }
 
 // PendingFolders returns the folders that the node in dir has yet to add after joining a cluster.

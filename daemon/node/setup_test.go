@@ -101,8 +101,8 @@ func TestJoinRetry(t *testing.T) {
 	base, h := newHome(t)
 	ctx := testContext(t)
 	defer startNode(t, ctx, h)()
-	c := control.NewClient(h)
-	inv, err := c.Invite(ctx, control.InviteRequest{})
+	c := api.NewClient(h)
+	inv, err := c.Invite(ctx, api.InviteRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func TestJoinRetry(t *testing.T) {
 		t.Errorf("members %+v, %v; want b at %s, not at %s", nodes, err, second.Advertise, first.Advertise)
 	}
 	defer startNode(t, ctx, string(b))()
-	if _, err := control.NewClient(string(b)).Status(ctx, control.StatusRequest{Linearizable: true}); err != nil {
+	if _, err := api.NewClient(string(b)).Status(ctx, api.StatusRequest{Linearizable: true}); err != nil {
 		t.Errorf("the node that joined again: %v", err)
 	}
 
@@ -229,7 +229,7 @@ func TestInviteWithClockSkew(t *testing.T) {
 			leader := run(h, shifted(ahead))
 			admitted := func(by *node, name string) error {
 				t.Helper()
-				inv, err := by.admission.Invite(ctx, control.InviteRequest{Role: "learner"})
+				inv, err := by.admission.Invite(ctx, api.InviteRequest{Role: "learner"})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -251,7 +251,7 @@ func TestInviteWithClockSkew(t *testing.T) {
 			if err := admitted(inviter, "c"); err != nil {
 				t.Errorf("a fresh token: %v", err)
 			}
-			inv, err := inviter.admission.Invite(ctx, control.InviteRequest{TTL: time.Hour})
+			inv, err := inviter.admission.Invite(ctx, api.InviteRequest{TTL: time.Hour})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -262,7 +262,7 @@ func TestInviteWithClockSkew(t *testing.T) {
 			if err := tokenJoin(ctx, base, "d", inv); err != nil {
 				t.Errorf("after 50 minutes: %v", err)
 			}
-			if inv, err = inviter.admission.Invite(ctx, control.InviteRequest{TTL: time.Hour}); err != nil {
+			if inv, err = inviter.admission.Invite(ctx, api.InviteRequest{TTL: time.Hour}); err != nil {
 				t.Fatal(err)
 			}
 			pass(70 * time.Minute)
@@ -273,7 +273,7 @@ func TestInviteWithClockSkew(t *testing.T) {
 	}
 }
 
-func tokenJoin(ctx context.Context, base, name string, inv control.Invite) error {
+func tokenJoin(ctx context.Context, base, name string, inv api.Invite) error {
 	return Join(ctx, JoinOptions{Home: filepath.Join(base, name), Token: inv.Token, Name: name, Listen: "127.0.0.1:0"})
 }
 
@@ -290,7 +290,7 @@ func TestUnfinishedJoins(t *testing.T) {
 	joinAs := func(dir, name string, finish bool) {
 		t.Helper()
 		passed.Add(int64(time.Minute))
-		inv, err := n.admission.Invite(ctx, control.InviteRequest{})
+		inv, err := n.admission.Invite(ctx, api.InviteRequest{})
 		if err == nil {
 			err = Join(ctx, JoinOptions{Home: filepath.Join(base, dir), Token: inv.Token, Name: name, Listen: "127.0.0.1:0", Starting: !finish})
 		}
@@ -314,7 +314,7 @@ func TestUnfinishedJoins(t *testing.T) {
 	startOnce := func(dir string) {
 		t.Helper()
 		defer startNode(t, ctx, filepath.Join(base, dir))()
-		if _, err := control.NewClient(filepath.Join(base, dir)).Status(ctx, control.StatusRequest{Linearizable: true}); err != nil {
+		if _, err := api.NewClient(filepath.Join(base, dir)).Status(ctx, api.StatusRequest{Linearizable: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

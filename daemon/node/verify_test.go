@@ -40,14 +40,14 @@ func TestVerifyOneFolder(t *testing.T) {
 	}
 
 	defer startNode(t, ctx, h)()
-	var found []control.VerifyProblem
-	res, err := c.Verify(ctx, control.VerifyRequest{Folder: "docs"}, func(x control.VerifyItem) error {
+	var found []api.VerifyProblem
+	res, err := c.Verify(ctx, api.VerifyRequest{Folder: "docs"}, func(x api.VerifyItem) error {
 		if x.Problem != nil {
 			found = append(found, *x.Problem)
 		}
 		return nil
 	})
-	if err != nil || res.Unrepaired != 1 || len(found) != 1 || found[0].Part != control.PartContent || found[0].Path != "file" {
+	if err != nil || res.Unrepaired != 1 || len(found) != 1 || found[0].Part != api.PartContent || found[0].Path != "file" {
 		t.Errorf("Verify with a corrupt old version: %+v, %+v, %v", res, found, err)
 	}
 }
@@ -76,8 +76,8 @@ func TestVerifyReportsAllBatches(t *testing.T) {
 	reported := 0
 	for reported != versions-1 { // the current version is repaired from its file in the background
 		reported = 0
-		res, err := scrubber.Verify(ctx, control.VerifyRequest{}, func(x control.VerifyItem) error {
-			if p := x.Problem; p != nil && p.Part == control.PartContent && !p.Repaired {
+		res, err := scrubber.Verify(ctx, api.VerifyRequest{}, func(x api.VerifyItem) error {
+			if p := x.Problem; p != nil && p.Part == api.PartContent && !p.Repaired {
 				reported++
 			}
 			return nil
@@ -96,10 +96,10 @@ func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 	t.Parallel()
 	h, root, ctx, c, stop := startWithFolder(t)
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("dropped"), []byte("kept"))
-	if _, err := c.FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
+	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
 		t.Fatal(err)
 	}
-	if res, err := c.Retention(ctx, control.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Dropped == 0 {
+	if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Dropped == 0 {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	stop()
@@ -107,11 +107,11 @@ func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer startNode(t, ctx, h)()
-	res, err := c.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
+	res, err := c.Verify(ctx, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
 	if err != nil || res.Unrepaired != 0 {
 		t.Errorf("%+v, %v", res, err)
 	}
-	if st, err := c.Status(ctx, control.StatusRequest{}); err != nil || strings.Contains(fmt.Sprint(st.Notices), "not on any online member") {
+	if st, err := c.Status(ctx, api.StatusRequest{}); err != nil || strings.Contains(fmt.Sprint(st.Notices), "not on any online member") {
 		t.Errorf("status: %v, %v", st.Notices, err)
 	}
 }
@@ -122,8 +122,8 @@ func TestVerifyReportsOutdatedFiles(t *testing.T) {
 	_, root, ctx, c, stop := startWithFolder(t)
 	defer stop()
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("one"), []byte("two"))
-	verify := func() []control.VerifyBehind {
-		res, err := c.Verify(ctx, control.VerifyRequest{Folder: "docs"}, func(control.VerifyItem) error { return nil })
+	verify := func() []api.VerifyBehind {
+		res, err := c.Verify(ctx, api.VerifyRequest{Folder: "docs"}, func(api.VerifyItem) error { return nil })
 		if err != nil || res.Problems != 0 {
 			t.Fatalf("%+v, %v", res, err)
 		}
@@ -132,18 +132,18 @@ func TestVerifyReportsOutdatedFiles(t *testing.T) {
 	if got := verify(); len(got) != 0 {
 		t.Errorf("in sync: %+v", got)
 	}
-	if _, err := c.FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
+	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
 		t.Fatal(err)
 	}
-	st, err := c.Status(ctx, control.StatusRequest{})
+	st, err := c.Status(ctx, api.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := control.RollbackRequest{Target: control.Target{Folder: "docs"}, Rev: number(st.Folders[0].HeadRevision - 1)}
+	r := api.RollbackRequest{Target: api.Target{Folder: "docs"}, Rev: number(st.Folders[0].HeadRevision - 1)}
 	if _, err := c.Rollback(ctx, r, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Wait(ctx, control.WaitRequest{Timeout: time.Minute}); err != nil {
+	if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	if got := verify(); len(got) != 1 || got[0].Paths != 1 {
@@ -166,21 +166,21 @@ func TestRepairMultipleChunks(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			must(b.api().FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"history": "thin"}}))
+			must(b.api().FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"history": "thin"}}))
 			old := make([]byte, 2<<20)
 			rand.Read(old)
 			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
-			must(a.waiter.Wait(ctx, control.WaitRequest{All: true}))
-			must(b.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
+			must(a.waiter.Wait(ctx, api.WaitRequest{All: true}))
+			must(b.api().FolderPause(ctx, api.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
-			must(a.waiter.Wait(ctx, control.WaitRequest{}))
+			must(a.waiter.Wait(ctx, api.WaitRequest{}))
 			must(a.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(context.Context, *chunks.Marker) error { return nil }}))
 			for _, e := range b.folders.Engines() {
 				if !complete {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}
 			}
-			res, err := a.api().Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
+			res, err := a.api().Verify(ctx, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
 			if err != nil || (res.Unrepaired == 0) != complete {
 				t.Fatalf("%+v, %v", res, err)
 			}

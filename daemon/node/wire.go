@@ -124,7 +124,7 @@ func (n *node) wireCluster() error {
 		return err
 	}
 	session := id.NewSession()
-	n.detector, err = recovery.NewDetector(recovery.DetectorOptions{
+	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members, Addresses: n.addresses,
 		Machine: n.machine, Local: n.local, Peers: n.peers, Log: n.log, Fail: n.failed.send,
 	})
@@ -166,7 +166,7 @@ func (n *node) wireCluster() error {
 func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
 	n.changes = status.NewNotifier()
-	n.folders = folders.NewManager(folders.Options{
+	n.folders = manager.NewManager(manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
@@ -295,15 +295,15 @@ func (n *node) memberUptime(m id.Node) int {
 }
 
 // folderService returns the service that adds and configures folders.
-func (n *node) folderService() *folders.Service {
-	return folders.NewService(n.folders, folders.ServiceOptions{
+func (n *node) folderService() *manager.Service {
+	return manager.NewService(n.folders, manager.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
 		Detach: n.keepers.Detach, WaitError: n.waiter.WaitError,
 	})
 }
 
 // api routes control requests to the components.
-func (n *node) api() control.Service {
+func (n *node) api() api.Service {
 	folderService := n.folderService()
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
@@ -311,7 +311,7 @@ func (n *node) api() control.Service {
 		Keepers: n.keepers,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
-	return &api.Service{
+	return &service.Service{
 		FolderService:   folderService,
 		HistoryService:  n.history,
 		ConflictService: n.conflicts,
@@ -321,7 +321,7 @@ func (n *node) api() control.Service {
 		EventSource:     n.observer,
 		Diagnostics:     n.diagnostics,
 		MemberLister:    n.reporter.Cluster,
-		Joiner:          recovery.NewJoiner(n.home, n.addresses, n.members, n.machine, n.failed.send),
+		Joiner:          rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.failed.send),
 		Inviter:         n.admission,
 		MemberAdmin:     memberAdmin,
 		UsageReporter:   n.usage,

@@ -33,19 +33,19 @@ type ClusterReporter struct {
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
 	Notice func() []*reason.Reason
-	// Superseded returns the value of control.ClusterStatus.Superseded.
+	// Superseded returns the value of api.ClusterStatus.Superseded.
 	Superseded func() string
 }
 
-// Nodes implements control.Service.
-func (c *ClusterReporter) Nodes(context.Context) ([]control.ClusterMember, error) {
+// Nodes implements api.Service.
+func (c *ClusterReporter) Nodes(context.Context) ([]api.ClusterMember, error) {
 	return c.snapshot().Nodes, nil
 }
 
 // connectivity returns the members, their connections and the quorum.
-func (c *ClusterReporter) connectivity() control.ClusterStatus {
+func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	raft := c.Raft.Status()
-	st := control.ClusterStatus{
+	st := api.ClusterStatus{
 		ID: c.ID.String(), Leader: c.Members.Name(raft.Leader), Term: raft.Term,
 		HasQuorum: raft.HasQuorum, Removed: c.Quorum.Removed(), Superseded: c.Superseded(),
 	}
@@ -63,7 +63,7 @@ func (c *ClusterReporter) connectivity() control.ClusterStatus {
 		}
 		st.Nodes = append(st.Nodes, m)
 	}
-	slices.SortFunc(st.Nodes, func(a, b control.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(st.Nodes, func(a, b api.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
 	index, known := c.leaderIndex()
 	st.Stale = st.HasQuorum && (!known || c.Raft.AppliedIndex() < index)
 	return st
@@ -88,20 +88,20 @@ func (c *ClusterReporter) connected(m id.Node) bool {
 }
 
 // snapshot is like connectivity but adds notices.
-func (c *ClusterReporter) snapshot() control.ClusterStatus {
+func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	st := c.connectivity()
-	voters := slices.DeleteFunc(slices.Clone(st.Nodes), func(m control.ClusterMember) bool { return m.Role != "voter" })
-	leaderOnline := slices.ContainsFunc(st.Nodes, func(m control.ClusterMember) bool { return m.Name == st.Leader && m.Online })
+	voters := slices.DeleteFunc(slices.Clone(st.Nodes), func(m api.ClusterMember) bool { return m.Role != "voter" })
+	leaderOnline := slices.ContainsFunc(st.Nodes, func(m api.ClusterMember) bool { return m.Name == st.Leader && m.Online })
 	c.Interruptions.observeCluster(leaderOnline, voters)
 
 	switch missing := c.Quorum.MissingVoters(); {
 	case st.Superseded != "":
-		st.Reasons = []*reason.Reason{control.Superseded(st.Superseded)}
+		st.Reasons = []*reason.Reason{api.Superseded(st.Superseded)}
 	case st.Removed:
 		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
-		if advice := control.QuorumAdvice(st); advice != nil {
+		if advice := api.QuorumAdvice(st); advice != nil {
 			st.Reasons = append(st.Reasons, advice)
 		}
 	default:
@@ -110,8 +110,8 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 	return st
 }
 
-func (c *ClusterReporter) member(rec meta.NodeRecord) control.ClusterMember {
-	m := control.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
+func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
+	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
 	m.Address, m.Addresses = c.Addresses.Best(rec.ID), c.Addresses.Lookup(rec.ID)
 	if rec.ID == c.Members.Self() {
 		m.Online, m.Version = true, version.Version
@@ -122,7 +122,7 @@ func (c *ClusterReporter) member(rec meta.NodeRecord) control.ClusterMember {
 		m.Version = h.Version
 	}
 	link := c.Transport.Link(rec.ID)
-	conn := control.Connection{Route: control.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
+	conn := api.Connection{Route: api.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
 	switch {
 	case link.Route == transport.Direct && link.Outbound:
 		m.Address = link.Address
@@ -138,25 +138,25 @@ func (c *ClusterReporter) member(rec meta.NodeRecord) control.ClusterMember {
 
 // progress returns the state of a folder on this node and on each member that syncs it. It
 // includes connected members that have not said which folders they sync.
-func (c *ClusterReporter) progress(f id.Folder, local control.FolderStatus) []control.FolderNode {
-	nodes := []control.FolderNode{local.LocalNode(c.Members.Name(c.Members.Self()))}
+func (c *ClusterReporter) progress(f id.Folder, local api.FolderStatus) []api.FolderNode {
+	nodes := []api.FolderNode{local.LocalNode(c.Members.Name(c.Members.Self()))}
 	for _, m := range c.Members.Nodes() {
 		name, online := c.Members.Name(m), c.Peers.Online(m)
 		h, _ := c.Peers.Last(m)
 		if st, syncs := folderState(h, f); !online && c.connected(m) {
-			nodes = append(nodes, control.FolderNode{Name: name, Online: true, Unknown: true})
+			nodes = append(nodes, api.FolderNode{Name: name, Online: true, Unknown: true})
 		} else if syncs {
 			nodes = append(nodes, peerNode(name, online, st))
 		}
 	}
-	slices.SortFunc(nodes, func(a, b control.FolderNode) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(nodes, func(a, b api.FolderNode) int { return strings.Compare(a.Name, b.Name) })
 	return nodes
 }
 
 // peerNode converts the state of a folder from a peer's heartbeat.
-func peerNode(name string, online bool, st peers.FolderState) control.FolderNode {
+func peerNode(name string, online bool, st peers.FolderState) api.FolderNode {
 	p := st.Problems
-	n := control.FolderNode{
+	n := api.FolderNode{
 		Name: name, Online: online, AppliedRevision: uint64(st.Applied),
 		Paused: st.Paused, Partial: st.Subset, Halted: st.Halted, Error: p.Error,
 		Blocked: p.Blocked, NeverSynced: p.NeverSynced, LocalOnly: p.LocalOnly, Held: p.Held, Skipped: p.Skipped,
@@ -166,7 +166,7 @@ func peerNode(name string, online bool, st peers.FolderState) control.FolderNode
 	}
 	for _, x := range p.Sample {
 		if x.Reason != "" {
-			n.Paths = append(n.Paths, control.NewBlockedPath(x.Path, x.Reason))
+			n.Paths = append(n.Paths, api.NewBlockedPath(x.Path, x.Reason))
 		}
 	}
 	return n
@@ -184,16 +184,16 @@ func (c *ClusterReporter) sources(f id.Folder) (names []string) {
 
 // holders lists the peers that may have the content of a revision: those that
 // reported applying it, and those that have not sent a heartbeat yet.
-func (c *ClusterReporter) holders(f id.Folder, rev id.Revision) (out []control.WhyHolder) {
+func (c *ClusterReporter) holders(f id.Folder, rev id.Revision) (out []api.WhyHolder) {
 	for _, m := range c.Members.Nodes() {
 		if h, known := c.Peers.Last(m); known {
 			if st, ok := folderState(h, f); !ok || st.Applied < rev {
 				continue
 			}
 		}
-		out = append(out, control.WhyHolder{Name: c.Members.Name(m), Online: c.Peers.Online(m), LastSeen: optionalTime(c.Peers.LastSeen(m))})
+		out = append(out, api.WhyHolder{Name: c.Members.Name(m), Online: c.Peers.Online(m), LastSeen: optionalTime(c.Peers.LastSeen(m))})
 	}
-	slices.SortFunc(out, func(a, b control.WhyHolder) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b api.WhyHolder) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 

@@ -83,7 +83,7 @@ func (l *ConnectionLog) Run(ctx context.Context) error {
 	}
 }
 
-func (l *ConnectionLog) observe(c control.ClusterStatus, now time.Time) {
+func (l *ConnectionLog) observe(c api.ClusterStatus, now time.Time) {
 	routes := make(map[string]debounced, len(c.Nodes))
 	for _, m := range c.Nodes {
 		conn := m.Connection
@@ -91,14 +91,14 @@ func (l *ConnectionLog) observe(c control.ClusterStatus, now time.Time) {
 			continue
 		}
 		route, state := "", l.routes[m.ID]
-		if conn.Route != control.RouteUnreachable {
+		if conn.Route != api.RouteUnreachable {
 			route = string(conn.Route)
 		}
 		switch {
 		case !state.update(route, now):
-		case conn.Route == control.RouteUnreachable:
+		case conn.Route == api.RouteUnreachable:
 			l.log.Info("node disconnected", "node", m.Name, "reason", render.Message(conn.Cause))
-		case conn.Route == control.RouteRelayed:
+		case conn.Route == api.RouteRelayed:
 			l.log.Info("node connected", "node", m.Name, "route", route, "via", conn.Via)
 		default:
 			l.log.Info("node connected", "node", m.Name, "route", route)
@@ -107,7 +107,7 @@ func (l *ConnectionLog) observe(c control.ClusterStatus, now time.Time) {
 	}
 	l.routes = routes
 
-	advice := control.QuorumAdvice(c)
+	advice := api.QuorumAdvice(c)
 	switch {
 	case advice == nil && !c.HasQuorum: // an election is in progress, or this node was removed
 	case !l.advice.update(render.Message(advice), now):

@@ -41,12 +41,12 @@ func TestConnectionLogReportsLastingChangesOnce(t *testing.T) {
 	now := time.Now()
 	// Each character is one poll, in which the only voter is online (+) or not (-).
 	for _, state := range "--+++++--++++-+--------+-----++++++" {
-		m := control.ClusterMember{Name: "nas", Role: "voter", Connection: &control.Connection{Route: control.RouteUnreachable}}
+		m := api.ClusterMember{Name: "nas", Role: "voter", Connection: &api.Connection{Route: api.RouteUnreachable}}
 		if state == '+' {
-			m.Online, m.Connection.Route = true, control.RouteDirect
+			m.Online, m.Connection.Route = true, api.RouteDirect
 		}
 		now = now.Add(logPoll)
-		l.observe(control.ClusterStatus{HasQuorum: m.Online, Leader: "nas", Nodes: []control.ClusterMember{m}}, now)
+		l.observe(api.ClusterStatus{HasQuorum: m.Online, Leader: "nas", Nodes: []api.ClusterMember{m}}, now)
 	}
 	got := strings.Split(strings.TrimSpace(out.String()), "\n")
 	want := []string{"node connected", "node disconnected", "no quorum", "node connected", "quorum restored"}

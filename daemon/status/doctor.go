@@ -30,11 +30,11 @@ type Diagnostics struct {
 	Cluster *ClusterReporter
 	Machine *meta.Machine
 	Folders Folders
-	Remotes func() ([]control.Remote, error)
+	Remotes func() ([]api.Remote, error)
 }
 
-// Doctor implements control.Service.
-func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (control.DoctorReport, error) {
+// Doctor implements api.Service.
+func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.DoctorReport, error) {
 	_, settingsErr := conf.Load(string(d.Home)) // reload the file that the next start will use
 	f := doctor.Facts{
 		OS: runtime.GOOS, Running: true, Limits: doctor.SystemLimits(),
@@ -44,7 +44,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (cont
 	for x, e := range d.Folders.Engines() {
 		fact, err := d.folderFacts(ctx, x, e)
 		if err != nil {
-			return control.DoctorReport{}, err
+			return api.DoctorReport{}, err
 		}
 		f.Folders = append(f.Folders, fact)
 	}
@@ -53,16 +53,16 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (cont
 	f.Node = d.nodeFacts()
 	var err error
 	if f.Remotes, err = d.Remotes(); err != nil {
-		return control.DoctorReport{}, err
+		return api.DoctorReport{}, err
 	}
 	if err := ctx.Err(); err != nil {
-		return control.DoctorReport{}, fmt.Errorf("probe other nodes: %w", err)
+		return api.DoctorReport{}, fmt.Errorf("probe other nodes: %w", err)
 	}
 	return doctor.Run(f), nil
 }
 
 // DoctorOffline runs the checks that do not need a running daemon.
-func DoctorOffline(dir string) control.DoctorReport {
+func DoctorOffline(dir string) api.DoctorReport {
 	cfg, err := home.Dir(dir).LoadConfig()
 	settings, settingsErr := conf.Load(dir)
 	var listen, advertise string

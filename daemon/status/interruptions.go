@@ -121,7 +121,7 @@ func (in *Interruptions) tick() {
 
 // observeCluster records which nodes are reachable. It relies on heartbeats,
 // because Raft can take several seconds longer to notice a lost leader.
-func (in *Interruptions) observeCluster(leaderOnline bool, voters []control.ClusterMember) {
+func (in *Interruptions) observeCluster(leaderOnline bool, voters []api.ClusterMember) {
 	var offline []string
 	var lastSeen time.Time
 	for _, v := range voters {
@@ -160,7 +160,7 @@ func (in *Interruptions) observeInSync() {
 
 // reasons describes the latest interruption and whether the node has caught up.
 // It returns nil if there was none within noticePeriod.
-func (in *Interruptions) reasons(list []control.FolderStatus) []*reason.Reason {
+func (in *Interruptions) reasons(list []api.FolderStatus) []*reason.Reason {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	last := in.pause
@@ -176,7 +176,7 @@ func (in *Interruptions) reasons(list []control.FolderStatus) []*reason.Reason {
 	busy, incoming, outgoing := age < catchUpDelay, 0, 0
 	for _, f := range list {
 		switch f.State {
-		case control.StateOffline, control.StateScanning, control.StateSyncing:
+		case api.StateOffline, api.StateScanning, api.StateSyncing:
 			busy = true
 			incoming += max(0, f.PendingFiles-len(f.Blocked))
 			outgoing += f.LocalChanges

@@ -125,15 +125,15 @@ func TestDisconnection(t *testing.T) {
 	t.Parallel()
 	in, now := newTestInterruptions()
 	seen := now.at
-	voters := func(online ...bool) (out []control.ClusterMember) {
+	voters := func(online ...bool) (out []api.ClusterMember) {
 		for i, on := range online {
-			out = append(out, control.ClusterMember{Name: string(rune('a' + i)), Online: on, LastSeen: &seen})
+			out = append(out, api.ClusterMember{Name: string(rune('a' + i)), Online: on, LastSeen: &seen})
 		}
 		return out
 	}
 	expect := func(want string) {
 		t.Helper()
-		got := render.Text(in.reasons([]control.FolderStatus{{State: control.StateSyncing, PendingFiles: 12, LocalChanges: 3}})...)
+		got := render.Text(in.reasons([]api.FolderStatus{{State: api.StateSyncing, PendingFiles: 12, LocalChanges: 3}})...)
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -27,7 +27,7 @@ type lag struct {
 
 // update records the members' progress toward a folder's head revision. Offline
 // and paused members are expected to be behind, so they are not tracked.
-func (l *lagTracker) update(f id.Folder, head uint64, nodes []control.FolderNode, now time.Time) {
+func (l *lagTracker) update(f id.Folder, head uint64, nodes []api.FolderNode, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.behind == nil {
@@ -45,7 +45,7 @@ func (l *lagTracker) update(f id.Folder, head uint64, nodes []control.FolderNode
 }
 
 // annotate sets BehindSince for the nodes that are still behind.
-func (l *lagTracker) annotate(f id.Folder, nodes []control.FolderNode) {
+func (l *lagTracker) annotate(f id.Folder, nodes []api.FolderNode) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, n := range nodes {

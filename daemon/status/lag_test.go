@@ -13,7 +13,7 @@ func TestLagTracker(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var l lagTracker
 	since := func(applied uint64, online, paused bool) *time.Time {
-		out := []control.FolderNode{{Name: "a", AppliedRevision: 10, Online: true}, {Name: "b", AppliedRevision: applied, Online: online, Paused: paused}}
+		out := []api.FolderNode{{Name: "a", AppliedRevision: 10, Online: true}, {Name: "b", AppliedRevision: applied, Online: online, Paused: paused}}
 		l.update(f, 10, out, now)
 		l.annotate(f, out)
 		if out[0].BehindSince != nil {

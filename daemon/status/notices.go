@@ -30,7 +30,7 @@ type Notices struct {
 	Chunks     *chunks.Store
 	Machine    *meta.Machine
 	Raft       *raftnode.Node
-	Folders    *folders.Manager
+	Folders    *manager.Manager
 	DiskErrors *DiskErrors
 	// Repair describes the repair of lost chunks, or returns nil if there is none.
 	Repair func() *reason.Reason

@@ -184,7 +184,7 @@ func (o *Observer) snapshot() (cur snapshot, err error) {
 		if err != nil {
 			return cur, err
 		}
-		synced = synced && st.State == control.StateIdle
+		synced = synced && st.State == api.StateIdle
 		local := st.LocalNode("")
 		cur.unsynced += local.Blocked + local.LocalOnly
 		o.reporter.lag.update(f, st.HeadRevision, st.Nodes, time.Now())
@@ -196,7 +196,7 @@ func (o *Observer) snapshot() (cur snapshot, err error) {
 			snap.held += h.Deletes
 		}
 		for _, b := range st.Blocked {
-			if p, err := control.DecodePath(b.Path, b.PathB64); err == nil {
+			if p, err := api.DecodePath(b.Path, b.PathB64); err == nil {
 				snap.blocked[id.Path(p)] = b.Cause
 			}
 		}
@@ -345,8 +345,8 @@ func sortedFolders(m map[id.Folder]folderSnapshot) []id.Folder {
 	})
 }
 
-// Events implements control.Service.
-func (o *Observer) Events(ctx context.Context, r control.EventsRequest, emit func([]control.Event) error) error {
+// Events implements api.Service.
+func (o *Observer) Events(ctx context.Context, r api.EventsRequest, emit func([]api.Event) error) error {
 	cursor := o.events.Newest()
 	if r.Since != nil {
 		cursor = events.Cursor{Epoch: r.Epoch, Seq: *r.Since}
@@ -362,14 +362,14 @@ func (o *Observer) Events(ctx context.Context, r control.EventsRequest, emit fun
 		if err != nil {
 			return nil // cancellation is the normal end of the stream
 		}
-		out := make([]control.Event, 0, len(list))
+		out := make([]api.Event, 0, len(list))
 		for _, e := range list {
-			v := control.Event{
+			v := api.Event{
 				Seq: e.Seq, Epoch: e.Epoch, Time: e.Time, Kind: e.Kind, Folder: e.Folder, Node: e.Node,
 				Revision: e.Revision, Count: e.Count, Detail: e.Detail, Cause: e.Cause,
 			}
 			if e.Path != "" {
-				v.Path, v.PathB64 = control.EncodePath(e.Path)
+				v.Path, v.PathB64 = api.EncodePath(e.Path)
 			}
 			out = append(out, v)
 		}

@@ -30,8 +30,8 @@ type Keepers interface {
 
 // describeReplication explains how far r is from having r.Copies copies of revision r.Head.
 // obstacle returns the reason why a keeper's writer cannot copy, or "".
-func describeReplication(folder string, r meta.Replication, name func(id.Node) string, obstacle func(meta.Keeper) reason.Code) control.Replication {
-	out := control.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []control.Keeper{}}
+func describeReplication(folder string, r meta.Replication, name func(id.Node) string, obstacle func(meta.Keeper) reason.Code) api.Replication {
+	out := api.Replication{Copies: r.Copies, DurableRevision: uint64(r.Durable(r.Copies)), Keepers: []api.Keeper{}}
 	var complete, lacking []string
 	behind := make(map[reason.Code][]string)
 	candidates := 0
@@ -40,7 +40,7 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 			k.Name = name(k.ID)
 		}
 		if k.Active {
-			out.Keepers = append(out.Keepers, control.Keeper{Name: k.Name, Bucket: k.IsBucket(), Revision: uint64(k.Complete())})
+			out.Keepers = append(out.Keepers, api.Keeper{Name: k.Name, Bucket: k.IsBucket(), Revision: uint64(k.Complete())})
 		} else if !k.Willing() || k.Gone {
 			continue
 		}
@@ -64,7 +64,7 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 			behind[reason.KeepersCopying] = append(behind[reason.KeepersCopying], k.Name)
 		}
 	}
-	slices.SortFunc(out.Keepers, func(a, b control.Keeper) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out.Keepers, func(a, b api.Keeper) int { return strings.Compare(a.Name, b.Name) })
 	out.CompleteCopies, out.UnderReplicated = len(complete), len(complete) < r.Copies
 	if !out.UnderReplicated {
 		slices.Sort(complete)
@@ -85,7 +85,7 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 	return out
 }
 
-func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replication) control.Replication {
+func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replication) api.Replication {
 	self, failure := c.Members.Self(), c.Keepers.Err(f)
 	out := describeReplication(folder, r, c.Members.Name, func(k meta.Keeper) reason.Code {
 		switch {
@@ -107,7 +107,7 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 }
 
 // waitCopies waits until n keepers hold every retained version up to rev.
-func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n int) (*control.Replication, error) {
+func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n int) (*api.Replication, error) {
 	name := w.folders.Name(f)
 	changed, stop := w.reporter.Machine.Watch()
 	defer stop()
@@ -141,7 +141,7 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 			}
 			causes := state.Reasons[1:]
 			if c := w.cluster.snapshot(); !c.HasQuorum {
-				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: control.QuorumCause(c)}}
+				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: api.QuorumCause(c)}}
 			} else if len(causes) == 0 && n > configured {
 				causes = []*reason.Reason{{Code: reason.CopiesTooLow, Folder: name, Count: configured, Total: n}}
 			}

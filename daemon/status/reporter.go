@@ -31,13 +31,13 @@ const (
 )
 
 // Folders provides read access to the folders that this node syncs. It is
-// implemented by *folders.Manager.
+// implemented by *manager.Manager.
 type Folders interface {
 	Pending() ([]home.PendingFolder, error)
 	Engines() map[id.Folder]*folder.Engine
 	Name(id.Folder) string
 	ByName(name string) (meta.Folder, error)
-	Resolve(control.Target) (meta.Folder, *folder.Engine, id.Path, error)
+	Resolve(api.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	WaitKnown(context.Context)
 	ResumeRemounted(context.Context)
 }
@@ -58,8 +58,8 @@ type Reporter struct {
 	Machine *meta.Machine
 	Folders Folders
 	Changes *Notifier
-	Scrub   func() control.ScrubStatus
-	Remotes func() ([]control.Remote, error)
+	Scrub   func() api.ScrubStatus
+	Remotes func() ([]api.Remote, error)
 	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
 	LacksRecords func(meta.Keeper) bool
 	// Unstored is keeper.Service.Unstored.
@@ -70,22 +70,22 @@ type Reporter struct {
 	lag lagTracker
 }
 
-// Status implements control.Service.
-func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (control.Status, error) {
+// Status implements api.Service.
+func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Status, error) {
 	if err := r.awaitChange(ctx, req.After); err != nil {
-		return control.Status{}, err
+		return api.Status{}, err
 	}
 	fresh, err := r.Cluster.Quorum.Freshness(ctx, req.Linearizable)
 	if err != nil {
-		return control.Status{}, err
+		return api.Status{}, err
 	}
 	r.Folders.WaitKnown(ctx)
 	r.Cluster.Interruptions.tick() // the process may have only just resumed
 	// Read the counter before the state, so that a concurrent change wakes the next request.
 	change, _ := r.Changes.current()
 	self, uptime := r.Cluster.Members.Self(), time.Since(r.Process.Started)
-	st := control.Status{
-		Node: control.NodeStatus{
+	st := api.Status{
+		Node: api.NodeStatus{
 			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
 		},
@@ -112,7 +112,7 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
 		st.Folders = append(st.Folders, fst)
 	}
-	slices.SortFunc(st.Folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
 	if exit := r.Process.PreviousExit; exit != nil && uptime <= noticePeriod {
 		st.Node.Reasons = []*reason.Reason{exit, reason.New(reason.Recovering)}
 	} else {
@@ -128,7 +128,7 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 	return st, err
 }
 
-// awaitChange implements long polling. See control.StatusRequest.After.
+// awaitChange implements long polling. See api.StatusRequest.After.
 func (r *Reporter) awaitChange(ctx context.Context, after uint64) error {
 	if after == 0 {
 		return nil
@@ -138,14 +138,14 @@ func (r *Reporter) awaitChange(ctx context.Context, after uint64) error {
 		if err != nil {
 			return err
 		}
-		if st := folders.State(info, true); st == control.StateScanning || st == control.StateSyncing {
+		if st := manager.State(info, true); st == api.StateScanning || st == api.StateSyncing {
 			return r.Changes.wait(ctx, after, busyPoll)
 		}
 	}
 	return r.Changes.wait(ctx, after, idlePoll)
 }
 
-func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, hasQuorum bool) (st control.FolderStatus, err error) {
+func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, hasQuorum bool) (st api.FolderStatus, err error) {
 	rec, ok, err := v.Folder(f)
 	if err != nil {
 		return st, err
@@ -166,9 +166,9 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		return st, err
 	}
 	watch, traffic := e.Watching(), r.Cluster.Peers.Traffic(f)
-	st = control.FolderStatus{
+	st = api.FolderStatus{
 		Name: rec.Name, ID: f.String(), Path: info.Root, Mode: string(info.Mode), Only: info.Only,
-		State: folders.State(info, hasQuorum), Cause: haltCause(info.Err),
+		State: manager.State(info, hasQuorum), Cause: haltCause(info.Err),
 		HeadRevision: uint64(info.Head.Revision), AppliedRevision: uint64(info.OnDisk), HistoryHash: info.Head.Hash.String(),
 		Files: totals.Files, Bytes: totals.Bytes, Directories: totals.Dirs, Symlinks: totals.Symlinks,
 		LocalChanges: info.LocalChanges, QueuedSaves: info.QueuedSaves, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,
@@ -188,7 +188,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		}
 	}
 	if h := info.Held; h != nil {
-		st.Held = []control.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}
+		st.Held = []api.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}
 	}
 	if info.PendingFiles > 0 {
 		st.Sources = r.Cluster.sources(f)
@@ -209,21 +209,21 @@ func haltCause(err error) *reason.Reason {
 	return &reason.Reason{Code: reason.Other, Detail: err.Error()}
 }
 
-func blockedPaths(folderName string, list []folder.Blocked) (out []control.BlockedPath) {
+func blockedPaths(folderName string, list []folder.Blocked) (out []api.BlockedPath) {
 	for _, b := range list {
-		p := control.BlockedPath{Cause: b.Reason.InFolder(folderName)}
-		p.Path, p.PathB64 = control.EncodePath(string(b.Path))
+		p := api.BlockedPath{Cause: b.Reason.InFolder(folderName)}
+		p.Path, p.PathB64 = api.EncodePath(string(b.Path))
 		out = append(out, p)
 	}
 	return out
 }
 
 func notLocalError(folderName string) error {
-	return control.NewError(control.CodeFailed, &reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
+	return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
 }
 
-// Why implements control.Service.
-func (r *Reporter) Why(ctx context.Context, req control.WhyRequest) (res control.WhyResult, err error) {
+// Why implements api.Service.
+func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResult, err error) {
 	rec, e, path, err := r.Folders.Resolve(req.Target)
 	if err != nil {
 		return res, err
@@ -239,9 +239,9 @@ func (r *Reporter) Why(ctx context.Context, req control.WhyRequest) (res control
 	if err != nil {
 		return res, err
 	}
-	res.Folder, res.State, res.Reasons = rec.Name, st.State, control.Summarize(st, c, time.Now())
-	if st.State == control.StateHalted || st.State == control.StatePaused {
-		res.Path, res.PathB64 = control.EncodePath(string(path))
+	res.Folder, res.State, res.Reasons = rec.Name, st.State, api.Summarize(st, c, time.Now())
+	if st.State == api.StateHalted || st.State == api.StatePaused {
+		res.Path, res.PathB64 = api.EncodePath(string(path))
 		res.Step, res.Cause = string(folder.Stuck), res.Reasons[0]
 		return res, nil
 	}
@@ -267,18 +267,18 @@ func (r *Reporter) Why(ctx context.Context, req control.WhyRequest) (res control
 		res.Below = append(res.Below, w)
 	}
 	for _, step := range e.Trace(path) {
-		res.Steps = append(res.Steps, control.Step{Name: step.Name, Time: step.Time})
+		res.Steps = append(res.Steps, api.Step{Name: step.Name, Time: step.Time})
 	}
 	return res, nil
 }
 
 // whyPath combines an engine's explanation with the relevant cluster state.
-func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c control.ClusterStatus, x folder.Explanation) (control.WhyPath, error) {
-	w := control.WhyPath{
+func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, x folder.Explanation) (api.WhyPath, error) {
+	w := api.WhyPath{
 		Step: string(x.Step), Cause: x.Reason.InFolder(rec.Name), Since: optionalTime(x.Since),
 		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,
 	}
-	w.Path, w.PathB64 = control.EncodePath(string(x.Path))
+	w.Path, w.PathB64 = api.EncodePath(string(x.Path))
 	if x.Head.Revision != 0 {
 		w.Kind, w.Revision = x.Head.Entry.Kind.String(), uint64(x.Head.Revision)
 		commit, ok, err := v.Commit(rec.ID, x.Head.Revision)
@@ -291,7 +291,7 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c control.ClusterStatu
 	}
 	switch {
 	case x.Step == folder.Queued && !c.HasQuorum:
-		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: control.QuorumCause(c)}
+		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: api.QuorumCause(c)}
 	case x.Step == folder.Receiving && x.Head.Entry.Kind != meta.Absent:
 		w.Sources = r.Cluster.sources(rec.ID)
 	case x.Step == folder.Missing:

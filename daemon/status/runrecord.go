@@ -22,7 +22,7 @@ const (
 	finalWriteTimeout = time.Second
 )
 
-// RunRecord maintains the control.LastRun record in a home directory's lock
+// RunRecord maintains the api.LastRun record in a home directory's lock
 // file, so that the next daemon can report an unclean shutdown. The caller must
 // hold the lock. A RunRecord is not safe for concurrent use.
 type RunRecord struct {
@@ -42,8 +42,8 @@ func (r *RunRecord) Start(now time.Time, log *slog.Logger) *reason.Reason {
 		return r.previous
 	}
 	r.started = now
-	run := control.LastRun{Started: now, Boot: vfs.BootID(r.dir)}
-	if last, ok := control.ReadLastRun(r.dir); ok {
+	run := api.LastRun{Started: now, Boot: vfs.BootID(r.dir)}
+	if last, ok := api.ReadLastRun(r.dir); ok {
 		r.previous = last.Reason(run.Boot)
 	}
 	err := r.write(run)
@@ -62,9 +62,9 @@ func (r *RunRecord) Stop(err error) {
 	if r.started.IsZero() {
 		return
 	}
-	var run control.LastRun
+	var run api.LastRun
 	if err != nil {
-		run = control.LastRun{Started: r.started, Ended: err.Error()}
+		run = api.LastRun{Started: r.started, Ended: err.Error()}
 		run.Ended = run.Ended[:min(len(run.Ended), recordSize/8)] // JSON escaping can expand it sixfold
 	}
 	done := make(chan struct{})
@@ -78,15 +78,15 @@ func (r *RunRecord) Stop(err error) {
 	}
 }
 
-func (r *RunRecord) write(run control.LastRun) error {
+func (r *RunRecord) write(run api.LastRun) error {
 	b, err := json.Marshal(run)
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(control.LockPath(r.dir), os.O_WRONLY, 0)
+	f, err := os.OpenFile(api.LockPath(r.dir), os.O_WRONLY, 0)
 	if err != nil {
 		return fmt.Errorf("write run record: %w", err)
 	}
-	_, err = f.WriteAt(append(b, bytes.Repeat([]byte(" "), recordSize-len(b))...), control.LastRunOffset)
+	_, err = f.WriteAt(append(b, bytes.Repeat([]byte(" "), recordSize-len(b))...), api.LastRunOffset)
 	return errors.Join(err, f.Sync(), f.Close())
 }

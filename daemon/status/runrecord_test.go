@@ -16,7 +16,7 @@ import (
 func TestRunRecord(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(control.LockPath(dir), nil, 0o600); err != nil {
+	if err := os.WriteFile(api.LockPath(dir), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	// start simulates a new daemon and checks its report on the previous one.
@@ -34,11 +34,11 @@ func TestRunRecord(t *testing.T) {
 	start(reason.New(reason.DaemonKilled)).Stop(nil)
 	start(nil).Stop(errors.New("no space\nleft " + strings.Repeat("\x01", 2000)))
 	r := start(&reason.Reason{Code: reason.DaemonFailed, Detail: "no space"})
-	if err := r.write(control.LastRun{Started: time.Now(), Boot: "another/1"}); err != nil {
+	if err := r.write(api.LastRun{Started: time.Now(), Boot: "another/1"}); err != nil {
 		t.Fatal(err)
 	}
 	start(reason.New(reason.DaemonLostPower))
-	if st, err := os.Stat(control.LockPath(dir)); err != nil || st.Size() != recordSize {
+	if st, err := os.Stat(api.LockPath(dir)); err != nil || st.Size() != recordSize {
 		t.Errorf("Stat = %v, %v; want a size of %d", st, err, recordSize)
 	}
 }

@@ -39,8 +39,8 @@ func NewWaiter(r *Reporter, flush flushFunc) *Waiter {
 	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders, flush: flush}
 }
 
-// Wait implements control.Service.
-func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control.WaitResult, err error) {
+// Wait implements api.Service.
+func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitResult, err error) {
 	start := time.Now()
 	if req.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -73,7 +73,7 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 		return res, err
 	}
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
-		return res, control.NewError(control.CodeFailed, reason.New(reason.NodeRemoved))
+		return res, api.NewError(api.CodeFailed, reason.New(reason.NodeRemoved))
 	}
 	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
 		return res, err
@@ -97,7 +97,7 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 			return res, w.WaitError(f, e, err)
 		}
 	}
-	slices.SortFunc(res.Folders, func(a, b control.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(res.Dropped)
 	res.Dropped = slices.Compact(res.Dropped)
 	res.ElapsedS = time.Since(start).Seconds()
@@ -106,7 +106,7 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 
 func (w *Waiter) checkSuperseded() error {
 	if remote := w.cluster.Superseded(); remote != "" {
-		return control.NewError(control.CodeFailed, control.Superseded(remote))
+		return api.NewError(api.CodeFailed, api.Superseded(remote))
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (w *Waiter) waitMerged(ctx context.Context, name string) error {
 		}
 		for _, p := range all {
 			if p.Error != "" {
-				return control.NewError(control.CodeFailed, pendingReason(p))
+				return api.NewError(api.CodeFailed, pendingReason(p))
 			}
 		}
 		if err := ctxutil.Sleep(ctx, peerPollInterval); errors.Is(err, context.DeadlineExceeded) {
@@ -143,7 +143,7 @@ func onlineAfterProbe(nodes []id.Node, online func(id.Node) bool, probe func(sil
 
 // waitFolder waits for one folder on this node and on the given peers, and adds
 // the outcome to res.
-func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, copies int, res *control.WaitResult) error {
+func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, copies int, res *api.WaitResult) error {
 	// Revisions that the leader has already announced are part of the wait.
 	if index, known := w.cluster.leaderIndex(); known {
 		if err := w.cluster.Raft.WaitApplied(ctx, index); err != nil {
@@ -166,10 +166,10 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 		return err
 	}
 	name := w.folders.Name(f)
-	local := control.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
-	out := control.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
+	local := api.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
+	out := api.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
 	if _, known := w.cluster.leaderIndex(); !known {
-		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: control.QuorumCause(w.cluster.connectivity())}
+		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: api.QuorumCause(w.cluster.connectivity())}
 	}
 	if copies > 0 {
 		if out.Replication, err = w.waitCopies(ctx, f, rev, copies); err != nil {
@@ -241,11 +241,11 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 	st, syncs := folderState(h, f)
 	n := peerNode(name, true, st)
 	switch state := n.StateAt(uint64(rev)); {
-	case !syncs, state == control.SyncCurrent:
+	case !syncs, state == api.SyncCurrent:
 		return true, nil
 	case st.Paused && !st.Halted:
 		return false, &reason.Reason{Code: reason.PeerPaused, Nodes: []string{name}}
-	case state == control.SyncBlocked && (st.Applied >= rev || st.Suspended()): // otherwise rev may unblock it
+	case state == api.SyncBlocked && (st.Applied >= rev || st.Suspended()): // otherwise rev may unblock it
 		return false, n.Obstacles()[0]
 	}
 	return false, nil
@@ -256,10 +256,10 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	name := w.folders.Name(f)
 	if errors.Is(err, folder.ErrPaused) {
-		return waitFailed(name, reason.New(reason.Paused)).WithPaths([]control.BlockedPath{{Folder: name, Reason: "paused"}})
+		return waitFailed(name, reason.New(reason.Paused)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "paused"}})
 	}
 	if held, ok := errors.AsType[*folder.HeldError](err); ok {
-		return waitFailed(name, folder.HeldReason(held.Held)).WithPaths([]control.BlockedPath{{Folder: name, Reason: "held"}})
+		return waitFailed(name, folder.HeldReason(held.Held)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "held"}})
 	}
 	if blocked, ok := errors.AsType[*folder.BlockedError](err); ok {
 		cause := &reason.Reason{Code: reason.PathsBlocked, Count: len(blocked.Paths)}
@@ -268,7 +268,7 @@ func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return w.timeoutError(name, f, e)
 	}
-	if _, ok := errors.AsType[*control.Error](err); ok || errors.Is(err, context.Canceled) {
+	if _, ok := errors.AsType[*api.Error](err); ok || errors.Is(err, context.Canceled) {
 		return err
 	}
 	return waitFailed(name, haltCause(err))
@@ -279,9 +279,9 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	c := w.cluster.snapshot()
 	v := w.reporter.Machine.View()
 	defer v.Close()
-	timeout := control.Errorf(control.CodeTimeout, "timed out waiting for folder %q", name)
-	if st, err := w.reporter.folderStatus(v, f, e, c.HasQuorum); err == nil && st.State != control.StateIdle {
-		timeout = waitTimedOut(name, control.Summarize(st, c, time.Now())[0])
+	timeout := api.Errorf(api.CodeTimeout, "timed out waiting for folder %q", name)
+	if st, err := w.reporter.folderStatus(v, f, e, c.HasQuorum); err == nil && st.State != api.StateIdle {
+		timeout = waitTimedOut(name, api.Summarize(st, c, time.Now())[0])
 	}
 	info, err := e.Info()
 	if err != nil || !c.HasQuorum {
@@ -293,16 +293,16 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	return timeout.WithPaths(qualifiedPaths(name, info.Waiting[:min(len(info.Waiting), maxPendingPaths)]))
 }
 
-func waitFailed(name string, cause *reason.Reason) *control.Error {
-	return control.NewError(control.CodeFailed, &reason.Reason{Code: reason.WaitFailed, Folder: name, Cause: cause.InFolder(name)})
+func waitFailed(name string, cause *reason.Reason) *api.Error {
+	return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.WaitFailed, Folder: name, Cause: cause.InFolder(name)})
 }
 
-func waitTimedOut(name string, cause *reason.Reason) *control.Error {
-	return control.NewError(control.CodeTimeout, &reason.Reason{Code: reason.WaitTimedOut, Folder: name, Cause: cause})
+func waitTimedOut(name string, cause *reason.Reason) *api.Error {
+	return api.NewError(api.CodeTimeout, &reason.Reason{Code: reason.WaitTimedOut, Folder: name, Cause: cause})
 }
 
 // qualifiedPaths is like blockedPaths but labels each path with its folder.
-func qualifiedPaths(folderName string, list []folder.Blocked) []control.BlockedPath {
+func qualifiedPaths(folderName string, list []folder.Blocked) []api.BlockedPath {
 	paths := blockedPaths(folderName, list)
 	for i := range paths {
 		paths[i].Folder = folderName

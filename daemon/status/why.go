@@ -9,7 +9,7 @@ import (
 
 // pathOnPeers returns the reasons why other nodes may lack the version of path that was committed
 // in rev, or something below it.
-func pathOnPeers(path id.Path, rev uint64, nodes []control.FolderNode) (out []*reason.Reason) {
+func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reason.Reason) {
 	path = id.Path(peers.DisplayText(string(path))) // the form in which peers report paths
 	for _, n := range nodes {
 		if n.Self || !n.Active() {
@@ -25,9 +25,9 @@ func pathOnPeers(path id.Path, rev uint64, nodes []control.FolderNode) (out []*r
 		unlisted := n.Halted || n.Held > 0 || n.Blocked+n.NeverSynced+n.LocalOnly > len(n.Paths)
 		switch state := n.StateAt(rev); {
 		case listed:
-		case state == control.SyncUnknown:
+		case state == api.SyncUnknown:
 			out = append(out, &reason.Reason{Code: reason.NodesUnknown, Nodes: name})
-		case state == control.SyncBlocked && unlisted:
+		case state == api.SyncBlocked && unlisted:
 			out = append(out, &reason.Reason{Code: reason.PathUnconfirmed, Cause: n.Obstacles()[0]})
 		case n.AppliedRevision < rev:
 			out = append(out, &reason.Reason{Code: reason.NodesBehind, Nodes: name})

@@ -22,9 +22,9 @@ func TestPathOnPeers(t *testing.T) {
 		{"a/bc", 6, 1, reason.NodesBehind},
 		{"a/bc", 5, 2, reason.PathUnconfirmed}, // the sample is incomplete
 	} {
-		n := control.FolderNode{Online: true, AppliedRevision: 5, Blocked: tt.blocked, Paths: []control.BlockedPath{{Path: "a/b"}}}
+		n := api.FolderNode{Online: true, AppliedRevision: 5, Blocked: tt.blocked, Paths: []api.BlockedPath{{Path: "a/b"}}}
 		var got reason.Code
-		for _, r := range pathOnPeers(tt.path, tt.rev, []control.FolderNode{n}) {
+		for _, r := range pathOnPeers(tt.path, tt.rev, []api.FolderNode{n}) {
 			got += r.Code
 		}
 		if got != tt.want {

@@ -28,7 +28,7 @@ const (
 )
 
 // wanScenario returns W12 or W12b. Node 0 is the leader, and it shares a folder with node 1.
-func wanScenario(workload string, route control.Route) scenario {
+func wanScenario(workload string, route api.Route) scenario {
 	return scenario{
 		name: "wan " + string(route), workloads: []string{workload}, tools: []string{"lockstep"},
 		start: func(ctx context.Context, b *bench, dir string) (session, error) {
@@ -49,7 +49,7 @@ func wanScenario(workload string, route control.Route) scenario {
 }
 
 // startWAN starts two nodes, and for a relayed route a third halfway between them.
-func startWAN(ctx context.Context, c *harness.Cluster, route control.Route) error {
+func startWAN(ctx context.Context, c *harness.Cluster, route api.Route) error {
 	hop := wan
 	hop.RTT /= 2
 	if err := errors.Join(c.SetWAN("a", "b", wan), c.SetWAN("a", "c", hop), c.SetWAN("c", "b", hop)); err != nil {
@@ -61,7 +61,7 @@ func startWAN(ctx context.Context, c *harness.Cluster, route control.Route) erro
 	if err := c.Share(ctx, folderName); err != nil {
 		return err
 	}
-	if route == control.RouteRelayed {
+	if route == api.RouteRelayed {
 		if err := addNodes(ctx, c, 1); err != nil {
 			return err
 		}
@@ -76,8 +76,8 @@ func startWAN(ctx context.Context, c *harness.Cluster, route control.Route) erro
 }
 
 // checkRoute returns an error unless node 0 is the leader and reaches node 1 by route.
-func checkRoute(ctx context.Context, c *harness.Cluster, route control.Route) error {
-	st, err := c.Nodes[0].Client().Status(ctx, control.StatusRequest{})
+func checkRoute(ctx context.Context, c *harness.Cluster, route api.Route) error {
+	st, err := c.Nodes[0].Client().Status(ctx, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func checkRoute(ctx context.Context, c *harness.Cluster, route control.Route) er
 }
 
 // measureWAN sends a large file alone, and then one in each direction while its sender makes edits.
-func (r *runner) measureWAN(ctx context.Context, workload string, route control.Route) error {
+func (r *runner) measureWAN(ctx context.Context, workload string, route api.Route) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.b.limit, errTimeLimit)
 	defer cancel()
 	link, err := wan.Throughput(ctx, max(int(wanCopyBytes*r.b.scale), 1<<20))

@@ -1,5 +1,5 @@
-// Package controltest provides a fake control.Service for testing API clients.
-package controltest
+// Package apitest provides a fake api.Service for testing API clients.
+package apitest
 
 import (
 	"context"
@@ -11,49 +11,49 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-// Fake is a control.Service that delegates each method to a function field. A method fails if
+// Fake is a api.Service that delegates each method to a function field. A method fails if
 // its field is nil.
 type Fake struct {
-	control.PurgeService // must be set by tests that use it
+	api.PurgeService // must be set by tests that use it
 
-	OnStatus       func(control.StatusRequest) (control.Status, error)
-	OnFolderAdd    func(control.FolderAddRequest) (control.FolderAddResult, error)
-	OnFolders      func() ([]control.Folder, error)
-	OnFolderRemove func(control.FolderRemoveRequest) (control.FolderRemoveResult, error)
-	OnFolderSet    func(control.FolderSetRequest) (control.FolderSettings, error)
-	OnFolderPause  func(control.FolderPauseRequest) (control.FolderPauseResult, error)
-	OnFolderMove   func(control.FolderMoveRequest) (control.FolderMoveResult, error)
-	OnFolderAllow  func(control.FolderAllowRequest) (control.FolderAllowResult, error)
-	OnFolderRevert func(control.FolderRevertRequest) (control.FolderRevertResult, error)
-	OnWait         func(context.Context, control.WaitRequest) (control.WaitResult, error)
-	OnLog          func(control.LogRequest, func(control.LogEntry) error) (control.Freshness, error)
-	OnCat          func(control.CatRequest, func(control.CatInfo) io.Writer) error
-	OnRollback     func(control.RollbackRequest, func(control.RollbackChange) error) (control.RollbackResult, error)
-	OnList         func(control.ListRequest) (control.ListPage, error)
-	OnUndelete     func(control.UndeleteRequest, func(control.RollbackChange) error) (control.UndeleteResult, error)
-	OnFolderForget func(control.FolderForgetRequest) (control.FolderForgetResult, error)
-	OnIgnored      func(control.IgnoredRequest, func(control.Ignored) error) error
-	OnActivity     func(control.ActivityRequest) (control.Activity, error)
-	OnIgnoreRules  func(control.IgnoreRulesRequest) (control.IgnoreRules, error)
-	OnSetIgnore    func(control.SetIgnoreRulesRequest) (control.IgnoreRules, error)
-	OnConflicts    func(control.ConflictsRequest, func(control.Conflict) error) error
-	OnConflict     func(control.ConflictRequest) (control.ConflictDetail, error)
-	OnResolve      func(control.ResolveRequest, io.Reader) (control.ResolveResult, error)
-	OnNodes        func() ([]control.ClusterMember, error)
-	OnJoin         func(control.JoinRequest) (control.JoinResult, error)
-	OnInvite       func(control.InviteRequest) (control.Invite, error)
-	OnNodeRemove   func(control.NodeRemoveRequest) (control.NodeRemoveResult, error)
-	OnNodeSet      func(control.NodeSetRequest) (control.NodeSetResult, error)
-	OnRecover      func(control.RecoverRequest) (control.RecoverResult, error)
-	OnBackup       func(func(control.BackupInfo) io.Writer) (control.BackupResult, error)
-	OnNodeLead     func(control.NodeLeadRequest) (control.NodeLeadResult, error)
-	OnEvents       func(context.Context, control.EventsRequest, func([]control.Event) error) error
-	OnWhy          func(control.WhyRequest) (control.WhyResult, error)
-	OnTrace        func(control.TraceRequest) ([]control.Step, error)
-	OnDoctor       func(control.DoctorRequest) (control.DoctorReport, error)
-	OnGC           func(control.GCRequest) (control.GCResult, error)
-	OnSpace        func(control.SpaceRequest) (control.Space, error)
-	OnVerify       func(control.VerifyRequest, func(control.VerifyItem) error) (control.VerifyResult, error)
+	OnStatus       func(api.StatusRequest) (api.Status, error)
+	OnFolderAdd    func(api.FolderAddRequest) (api.FolderAddResult, error)
+	OnFolders      func() ([]api.Folder, error)
+	OnFolderRemove func(api.FolderRemoveRequest) (api.FolderRemoveResult, error)
+	OnFolderSet    func(api.FolderSetRequest) (api.FolderSettings, error)
+	OnFolderPause  func(api.FolderPauseRequest) (api.FolderPauseResult, error)
+	OnFolderMove   func(api.FolderMoveRequest) (api.FolderMoveResult, error)
+	OnFolderAllow  func(api.FolderAllowRequest) (api.FolderAllowResult, error)
+	OnFolderRevert func(api.FolderRevertRequest) (api.FolderRevertResult, error)
+	OnWait         func(context.Context, api.WaitRequest) (api.WaitResult, error)
+	OnLog          func(api.LogRequest, func(api.LogEntry) error) (api.Freshness, error)
+	OnCat          func(api.CatRequest, func(api.CatInfo) io.Writer) error
+	OnRollback     func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error)
+	OnList         func(api.ListRequest) (api.ListPage, error)
+	OnUndelete     func(api.UndeleteRequest, func(api.RollbackChange) error) (api.UndeleteResult, error)
+	OnFolderForget func(api.FolderForgetRequest) (api.FolderForgetResult, error)
+	OnIgnored      func(api.IgnoredRequest, func(api.Ignored) error) error
+	OnActivity     func(api.ActivityRequest) (api.Activity, error)
+	OnIgnoreRules  func(api.IgnoreRulesRequest) (api.IgnoreRules, error)
+	OnSetIgnore    func(api.SetIgnoreRulesRequest) (api.IgnoreRules, error)
+	OnConflicts    func(api.ConflictsRequest, func(api.Conflict) error) error
+	OnConflict     func(api.ConflictRequest) (api.ConflictDetail, error)
+	OnResolve      func(api.ResolveRequest, io.Reader) (api.ResolveResult, error)
+	OnNodes        func() ([]api.ClusterMember, error)
+	OnJoin         func(api.JoinRequest) (api.JoinResult, error)
+	OnInvite       func(api.InviteRequest) (api.Invite, error)
+	OnNodeRemove   func(api.NodeRemoveRequest) (api.NodeRemoveResult, error)
+	OnNodeSet      func(api.NodeSetRequest) (api.NodeSetResult, error)
+	OnRecover      func(api.RecoverRequest) (api.RecoverResult, error)
+	OnBackup       func(func(api.BackupInfo) io.Writer) (api.BackupResult, error)
+	OnNodeLead     func(api.NodeLeadRequest) (api.NodeLeadResult, error)
+	OnEvents       func(context.Context, api.EventsRequest, func([]api.Event) error) error
+	OnWhy          func(api.WhyRequest) (api.WhyResult, error)
+	OnTrace        func(api.TraceRequest) ([]api.Step, error)
+	OnDoctor       func(api.DoctorRequest) (api.DoctorReport, error)
+	OnGC           func(api.GCRequest) (api.GCResult, error)
+	OnSpace        func(api.SpaceRequest) (api.Space, error)
+	OnVerify       func(api.VerifyRequest, func(api.VerifyItem) error) (api.VerifyResult, error)
 	HistoryAnswers
 }
 
@@ -62,13 +62,13 @@ var errUnset = errors.New("controltest: no handler is set for this request")
 // Serve serves f on the socket of home until the test ends.
 func Serve(tb testing.TB, home string, f *Fake) {
 	tb.Helper()
-	l, err := control.Listen(home)
+	l, err := api.Listen(home)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- control.NewServer(f, slog.New(slog.DiscardHandler)).Run(ctx, l) }()
+	go func() { done <- api.NewServer(f, slog.New(slog.DiscardHandler)).Run(ctx, l) }()
 	tb.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
@@ -77,387 +77,387 @@ func Serve(tb testing.TB, home string, f *Fake) {
 	})
 }
 
-// Status implements control.Service.
-func (f *Fake) Status(_ context.Context, r control.StatusRequest) (control.Status, error) {
+// Status implements api.Service.
+func (f *Fake) Status(_ context.Context, r api.StatusRequest) (api.Status, error) {
 	if f.OnStatus == nil {
-		return control.Status{}, errUnset
+		return api.Status{}, errUnset
 	}
 	return f.OnStatus(r)
 }
 
-// FolderAdd implements control.Service.
-func (f *Fake) FolderAdd(_ context.Context, r control.FolderAddRequest) (control.FolderAddResult, error) {
+// FolderAdd implements api.Service.
+func (f *Fake) FolderAdd(_ context.Context, r api.FolderAddRequest) (api.FolderAddResult, error) {
 	if f.OnFolderAdd == nil {
-		return control.FolderAddResult{}, errUnset
+		return api.FolderAddResult{}, errUnset
 	}
 	return f.OnFolderAdd(r)
 }
 
-// Folders implements control.Service.
-func (f *Fake) Folders(context.Context) ([]control.Folder, error) {
+// Folders implements api.Service.
+func (f *Fake) Folders(context.Context) ([]api.Folder, error) {
 	if f.OnFolders == nil {
 		return nil, errUnset
 	}
 	return f.OnFolders()
 }
 
-// FolderRemove implements control.Service.
-func (f *Fake) FolderRemove(_ context.Context, r control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
+// FolderRemove implements api.Service.
+func (f *Fake) FolderRemove(_ context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
 	if f.OnFolderRemove == nil {
-		return control.FolderRemoveResult{}, errUnset
+		return api.FolderRemoveResult{}, errUnset
 	}
 	return f.OnFolderRemove(r)
 }
 
-// FolderSet implements control.Service.
-func (f *Fake) FolderSet(_ context.Context, r control.FolderSetRequest) (control.FolderSettings, error) {
+// FolderSet implements api.Service.
+func (f *Fake) FolderSet(_ context.Context, r api.FolderSetRequest) (api.FolderSettings, error) {
 	if f.OnFolderSet == nil {
-		return control.FolderSettings{}, errUnset
+		return api.FolderSettings{}, errUnset
 	}
 	return f.OnFolderSet(r)
 }
 
-// FolderPause implements control.Service.
-func (f *Fake) FolderPause(_ context.Context, r control.FolderPauseRequest) (control.FolderPauseResult, error) {
+// FolderPause implements api.Service.
+func (f *Fake) FolderPause(_ context.Context, r api.FolderPauseRequest) (api.FolderPauseResult, error) {
 	if f.OnFolderPause == nil {
-		return control.FolderPauseResult{}, errUnset
+		return api.FolderPauseResult{}, errUnset
 	}
 	return f.OnFolderPause(r)
 }
 
-// FolderMove implements control.Service.
-func (f *Fake) FolderMove(_ context.Context, r control.FolderMoveRequest) (control.FolderMoveResult, error) {
+// FolderMove implements api.Service.
+func (f *Fake) FolderMove(_ context.Context, r api.FolderMoveRequest) (api.FolderMoveResult, error) {
 	if f.OnFolderMove == nil {
-		return control.FolderMoveResult{}, errUnset
+		return api.FolderMoveResult{}, errUnset
 	}
 	return f.OnFolderMove(r)
 }
 
-// FolderAllow implements control.Service.
-func (f *Fake) FolderAllow(_ context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
+// FolderAllow implements api.Service.
+func (f *Fake) FolderAllow(_ context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 	if f.OnFolderAllow == nil {
-		return control.FolderAllowResult{}, errUnset
+		return api.FolderAllowResult{}, errUnset
 	}
 	return f.OnFolderAllow(r)
 }
 
-// FolderRevert implements control.Service.
-func (f *Fake) FolderRevert(_ context.Context, r control.FolderRevertRequest) (control.FolderRevertResult, error) {
+// FolderRevert implements api.Service.
+func (f *Fake) FolderRevert(_ context.Context, r api.FolderRevertRequest) (api.FolderRevertResult, error) {
 	if f.OnFolderRevert == nil {
-		return control.FolderRevertResult{}, errUnset
+		return api.FolderRevertResult{}, errUnset
 	}
 	return f.OnFolderRevert(r)
 }
 
-// Wait implements control.Service.
-func (f *Fake) Wait(ctx context.Context, r control.WaitRequest) (control.WaitResult, error) {
+// Wait implements api.Service.
+func (f *Fake) Wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, error) {
 	if f.OnWait == nil {
-		return control.WaitResult{}, errUnset
+		return api.WaitResult{}, errUnset
 	}
 	return f.OnWait(ctx, r)
 }
 
-// Log implements control.Service.
-func (f *Fake) Log(_ context.Context, r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+// Log implements api.Service.
+func (f *Fake) Log(_ context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 	if f.OnLog == nil {
-		return control.Freshness{}, errUnset
+		return api.Freshness{}, errUnset
 	}
 	return f.OnLog(r, emit)
 }
 
-// Cat implements control.Service.
-func (f *Fake) Cat(_ context.Context, r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+// Cat implements api.Service.
+func (f *Fake) Cat(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 	if f.OnCat == nil {
 		return errUnset
 	}
 	return f.OnCat(r, start)
 }
 
-// List implements control.Service.
-func (f *Fake) List(_ context.Context, r control.ListRequest) (control.ListPage, error) {
+// List implements api.Service.
+func (f *Fake) List(_ context.Context, r api.ListRequest) (api.ListPage, error) {
 	if f.OnList == nil {
-		return control.ListPage{}, errUnset
+		return api.ListPage{}, errUnset
 	}
 	return f.OnList(r)
 }
 
-// Activity implements control.Service.
-func (f *Fake) Activity(_ context.Context, r control.ActivityRequest) (control.Activity, error) {
+// Activity implements api.Service.
+func (f *Fake) Activity(_ context.Context, r api.ActivityRequest) (api.Activity, error) {
 	if f.OnActivity == nil {
-		return control.Activity{}, errUnset
+		return api.Activity{}, errUnset
 	}
 	return f.OnActivity(r)
 }
 
-// IgnoreRules implements control.Service.
-func (f *Fake) IgnoreRules(_ context.Context, r control.IgnoreRulesRequest) (control.IgnoreRules, error) {
+// IgnoreRules implements api.Service.
+func (f *Fake) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.IgnoreRules, error) {
 	if f.OnIgnoreRules == nil {
-		return control.IgnoreRules{}, errUnset
+		return api.IgnoreRules{}, errUnset
 	}
 	return f.OnIgnoreRules(r)
 }
 
-// SetIgnoreRules implements control.Service.
-func (f *Fake) SetIgnoreRules(_ context.Context, r control.SetIgnoreRulesRequest) (control.IgnoreRules, error) {
+// SetIgnoreRules implements api.Service.
+func (f *Fake) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest) (api.IgnoreRules, error) {
 	if f.OnSetIgnore == nil {
-		return control.IgnoreRules{}, errUnset
+		return api.IgnoreRules{}, errUnset
 	}
 	return f.OnSetIgnore(r)
 }
 
-// Undelete implements control.Service.
-func (f *Fake) Undelete(_ context.Context, r control.UndeleteRequest, emit func(control.RollbackChange) error) (control.UndeleteResult, error) {
+// Undelete implements api.Service.
+func (f *Fake) Undelete(_ context.Context, r api.UndeleteRequest, emit func(api.RollbackChange) error) (api.UndeleteResult, error) {
 	if f.OnUndelete == nil {
-		return control.UndeleteResult{}, errUnset
+		return api.UndeleteResult{}, errUnset
 	}
 	return f.OnUndelete(r, emit)
 }
 
-// Rollback implements control.Service.
-func (f *Fake) Rollback(_ context.Context, r control.RollbackRequest, emit func(control.RollbackChange) error) (control.RollbackResult, error) {
+// Rollback implements api.Service.
+func (f *Fake) Rollback(_ context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 	if f.OnRollback == nil {
-		return control.RollbackResult{}, errUnset
+		return api.RollbackResult{}, errUnset
 	}
 	return f.OnRollback(r, emit)
 }
 
-// BeginTransaction implements control.Service.
-func (f *Fake) BeginTransaction(context.Context, control.TransactionRequest) (control.TransactionResult, error) {
-	return control.TransactionResult{}, errUnset
+// BeginTransaction implements api.Service.
+func (f *Fake) BeginTransaction(context.Context, api.TransactionRequest) (api.TransactionResult, error) {
+	return api.TransactionResult{}, errUnset
 }
 
-// EndTransaction implements control.Service.
-func (f *Fake) EndTransaction(context.Context, control.TransactionRequest) (control.TransactionResult, error) {
-	return control.TransactionResult{}, errUnset
+// EndTransaction implements api.Service.
+func (f *Fake) EndTransaction(context.Context, api.TransactionRequest) (api.TransactionResult, error) {
+	return api.TransactionResult{}, errUnset
 }
 
-// FolderForget implements control.Service.
-func (f *Fake) FolderForget(_ context.Context, r control.FolderForgetRequest) (control.FolderForgetResult, error) {
+// FolderForget implements api.Service.
+func (f *Fake) FolderForget(_ context.Context, r api.FolderForgetRequest) (api.FolderForgetResult, error) {
 	if f.OnFolderForget == nil {
-		return control.FolderForgetResult{}, errUnset
+		return api.FolderForgetResult{}, errUnset
 	}
 	return f.OnFolderForget(r)
 }
 
-// Verify implements control.Service.
-func (f *Fake) Verify(_ context.Context, r control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+// Verify implements api.Service.
+func (f *Fake) Verify(_ context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	if f.OnVerify == nil {
-		return control.VerifyResult{}, errUnset
+		return api.VerifyResult{}, errUnset
 	}
 	return f.OnVerify(r, emit)
 }
 
-// Ignored implements control.Service.
-func (f *Fake) Ignored(_ context.Context, r control.IgnoredRequest, emit func(control.Ignored) error) error {
+// Ignored implements api.Service.
+func (f *Fake) Ignored(_ context.Context, r api.IgnoredRequest, emit func(api.Ignored) error) error {
 	if f.OnIgnored == nil {
 		return errUnset
 	}
 	return f.OnIgnored(r, emit)
 }
 
-// Conflicts implements control.Service.
-func (f *Fake) Conflicts(_ context.Context, r control.ConflictsRequest, emit func(control.Conflict) error) error {
+// Conflicts implements api.Service.
+func (f *Fake) Conflicts(_ context.Context, r api.ConflictsRequest, emit func(api.Conflict) error) error {
 	if f.OnConflicts == nil {
 		return errUnset
 	}
 	return f.OnConflicts(r, emit)
 }
 
-// ConflictShow implements control.Service.
-func (f *Fake) ConflictShow(_ context.Context, r control.ConflictRequest) (control.ConflictDetail, error) {
+// ConflictShow implements api.Service.
+func (f *Fake) ConflictShow(_ context.Context, r api.ConflictRequest) (api.ConflictDetail, error) {
 	if f.OnConflict == nil {
-		return control.ConflictDetail{}, errUnset
+		return api.ConflictDetail{}, errUnset
 	}
 	return f.OnConflict(r)
 }
 
-// ConflictResolve implements control.Service.
-func (f *Fake) ConflictResolve(_ context.Context, r control.ResolveRequest, with io.Reader) (control.ResolveResult, error) {
+// ConflictResolve implements api.Service.
+func (f *Fake) ConflictResolve(_ context.Context, r api.ResolveRequest, with io.Reader) (api.ResolveResult, error) {
 	if f.OnResolve == nil {
-		return control.ResolveResult{}, errUnset
+		return api.ResolveResult{}, errUnset
 	}
 	return f.OnResolve(r, with)
 }
 
-// Nodes implements control.Service.
-func (f *Fake) Nodes(context.Context) ([]control.ClusterMember, error) {
+// Nodes implements api.Service.
+func (f *Fake) Nodes(context.Context) ([]api.ClusterMember, error) {
 	if f.OnNodes == nil {
 		return nil, errUnset
 	}
 	return f.OnNodes()
 }
 
-// Join implements control.Service.
-func (f *Fake) Join(_ context.Context, r control.JoinRequest) (control.JoinResult, error) {
+// Join implements api.Service.
+func (f *Fake) Join(_ context.Context, r api.JoinRequest) (api.JoinResult, error) {
 	if f.OnJoin == nil {
-		return control.JoinResult{}, errUnset
+		return api.JoinResult{}, errUnset
 	}
 	return f.OnJoin(r)
 }
 
-// Invite implements control.Service.
-func (f *Fake) Invite(_ context.Context, r control.InviteRequest) (control.Invite, error) {
+// Invite implements api.Service.
+func (f *Fake) Invite(_ context.Context, r api.InviteRequest) (api.Invite, error) {
 	if f.OnInvite == nil {
-		return control.Invite{}, errUnset
+		return api.Invite{}, errUnset
 	}
 	return f.OnInvite(r)
 }
 
-// Recover implements control.Service.
-func (f *Fake) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
+// Recover implements api.Service.
+func (f *Fake) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
 	if f.OnRecover == nil {
-		return control.RecoverResult{}, errUnset
+		return api.RecoverResult{}, errUnset
 	}
 	return f.OnRecover(r)
 }
 
-// Events implements control.Service.
-func (f *Fake) Events(ctx context.Context, r control.EventsRequest, emit func([]control.Event) error) error {
+// Events implements api.Service.
+func (f *Fake) Events(ctx context.Context, r api.EventsRequest, emit func([]api.Event) error) error {
 	if f.OnEvents == nil {
 		return errUnset
 	}
 	return f.OnEvents(ctx, r, emit)
 }
 
-// Why implements control.Service.
-func (f *Fake) Why(_ context.Context, r control.WhyRequest) (control.WhyResult, error) {
+// Why implements api.Service.
+func (f *Fake) Why(_ context.Context, r api.WhyRequest) (api.WhyResult, error) {
 	if f.OnWhy == nil {
-		return control.WhyResult{}, errUnset
+		return api.WhyResult{}, errUnset
 	}
 	return f.OnWhy(r)
 }
 
-// Trace implements control.Service.
-func (f *Fake) Trace(_ context.Context, r control.TraceRequest) ([]control.Step, error) {
+// Trace implements api.Service.
+func (f *Fake) Trace(_ context.Context, r api.TraceRequest) ([]api.Step, error) {
 	if f.OnTrace == nil {
 		return nil, errUnset
 	}
 	return f.OnTrace(r)
 }
 
-// Doctor implements control.Service.
-func (f *Fake) Doctor(_ context.Context, r control.DoctorRequest) (control.DoctorReport, error) {
+// Doctor implements api.Service.
+func (f *Fake) Doctor(_ context.Context, r api.DoctorRequest) (api.DoctorReport, error) {
 	if f.OnDoctor == nil {
-		return control.DoctorReport{}, errUnset
+		return api.DoctorReport{}, errUnset
 	}
 	return f.OnDoctor(r)
 }
 
-// GC implements control.Service.
-func (f *Fake) GC(_ context.Context, r control.GCRequest) (control.GCResult, error) {
+// GC implements api.Service.
+func (f *Fake) GC(_ context.Context, r api.GCRequest) (api.GCResult, error) {
 	if f.OnGC == nil {
-		return control.GCResult{}, errUnset
+		return api.GCResult{}, errUnset
 	}
 	return f.OnGC(r)
 }
 
-// Space implements control.Service.
-func (f *Fake) Space(_ context.Context, r control.SpaceRequest) (control.Space, error) {
+// Space implements api.Service.
+func (f *Fake) Space(_ context.Context, r api.SpaceRequest) (api.Space, error) {
 	if f.OnSpace == nil {
-		return control.Space{}, errUnset
+		return api.Space{}, errUnset
 	}
 	return f.OnSpace(r)
 }
 
-// RemoteAdd implements control.Service. It always fails.
-func (*Fake) RemoteAdd(context.Context, control.RemoteAddRequest) (control.RemoteAddResult, error) {
-	return control.RemoteAddResult{}, errUnset
+// RemoteAdd implements api.Service. It always fails.
+func (*Fake) RemoteAdd(context.Context, api.RemoteAddRequest) (api.RemoteAddResult, error) {
+	return api.RemoteAddResult{}, errUnset
 }
 
-// RemoteRemove implements control.Service. It always fails.
-func (*Fake) RemoteRemove(context.Context, control.RemoteRemoveRequest) (control.RemoteRemoveResult, error) {
-	return control.RemoteRemoveResult{}, errUnset
+// RemoteRemove implements api.Service. It always fails.
+func (*Fake) RemoteRemove(context.Context, api.RemoteRemoveRequest) (api.RemoteRemoveResult, error) {
+	return api.RemoteRemoveResult{}, errUnset
 }
 
-var _ control.Service = (*Fake)(nil)
+var _ api.Service = (*Fake)(nil)
 
 // HistoryAnswers holds a Fake's handlers for history requests.
 type HistoryAnswers struct {
-	OnShow func(control.ShowRequest, func(control.ShowItem) error) error
-	OnDiff func(control.DiffRequest, func(control.DiffItem) error) error
-	OnTree func(control.TreeRequest, func(control.TreeItem) error) error
-	OnTag  func(control.TagRequest) (control.Tag, error)
-	OnTags func(control.TagsRequest) ([]control.Tag, error)
+	OnShow func(api.ShowRequest, func(api.ShowItem) error) error
+	OnDiff func(api.DiffRequest, func(api.DiffItem) error) error
+	OnTree func(api.TreeRequest, func(api.TreeItem) error) error
+	OnTag  func(api.TagRequest) (api.Tag, error)
+	OnTags func(api.TagsRequest) ([]api.Tag, error)
 
-	OnRetention func(control.RetentionRequest, func(control.RevisionDecision) error) (control.RetentionResult, error)
+	OnRetention func(api.RetentionRequest, func(api.RevisionDecision) error) (api.RetentionResult, error)
 }
 
-// Retention implements control.Service.
-func (f *HistoryAnswers) Retention(_ context.Context, r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error) {
+// Retention implements api.Service.
+func (f *HistoryAnswers) Retention(_ context.Context, r api.RetentionRequest, emit func(api.RevisionDecision) error) (api.RetentionResult, error) {
 	if f.OnRetention == nil {
-		return control.RetentionResult{}, errUnset
+		return api.RetentionResult{}, errUnset
 	}
 	return f.OnRetention(r, emit)
 }
 
-// Show implements control.Service.
-func (f *HistoryAnswers) Show(_ context.Context, r control.ShowRequest, emit func(control.ShowItem) error) error {
+// Show implements api.Service.
+func (f *HistoryAnswers) Show(_ context.Context, r api.ShowRequest, emit func(api.ShowItem) error) error {
 	if f.OnShow == nil {
 		return errUnset
 	}
 	return f.OnShow(r, emit)
 }
 
-// Diff implements control.Service.
-func (f *HistoryAnswers) Diff(_ context.Context, r control.DiffRequest, emit func(control.DiffItem) error) error {
+// Diff implements api.Service.
+func (f *HistoryAnswers) Diff(_ context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
 	if f.OnDiff == nil {
 		return errUnset
 	}
 	return f.OnDiff(r, emit)
 }
 
-// Tree implements control.Service.
-func (f *HistoryAnswers) Tree(_ context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
+// Tree implements api.Service.
+func (f *HistoryAnswers) Tree(_ context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
 	if f.OnTree == nil {
 		return errUnset
 	}
 	return f.OnTree(r, emit)
 }
 
-// Tag implements control.Service.
-func (f *HistoryAnswers) Tag(_ context.Context, r control.TagRequest) (control.Tag, error) {
+// Tag implements api.Service.
+func (f *HistoryAnswers) Tag(_ context.Context, r api.TagRequest) (api.Tag, error) {
 	if f.OnTag == nil {
-		return control.Tag{}, errUnset
+		return api.Tag{}, errUnset
 	}
 	return f.OnTag(r)
 }
 
-// Tags implements control.Service.
-func (f *HistoryAnswers) Tags(_ context.Context, r control.TagsRequest) ([]control.Tag, error) {
+// Tags implements api.Service.
+func (f *HistoryAnswers) Tags(_ context.Context, r api.TagsRequest) ([]api.Tag, error) {
 	if f.OnTags == nil {
 		return nil, errUnset
 	}
 	return f.OnTags(r)
 }
 
-// NodeRemove implements control.Service.
-func (f *Fake) NodeRemove(_ context.Context, r control.NodeRemoveRequest) (control.NodeRemoveResult, error) {
+// NodeRemove implements api.Service.
+func (f *Fake) NodeRemove(_ context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
 	if f.OnNodeRemove == nil {
-		return control.NodeRemoveResult{}, errUnset
+		return api.NodeRemoveResult{}, errUnset
 	}
 	return f.OnNodeRemove(r)
 }
 
-// NodeSet implements control.Service.
-func (f *Fake) NodeSet(_ context.Context, r control.NodeSetRequest) (control.NodeSetResult, error) {
+// NodeSet implements api.Service.
+func (f *Fake) NodeSet(_ context.Context, r api.NodeSetRequest) (api.NodeSetResult, error) {
 	if f.OnNodeSet == nil {
-		return control.NodeSetResult{}, errUnset
+		return api.NodeSetResult{}, errUnset
 	}
 	return f.OnNodeSet(r)
 }
 
-// NodeLead implements control.Service.
-func (f *Fake) NodeLead(_ context.Context, r control.NodeLeadRequest) (control.NodeLeadResult, error) {
+// NodeLead implements api.Service.
+func (f *Fake) NodeLead(_ context.Context, r api.NodeLeadRequest) (api.NodeLeadResult, error) {
 	if f.OnNodeLead == nil {
-		return control.NodeLeadResult{}, errUnset
+		return api.NodeLeadResult{}, errUnset
 	}
 	return f.OnNodeLead(r)
 }
 
-// Backup implements control.Service.
-func (f *Fake) Backup(_ context.Context, _ control.BackupRequest, start func(control.BackupInfo) io.Writer) (control.BackupResult, error) {
+// Backup implements api.Service.
+func (f *Fake) Backup(_ context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
 	if f.OnBackup == nil {
-		return control.BackupResult{}, errUnset
+		return api.BackupResult{}, errUnset
 	}
 	return f.OnBackup(start)
 }

@@ -1,4 +1,4 @@
-package recovery
+package rejoin
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 type BranchCleaner struct {
 	Home    home.Dir
 	Machine *meta.Machine
-	Folders *folders.Manager
+	Folders *manager.Manager
 	Log     *slog.Logger
 	// Fatal is called when a store can be neither written nor closed.
 	Fatal func(error)

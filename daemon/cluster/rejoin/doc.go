@@ -1,4 +1,4 @@
-// Package recovery detects and repairs unusable cluster state.
+// Package rejoin detects and repairs unusable cluster state.
 //
 // Raft assumes that a node never forgets what it has acknowledged. Restoring a home
 // directory from an old copy breaks that assumption. [Detector] notices this from
@@ -15,4 +15,4 @@
 //
 // A rejoin or recovery is recorded in the home directory before it starts, and each
 // step is idempotent. After a crash, [Pending] returns the unfinished work.
-package recovery
+package rejoin

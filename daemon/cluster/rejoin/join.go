@@ -1,4 +1,4 @@
-package recovery
+package rejoin
 
 import (
 	"cmp"
@@ -96,7 +96,7 @@ func NewJoiner(h home.Dir, book *addrbook.Book, members *cluster.Members, m *met
 }
 
 // JoinStopped applies a token to a node whose daemon is not running. It locks the home directory.
-func JoinStopped(ctx context.Context, h home.Dir, r control.JoinRequest) (res control.JoinResult, err error) {
+func JoinStopped(ctx context.Context, h home.Dir, r api.JoinRequest) (res api.JoinResult, err error) {
 	release, err := h.LockExisting()
 	if err != nil {
 		return res, err
@@ -127,12 +127,12 @@ type joinAttempt struct {
 	cfg   home.Config // with config.toml applied
 }
 
-// Join implements control.Service. If the cluster refuses the token, nothing changes.
-func (j *Joiner) Join(ctx context.Context, r control.JoinRequest) (none control.JoinResult, err error) {
+// Join implements api.Service. If the cluster refuses the token, nothing changes.
+func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResult, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, control.Errorf(control.CodeFailed, "join: this node is already joining a cluster").WithHint("see `lockstep status`")
+		return none, api.Errorf(api.CodeFailed, "join: this node is already joining a cluster").WithHint("see `lockstep status`")
 	}
 	var a joinAttempt
 	if a.token, err = join.ParseToken(r.Token); err != nil {
@@ -149,24 +149,24 @@ func (j *Joiner) Join(ctx context.Context, r control.JoinRequest) (none control.
 	}
 	if a.token.Cluster == a.cfg.Cluster {
 		if r.DryRun {
-			return none, control.Errorf(control.CodeUsage, "join: a dry run requires a token for another cluster")
+			return none, api.Errorf(api.CodeUsage, "join: a dry run requires a token for another cluster")
 		}
 		return j.returnToCluster(ctx, a, r)
 	}
 	if others := a.peerNames(a.ident.ID()); len(others) > 0 {
-		return none, control.Errorf(control.CodeFailed, "join: this node is in another cluster, with %s; nothing was changed", strings.Join(others, ", ")).
+		return none, api.Errorf(api.CodeFailed, "join: this node is in another cluster, with %s; nothing was changed", strings.Join(others, ", ")).
 			WithHint("to add the other machine to this cluster, run `lockstep invite` here and join there; to move this machine, first remove the other members with `lockstep node rm`, or with `lockstep recover` if they are gone; to be in both clusters, use a different --home")
 	}
 	return j.joinAsNew(ctx, a, r)
 }
 
 // returnToCluster handles a token for the node's own cluster.
-func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r control.JoinRequest) (none control.JoinResult, _ error) {
+func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinRequest) (none api.JoinResult, _ error) {
 	self := a.ident.ID()
 	// Users repeat old join commands. The members in those may have been removed since, and must
 	// not be trusted again.
 	if a.token.Inviter == self || a.spent(a.token) {
-		return control.JoinResult{Outcome: control.JoinUnchanged, ID: self.String()}, nil
+		return api.JoinResult{Outcome: api.JoinUnchanged, ID: self.String()}, nil
 	}
 	a.token.Others = slices.DeleteFunc(a.token.Others, func(m join.Member) bool { return m.ID == self || a.former[m.ID] })
 	st, err := a.token.QueryStatus(ctx, a.ident)
@@ -185,11 +185,11 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r control.J
 	if err := errors.Join(resp.SaveAddresses(j.addresses, self), cluster.SaveIntroduction(j.home, resp)); err != nil {
 		return none, err
 	}
-	return control.JoinResult{Outcome: control.JoinReconnected, ID: self.String()}, cluster.ConfirmAdmission(ctx, a.ident, resp)
+	return api.JoinResult{Outcome: api.JoinReconnected, ID: self.String()}, cluster.ConfirmAdmission(ctx, a.ident, resp)
 }
 
 // rejoinThrough starts or continues a rejoin that asks the token's members.
-func (j *Joiner) rejoinThrough(token join.Token) (none control.JoinResult, _ error) {
+func (j *Joiner) rejoinThrough(token join.Token) (none api.JoinResult, _ error) {
 	next, err := j.home.BeginRejoin("the cluster was recovered without this node")
 	if err != nil {
 		return none, err
@@ -198,11 +198,11 @@ func (j *Joiner) rejoinThrough(token join.Token) (none control.JoinResult, _ err
 		return none, err
 	}
 	j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it is rejoining with an invite"})
-	return control.JoinResult{Outcome: control.JoinReconnected, ID: next.ID().String()}, nil
+	return api.JoinResult{Outcome: api.JoinReconnected, ID: next.ID().String()}, nil
 }
 
 // joinAsNew stages a new member that replaces this node at the next start.
-func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r control.JoinRequest) (res control.JoinResult, err error) {
+func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest) (res api.JoinResult, err error) {
 	pending, err := j.home.FoldersToKeep(a.folderNames)
 	if err != nil {
 		return res, err
@@ -243,7 +243,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r control.JoinReq
 	}
 	j.switched = true
 	defer j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has joined a cluster"})
-	res = control.JoinResult{Outcome: control.JoinNewMember, ID: next.ID().String(), PreviousHome: string(j.home.Previous(next.ID()))}
+	res = api.JoinResult{Outcome: api.JoinNewMember, ID: next.ID().String(), PreviousHome: string(j.home.Previous(next.ID()))}
 	for _, p := range pending {
 		res.Folders = append(res.Folders, p.Name)
 	}
@@ -251,13 +251,13 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r control.JoinReq
 }
 
 // selectFolder applies the name and preference in r to the folder at r.Path.
-func selectFolder(pending []home.PendingFolder, r control.FolderAddRequest) error {
+func selectFolder(pending []home.PendingFolder, r api.FolderAddRequest) error {
 	root, _ := filepath.EvalSymlinks(string(r.Path)) // a missing directory matches no folder
 	for i, p := range pending {
 		if p.Root == root {
 			pending[i].Name, pending[i].Prefer = cmp.Or(r.Name, p.Name), r.Prefer
 		} else if p.Name == r.Name {
-			return control.Errorf(control.CodeFailed, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
+			return api.Errorf(api.CodeFailed, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
 				WithHint("to merge it, run the command again with that path; otherwise run `lockstep folder rm %s` first", p.Name)
 		}
 	}

@@ -1,4 +1,4 @@
-package recovery
+package rejoin
 
 import (
 	"cmp"
@@ -40,7 +40,7 @@ type Options struct {
 	// Stop, if set, is called when a client asks the daemon to exit.
 	Stop func()
 	// UILogin gives access to the web UI. It is nil if that is off.
-	UILogin control.UILoginFunc
+	UILogin api.UILoginFunc
 }
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
@@ -84,14 +84,14 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 	}
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
-	go func() { served <- control.NewHalted(n, o.Log).WithStop(o.Stop).WithUI(o.UILogin).Run(serving, ctl) }()
+	go func() { served <- api.NewHalted(n, o.Log).WithStop(o.Stop).WithUI(o.UILogin).Run(serving, ctl) }()
 	o.Ready(n.cfg.Listen)
 	err = n.run(ctx, c)
 	stop()
 	return errors.Join(err, <-served)
 }
 
-// stoppedNode applies remedies while the node is not running. It implements control.Halted.
+// stoppedNode applies remedies while the node is not running. It implements api.Halted.
 type stoppedNode struct {
 	clusterState
 	home      home.Dir
@@ -103,7 +103,7 @@ type stoppedNode struct {
 	started   time.Time
 	addresses *addrbook.Book
 	joiner    *Joiner
-	folders   []control.FolderStatus
+	folders   []api.FolderStatus
 	requested chan *cluster.FatalError // a remedy requested by the user; capacity 1
 
 	mu     sync.Mutex
@@ -157,13 +157,13 @@ func (n *stoppedNode) load() (err error) {
 	}
 	err = n.readMetadata()
 	for _, f := range maps {
-		st := control.FolderStatus{Name: n.folderNames[f.ID], ID: f.ID.String(), Path: f.Root, State: control.StateHalted}
+		st := api.FolderStatus{Name: n.folderNames[f.ID], ID: f.ID.String(), Path: f.Root, State: api.StateHalted}
 		if st.Name == "" {
 			st.Name = st.ID
 		}
 		n.folders = append(n.folders, st)
 	}
-	slices.SortFunc(n.folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(n.folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
 	return err
 }
 
@@ -229,15 +229,15 @@ func (n *stoppedNode) notice() *reason.Reason {
 	return n.status
 }
 
-// Status implements control.Halted.
-func (n *stoppedNode) Status() control.Status {
-	st := control.Status{
-		Node: control.NodeStatus{
+// Status implements api.Halted.
+func (n *stoppedNode) Status() api.Status {
+	st := api.Status{
+		Node: api.NodeStatus{
 			ID: n.self.String(), Name: n.cfg.Name, Version: version.Version, Address: n.cfg.Advertise, Listen: n.cfg.Listen,
 			UptimeS: time.Since(n.started).Seconds(), PID: os.Getpid(),
 		},
-		Cluster:   control.ClusterStatus{ID: n.cfg.Cluster.String(), Halted: true, Reasons: []*reason.Reason{n.notice()}},
-		Freshness: control.Freshness{LeaderContactS: -1},
+		Cluster:   api.ClusterStatus{ID: n.cfg.Cluster.String(), Halted: true, Reasons: []*reason.Reason{n.notice()}},
+		Freshness: api.Freshness{LeaderContactS: -1},
 	}
 	for _, f := range n.folders {
 		f.Error = "the node is not running"
@@ -249,19 +249,19 @@ func (n *stoppedNode) Status() control.Status {
 // Why returns the error for unavailable commands. Its code marks the failure as temporary
 // unless the node is halted.
 func (n *stoppedNode) Why() error {
-	code := control.CodeNoQuorum
+	code := api.CodeNoQuorum
 	if n.remedy == cluster.Halt {
-		code = control.CodeFailed
+		code = api.CodeFailed
 	}
-	return control.NewError(code, n.notice()).WithHint("see `lockstep status` for progress")
+	return api.NewError(code, n.notice()).WithHint("see `lockstep status` for progress")
 }
 
-// Recover implements control.Halted.
-func (n *stoppedNode) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
+// Recover implements api.Halted.
+func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
 	if n.remedy == cluster.Halt { // another daemon is using this key
-		return control.RecoverResult{}, n.Why()
+		return api.RecoverResult{}, n.Why()
 	}
-	res := control.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
+	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
 	if r.DryRun {
 		return res, nil
 	}
@@ -269,26 +269,26 @@ func (n *stoppedNode) Recover(_ context.Context, r control.RecoverRequest) (cont
 	return res, nil
 }
 
-// Join implements control.Halted.
-func (n *stoppedNode) Join(ctx context.Context, r control.JoinRequest) (control.JoinResult, error) {
+// Join implements api.Halted.
+func (n *stoppedNode) Join(ctx context.Context, r api.JoinRequest) (api.JoinResult, error) {
 	if n.remedy == cluster.Halt {
-		return control.JoinResult{}, n.Why()
+		return api.JoinResult{}, n.Why()
 	}
 	return n.joiner.Join(ctx, r)
 }
 
-// NodeSet implements control.Halted. It can only set addresses, which a rejoin may need.
-func (n *stoppedNode) NodeSet(_ context.Context, r control.NodeSetRequest) (none control.NodeSetResult, _ error) {
+// NodeSet implements api.Halted. It can only set addresses, which a rejoin may need.
+func (n *stoppedNode) NodeSet(_ context.Context, r api.NodeSetRequest) (none api.NodeSetResult, _ error) {
 	if r.Vote != "" || r.Addresses == nil {
 		return none, n.Why()
 	}
 	for _, rec := range n.nodes {
 		if rec.Name == r.Name {
-			res := control.NodeSetResult{Name: rec.Name, ID: rec.ID.String(), Vote: rec.Role.Vote(), Addresses: *r.Addresses, Voters: []string{}}
+			res := api.NodeSetResult{Name: rec.Name, ID: rec.ID.String(), Vote: rec.Role.Vote(), Addresses: *r.Addresses, Voters: []string{}}
 			return res, cluster.SetAddresses(n.addresses, rec.ID, *r.Addresses)
 		}
 	}
-	return none, control.Errorf(control.CodeFailed, "configure node: no member is named %q", r.Name).
+	return none, api.Errorf(api.CodeFailed, "configure node: no member is named %q", r.Name).
 		WithHint("the other members are %s", strings.Join(n.peerNames(n.self), ", "))
 }
 
@@ -310,7 +310,7 @@ func (n *stoppedNode) recoverAlone(c *cluster.FatalError) (err error) {
 		return err
 	}
 	stores, err := n.home.OpenStores(home.StoreOptions{
-		Log: n.log, Files: &folders.Locations{}, Fatal: n.fatal,
+		Log: n.log, Files: &manager.Locations{}, Fatal: n.fatal,
 		Corrupt: func(*home.CorruptError) {}, Broken: func(error) {},
 	})
 	if again, aerr := n.home.QuarantineIfCorrupt(err, n.log); again {

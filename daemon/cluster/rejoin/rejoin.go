@@ -1,4 +1,4 @@
-package recovery
+package rejoin
 
 import (
 	"cmp"
@@ -136,7 +136,7 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: detail})
 	}
 	if note, merr := json.Marshal(n.namesByID()); err == nil && merr == nil && len(n.folders) > 0 {
-		err = l.SetNote(folders.NamesNote, note, true)
+		err = l.SetNote(manager.NamesNote, note, true)
 	}
 	if err := errors.Join(err, l.Close()); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (n *stoppedNode) contacts() (out []join.Member) {
 	return out
 }
 
-// namesByID returns the content of folders.NamesNote.
+// namesByID returns the content of manager.NamesNote.
 func (n *stoppedNode) namesByID() map[string]string {
 	out := make(map[string]string)
 	for _, f := range n.folders {

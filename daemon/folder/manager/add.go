@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -22,10 +22,10 @@ import (
 
 // FolderAdd starts syncing a directory. It joins the folder with the requested name, or creates
 // it.
-func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (control.FolderAddResult, error) {
+func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.FolderAddResult, error) {
 	only, err := parseOnly(r.Only)
 	if err != nil {
-		return control.FolderAddResult{DryRun: r.DryRun}, err
+		return api.FolderAddResult{DryRun: r.DryRun}, err
 	}
 	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
 		return res, err
@@ -35,27 +35,27 @@ func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (co
 
 // add implements FolderAdd. It uses set instead of r.Only. previous is the ID that a pending
 // folder had before the join, and otherwise zero.
-func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local.Settings, previous id.Folder) (control.FolderAddResult, error) {
-	res := control.FolderAddResult{DryRun: r.DryRun}
+func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Settings, previous id.Folder) (api.FolderAddResult, error) {
+	res := api.FolderAddResult{DryRun: r.DryRun}
 	switch r.Prefer {
 	case "", "cluster", "mine", "both":
 	default:
-		return res, control.Errorf(control.CodeUsage, "add folder: invalid --prefer %q: use cluster, mine or both", r.Prefer)
+		return res, api.Errorf(api.CodeUsage, "add folder: invalid --prefer %q: use cluster, mine or both", r.Prefer)
 	}
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "add folder: %w", err).WithHint("create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
+		return res, api.Errorf(api.CodeFailed, "add folder: %w", err).WithHint("create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
 	}
 	name := r.Name
 	if name == "" {
 		name = id.MakeName(filepath.Base(root), "folder")
 	}
 	if err := id.CheckName(name); err != nil {
-		return res, control.Errorf(control.CodeUsage, "add folder: %w", err)
+		return res, api.Errorf(api.CodeUsage, "add folder: %w", err)
 	}
 	release, err := s.manager.claimRoot(ctx, root)
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "add folder: %w", err)
+		return res, api.Errorf(api.CodeFailed, "add folder: %w", err)
 	}
 	defer release()
 	f, joined, err := s.findOrCreate(ctx, name, root, previous, r.DryRun)
@@ -94,7 +94,7 @@ func parseOnly(patterns string) (string, error) {
 }
 
 func alreadyAddedError(name, root string) error {
-	return control.Errorf(control.CodeFailed, "add folder: %q is already on this node, at %s", name, root).
+	return api.Errorf(api.CodeFailed, "add folder: %q is already on this node, at %s", name, root).
 		WithHint("see `lockstep folder ls`; choose another name with --name")
 }
 
@@ -123,7 +123,7 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, previous 
 	}
 	// A dry run leaves the marker that a pending folder had before the join.
 	if err := checkMarker(root, f); err != nil && (!dryRun || checkMarker(root, previous) != nil) {
-		return f, false, control.Errorf(control.CodeFailed, "add folder: %w", err)
+		return f, false, api.Errorf(api.CodeFailed, "add folder: %w", err)
 	}
 	if joined || dryRun {
 		return f, joined, nil
@@ -144,7 +144,7 @@ const PlanLimit = 100
 // joinFolder starts syncing an existing folder into a directory that may have content. Files
 // that match a version in history are adopted, and prefer decides about the rest. If the
 // directory comes from an unrelated folder, none of its files is deleted.
-func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer string, set local.Settings, unrelated bool) (_ control.FolderAddResult, err error) {
+func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAddResult, prefer string, set local.Settings, unrelated bool) (_ api.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
 		return res, err
@@ -163,7 +163,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
 	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, KeepDeleted: unrelated, DryRun: res.DryRun})
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
+		return res, api.Errorf(api.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	defer func() {
 		if err != nil && !res.DryRun && !s.manager.mapped(f) {
@@ -174,7 +174,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	// This reads every file, so the commit timeout does not apply.
 	plan, err := a.Compare(ctx)
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
+		return res, api.Errorf(api.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	v := s.machine.View()
 	pruned, err := v.PrunedRanges(f)
@@ -208,7 +208,7 @@ func withCleanup(err, cleanup error) error {
 }
 
 // applyPreference resolves the differing paths before the engine starts.
-func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Adopter, prefer string) (*control.SavedFiles, error) {
+func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Adopter, prefer string) (*api.SavedFiles, error) {
 	switch prefer {
 	case "mine":
 		return nil, a.PreferMine()
@@ -224,7 +224,7 @@ func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Ado
 
 // archiveLocal saves the differing local files in history. It commits them under a new
 // directory and immediately deletes it, so they can be restored but stay on no node's disk.
-func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopter) (*control.SavedFiles, error) {
+func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopter) (*api.SavedFiles, error) {
 	dir := fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405"))
 	creates, files, err := a.Archive(ctx, dir)
 	if err != nil || len(creates) == 0 {
@@ -247,16 +247,16 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 	}
 	for _, o := range outs {
 		if o.Kind == meta.Refused {
-			return nil, control.Errorf(control.CodeFailed, "add folder: the cluster refused to save the differing files in history: %s", o.Reason)
+			return nil, api.Errorf(api.CodeFailed, "add folder: the cluster refused to save the differing files in history: %s", o.Reason)
 		}
 	}
-	return &control.SavedFiles{Path: dir, Revision: uint64(outs[complete].Revision), Files: files}, nil
+	return &api.SavedFiles{Path: dir, Revision: uint64(outs[complete].Revision), Files: files}, nil
 }
 
 // planOf converts a plan to its API form. pruned is true if the folder's history has been
 // pruned.
-func planOf(r adopt.Report, prefer string, pruned bool) *control.FolderPlan {
-	out := &control.FolderPlan{
+func planOf(r adopt.Report, prefer string, pruned bool) *api.FolderPlan {
+	out := &api.FolderPlan{
 		Equal: planPaths(r.Equal), Older: planPaths(r.Older), DeletedThere: planPaths(r.Gone),
 		OnlyThere: planPaths(r.OnlyThere), OnlyHere: planPaths(r.OnlyHere),
 		Different: planPaths(r.Different), Unread: planPaths(r.Unread),
@@ -267,22 +267,22 @@ func planOf(r adopt.Report, prefer string, pruned bool) *control.FolderPlan {
 	return out
 }
 
-func planPaths(paths adopt.Paths) control.PlanPaths {
-	out := control.PlanPaths{Count: paths.Count, First: []control.PlanPath{}}
+func planPaths(paths adopt.Paths) api.PlanPaths {
+	out := api.PlanPaths{Count: paths.Count, First: []api.PlanPath{}}
 	for _, p := range paths.First {
-		text, b64 := control.EncodePath(string(p))
-		out.First = append(out.First, control.PlanPath{Path: text, PathB64: b64})
+		text, b64 := api.EncodePath(string(p))
+		out.First = append(out.First, api.PlanPath{Path: text, PathB64: b64})
 	}
 	return out
 }
 
 // needsPreferenceError explains why a join requires --prefer.
-func needsPreferenceError(res control.FolderAddResult) error {
+func needsPreferenceError(res api.FolderAddResult) error {
 	p := res.Plan
-	var paths []control.BlockedPath
-	add := func(of control.PlanPaths, what string) {
+	var paths []api.BlockedPath
+	add := func(of api.PlanPaths, what string) {
 		for _, f := range of.First {
-			paths = append(paths, control.BlockedPath{Path: f.Path, PathB64: f.PathB64, Reason: what})
+			paths = append(paths, api.BlockedPath{Path: f.Path, PathB64: f.PathB64, Reason: what})
 		}
 	}
 	add(p.Different, "differs from every version in history")
@@ -291,13 +291,13 @@ func needsPreferenceError(res control.FolderAddResult) error {
 	add(p.DeletedThere, "deleted in the cluster")
 	add(p.Older, "an older version")
 	if p.MayBeOld && p.Different.Count <= PlanLimit {
-		return control.Errorf(control.CodeFailed,
+		return api.Errorf(api.CodeFailed,
 			"add folder: %d paths in %s are not in the history of folder %q; the history has been pruned, so they may be old versions or deleted files; nothing was changed",
 			p.Different.Count+p.OnlyHere.Count, res.Path, res.Name).
 			WithHint("move outdated files away, then choose --prefer cluster (your versions go to history), mine (yours win) or both (create conflict copies); files that exist only here are synced in each case").
 			WithPaths(paths)
 	}
-	return control.Errorf(control.CodeFailed,
+	return api.Errorf(api.CodeFailed,
 		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted in the cluster, %d only in the cluster, %d only here); nothing was changed",
 		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count).
 		WithHint("if this is the right directory, choose --prefer cluster (your versions go to history), mine (the cluster's stay in history) or both (create conflict copies)").

@@ -1,4 +1,4 @@
-// Package folders manages the set of folders that a node syncs. [Manager] runs a
+// Package manager manages the set of folders that a node syncs. [Manager] runs a
 // [folder.Engine] for each, and [Service] implements the folder commands.
 //
 // Folders are registered before the node answers any request, and stay registered
@@ -9,4 +9,4 @@
 //
 // An engine's settings are fixed. To change them, pause a folder or move its root,
 // the Manager stops the engine, saves the change and starts a new engine.
-package folders
+package manager

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -15,14 +15,14 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-var errIgnoreChanged = control.Errorf(control.CodeFailed, "%s has changed since you opened it", ignore.Name).
+var errIgnoreChanged = api.Errorf(api.CodeFailed, "%s has changed since you opened it", ignore.Name).
 	WithHint("load it again and repeat your edit")
 
 // IgnoreRules reads the ignore file in a folder's root.
-func (s *Service) IgnoreRules(_ context.Context, r control.IgnoreRulesRequest) (control.IgnoreRules, error) {
+func (s *Service) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.IgnoreRules, error) {
 	root, err := s.openRoot("read ignore rules", r.Folder)
 	if err != nil {
-		return control.IgnoreRules{}, err
+		return api.IgnoreRules{}, err
 	}
 	defer root.Close()
 	rules, _, err := readIgnoreFile(root)
@@ -31,9 +31,9 @@ func (s *Service) IgnoreRules(_ context.Context, r control.IgnoreRulesRequest) (
 
 // SetIgnoreRules replaces the ignore file in a folder's root as an editor would. The folder's
 // engine then treats it like any other local change.
-func (s *Service) SetIgnoreRules(_ context.Context, r control.SetIgnoreRulesRequest) (res control.IgnoreRules, err error) {
+func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest) (res api.IgnoreRules, err error) {
 	if err := ignore.Check([]byte(r.Text)); err != nil {
-		return res, control.Errorf(control.CodeUsage, "invalid ignore rules: %w", err).WithHint("correct the rules and save them again")
+		return res, api.Errorf(api.CodeUsage, "invalid ignore rules: %w", err).WithHint("correct the rules and save them again")
 	}
 	root, err := s.openRoot("save ignore rules", r.Folder)
 	if err != nil {
@@ -74,22 +74,22 @@ func (s *Service) openRoot(action, name string) (vfs.FS, error) {
 		}
 		_ = root.Close()
 	}
-	return nil, control.Errorf(control.CodeFailed, "%s of folder %q: %w", action, name, err).WithHint("check that %s is available", e.Root())
+	return nil, api.Errorf(api.CodeFailed, "%s of folder %q: %w", action, name, err).WithHint("check that %s is available", e.Root())
 }
 
-func newIgnoreRules(text []byte) control.IgnoreRules {
-	return control.IgnoreRules{File: ignore.Name, Text: string(text), Version: id.Sum(text).String()}
+func newIgnoreRules(text []byte) api.IgnoreRules {
+	return api.IgnoreRules{File: ignore.Name, Text: string(text), Version: id.Sum(text).String()}
 }
 
 // readIgnoreFile returns the root's ignore file and its stat from before it was read.
-func readIgnoreFile(root vfs.FS) (control.IgnoreRules, vfs.Stat, error) {
-	none := control.IgnoreRules{File: ignore.Name}
+func readIgnoreFile(root vfs.FS) (api.IgnoreRules, vfs.Stat, error) {
+	none := api.IgnoreRules{File: ignore.Name}
 	st, err := root.Lstat(ignore.Name)
 	if err != nil || st.Kind == vfs.Absent {
 		return none, st, err
 	}
 	if st.Kind != vfs.File {
-		return none, st, control.Errorf(control.CodeFailed, "%s is a %s", ignore.Name, st.Kind).WithHint("remove it, or replace it with a regular file")
+		return none, st, api.Errorf(api.CodeFailed, "%s is a %s", ignore.Name, st.Kind).WithHint("remove it, or replace it with a regular file")
 	}
 	h, err := root.Open(ignore.Name)
 	if err != nil {
@@ -101,9 +101,9 @@ func readIgnoreFile(root vfs.FS) (control.IgnoreRules, vfs.Stat, error) {
 	case err != nil:
 		return none, st, err
 	case len(text) > ignore.MaxBytes:
-		return none, st, control.Errorf(control.CodeFailed, "%s is larger than %d bytes", ignore.Name, ignore.MaxBytes).WithHint("shorten it in a text editor")
+		return none, st, api.Errorf(api.CodeFailed, "%s is larger than %d bytes", ignore.Name, ignore.MaxBytes).WithHint("shorten it in a text editor")
 	case !utf8.Valid(text): // JSON would replace the invalid bytes
-		return none, st, control.Errorf(control.CodeFailed, "%s is not valid UTF-8", ignore.Name).WithHint("change it in a text editor")
+		return none, st, api.Errorf(api.CodeFailed, "%s is not valid UTF-8", ignore.Name).WithHint("change it in a text editor")
 	}
 	return newIgnoreRules(text), st, nil
 }

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -427,10 +427,10 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 		return alreadyAddedError(name, e.Root())
 	}
 	if err := m.checkRoot(root); err != nil { // it may have moved since it was claimed
-		return control.Errorf(control.CodeFailed, "add folder: %w", err)
+		return api.Errorf(api.CodeFailed, "add folder: %w", err)
 	}
 	if err := writeMarker(root, f); err != nil {
-		return control.Errorf(control.CodeFailed, "add folder: %w", err)
+		return api.Errorf(api.CodeFailed, "add folder: %w", err)
 	}
 	b := m.opts.Local.NewBatch()
 	b.SetFolder(local.Folder{ID: f, Root: root})

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"cmp"
@@ -87,7 +87,7 @@ func (s *Service) AddPending(ctx context.Context) error {
 }
 
 // addPending merges p at its recorded root. It is idempotent.
-func (s *Service) addPending(ctx context.Context, p home.PendingFolder) (none control.FolderAddResult, _ error) {
+func (s *Service) addPending(ctx context.Context, p home.PendingFolder) (none api.FolderAddResult, _ error) {
 	for _, e := range s.manager.Engines() {
 		if e.Root() == p.Root {
 			return none, nil
@@ -113,7 +113,7 @@ func (s *Service) addPending(ctx context.Context, p home.PendingFolder) (none co
 }
 
 // completePending merges the pending folder that r identifies by directory or else by name, if any.
-func (s *Service) completePending(ctx context.Context, r control.FolderAddRequest, only string) (res control.FolderAddResult, found bool, err error) {
+func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, only string) (res api.FolderAddResult, found bool, err error) {
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
 		return res, false, nil // add reports it
@@ -136,9 +136,9 @@ func (s *Service) completePending(ctx context.Context, r control.FolderAddReques
 }
 
 // merge merges p into the cluster's folder of the same name, or creates that.
-func (s *Service) merge(ctx context.Context, p home.PendingFolder, dryRun bool) (none control.FolderAddResult, _ error) {
+func (s *Service) merge(ctx context.Context, p home.PendingFolder, dryRun bool) (none api.FolderAddResult, _ error) {
 	if _, err := s.manager.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
-		return none, control.Errorf(control.CodeFailed,
+		return none, api.Errorf(api.CodeFailed,
 			"%s is receive-only, but the cluster has no folder %q; to send its files, run `lockstep folder rm %[2]s` and add it again", p.Root, p.Name)
 	}
 	if !dryRun {
@@ -146,7 +146,7 @@ func (s *Service) merge(ctx context.Context, p home.PendingFolder, dryRun bool) 
 			return none, err
 		}
 	}
-	return s.add(ctx, control.FolderAddRequest{Path: control.RawPath(p.Root), Name: p.Name, Prefer: p.Prefer, DryRun: dryRun}, p.Settings, p.ID)
+	return s.add(ctx, api.FolderAddRequest{Path: api.RawPath(p.Root), Name: p.Name, Prefer: p.Prefer, DryRun: dryRun}, p.Settings, p.ID)
 }
 
 func removePreviousMarker(p home.PendingFolder) error {

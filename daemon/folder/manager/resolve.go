@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 func (m *Manager) ByName(name string) (meta.Folder, error) {
 	rec, ok, err := m.lookup(name)
 	if err == nil && !ok {
-		err = control.Errorf(control.CodeFailed, "there is no folder %q", name).WithHint("see `lockstep folder ls`")
+		err = api.Errorf(api.CodeFailed, "there is no folder %q", name).WithHint("see `lockstep folder ls`")
 	}
 	return rec, err
 }
@@ -63,7 +63,7 @@ const replayTimeout = 8 * time.Second
 
 // Resolve returns the folder and path that t refers to. The engine is nil if the folder is not
 // synced on this node.
-func (m *Manager) Resolve(t control.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
 	if t.Folder != "" {
 		rec, ok, err := m.lookup(t.Folder)
 		if err != nil {
@@ -74,13 +74,13 @@ func (m *Manager) Resolve(t control.Target) (meta.Folder, *folder.Engine, id.Pat
 			return rec, m.Engine(rec.ID), p, err
 		}
 		if t.Local == "" {
-			return rec, nil, "", control.Errorf(control.CodeFailed, "there is no folder %q", t.Folder).
+			return rec, nil, "", api.Errorf(api.CodeFailed, "there is no folder %q", t.Folder).
 				WithHint("see `lockstep folder ls`; for a file of that name, write ./%s:%s", t.Folder, string(t.Rel))
 		}
 	}
 	f, e, p, err := m.localTarget(string(t.Local))
 	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
-		err = control.Errorf(control.CodeFailed, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local)).
+		err = api.Errorf(api.CodeFailed, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local)).
 			WithHint("see `lockstep folder ls`")
 	}
 	return f, e, p, err
@@ -111,7 +111,7 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			return rec, e, q, err
 		}
 	}
-	return meta.Folder{}, nil, "", control.Errorf(control.CodeFailed, "%s %w", path, errNotInFolder).WithHint("see `lockstep folder ls`")
+	return meta.Folder{}, nil, "", api.Errorf(api.CodeFailed, "%s %w", path, errNotInFolder).WithHint("see `lockstep folder ls`")
 }
 
 // resolveParent resolves symlinks in the parent of path. The last element may be deleted, or be
@@ -132,7 +132,7 @@ func ParseRelative(rel string) (id.Path, error) {
 	}
 	p, err := id.ParsePath(rel)
 	if err != nil {
-		return "", control.Errorf(control.CodeUsage, "%w", err)
+		return "", api.Errorf(api.CodeUsage, "%w", err)
 	}
 	return p, nil
 }

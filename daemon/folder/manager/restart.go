@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 	r := m.live[f]
 	m.mu.Unlock()
 	if r == nil {
-		return control.Errorf(control.CodeFailed, "the folder is no longer on this node")
+		return api.Errorf(api.CodeFailed, "the folder is no longer on this node")
 	}
 	m.Engine(f).End(cause)
 	r.cancel()

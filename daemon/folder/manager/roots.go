@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -69,7 +69,7 @@ func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) 
 		return nil, alreadyAddedError(name, e.Root())
 	}
 	if _, busy := m.joining[f]; busy {
-		return nil, control.Errorf(control.CodeFailed, "add folder: %q is being added by another command", name)
+		return nil, api.Errorf(api.CodeFailed, "add folder: %q is being added by another command", name)
 	}
 	m.joining[f] = struct{}{}
 	return func() {

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -56,7 +56,7 @@ func NewService(m *Manager, opts ServiceOptions) *Service {
 }
 
 // Folders lists the cluster's folders, sorted by name.
-func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
+func (s *Service) Folders(ctx context.Context) ([]api.Folder, error) {
 	s.manager.WaitKnown(ctx)
 	v := s.machine.View()
 	defer v.Close()
@@ -64,7 +64,7 @@ func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []control.Folder
+	var out []api.Folder
 	quorum := s.opts.Raft.Status().HasQuorum
 	for _, r := range recs {
 		if r.Removed {
@@ -78,7 +78,7 @@ func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
 		if err != nil {
 			return nil, err
 		}
-		f := control.Folder{Name: r.Name, ID: r.ID.String(), HeadRevision: uint64(head.Revision), Files: tot.Files, Bytes: tot.Bytes}
+		f := api.Folder{Name: r.Name, ID: r.ID.String(), HeadRevision: uint64(head.Revision), Files: tot.Files, Bytes: tot.Bytes}
 		if e := s.manager.Engine(r.ID); e != nil {
 			in, err := e.Info()
 			if err != nil {
@@ -96,13 +96,13 @@ func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
 		}
 		out = append(out, f)
 	}
-	slices.SortFunc(out, func(a, b control.Folder) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b api.Folder) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
 // FolderRemove stops syncing a folder on this node or on all nodes. It deletes no files.
-func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
-	res := control.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
+func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+	res := api.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
 	pending, err := s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == r.Name }, func(p *home.PendingFolder) (bool, error) {
 		res.ID, res.Path = p.ID.String(), p.Root
 		if r.DryRun {
@@ -128,7 +128,7 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 		return res, s.manager.forgetRemoved(rec.ID, "")
 	}
 	if e == nil && !r.Everywhere {
-		return res, control.Errorf(control.CodeFailed, "remove folder: %q is not on this node", r.Name).
+		return res, api.Errorf(api.CodeFailed, "remove folder: %q is not on this node", r.Name).
 			WithHint("use --everywhere to remove it from all nodes")
 	}
 	if e != nil {
@@ -156,10 +156,10 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 		durable := !r.Everywhere && s.opts.Detach(ctx, rec.ID)
 		res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable)
 		if errors.Is(err, errOnlyHistory) {
-			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err).
+			return res, api.Errorf(api.CodeFailed, "remove folder: %w", err).
 				WithHint("free space there, wait until another node or a bucket has the history, or use --everywhere if no node needs the folder")
 		} else if err != nil {
-			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err)
+			return res, api.Errorf(api.CodeFailed, "remove folder: %w", err)
 		}
 	}
 	res.HistoryLeft = s.manager.HistoryLeft(rec.ID)
@@ -174,15 +174,15 @@ func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine,
 	}
 	e := s.manager.Engine(rec.ID)
 	if e == nil {
-		return rec, nil, control.Errorf(control.CodeFailed, "%s: %q is not on this node", action, name).
+		return rec, nil, api.Errorf(api.CodeFailed, "%s: %q is not on this node", action, name).
 			WithHint("see `lockstep folder ls`")
 	}
 	return rec, e, nil
 }
 
 // FolderPause pauses or resumes a folder on this node. The state survives restarts.
-func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest) (control.FolderPauseResult, error) {
-	res := control.FolderPauseResult{Name: r.Name, Paused: r.Paused}
+func (s *Service) FolderPause(ctx context.Context, r api.FolderPauseRequest) (api.FolderPauseResult, error) {
+	res := api.FolderPauseResult{Name: r.Name, Paused: r.Paused}
 	action, cause := "pause folder", folder.ErrPaused
 	if !r.Paused {
 		action, cause = "resume folder", errSettingsChanged
@@ -206,15 +206,15 @@ func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest)
 		}
 	})
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err)
+		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err)
 	}
 	return res, nil
 }
 
 // FolderMove records that the user has moved a folder's root.
-func (s *Service) FolderMove(ctx context.Context, r control.FolderMoveRequest) (control.FolderMoveResult, error) {
+func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.FolderMoveResult, error) {
 	const action = "move folder"
-	res := control.FolderMoveResult{Name: r.Name}
+	res := api.FolderMoveResult{Name: r.Name}
 	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
@@ -222,29 +222,29 @@ func (s *Service) FolderMove(ctx context.Context, r control.FolderMoveRequest) (
 	res.ID, res.Previous = rec.ID.String(), e.Root()
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err).
+		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err).
 			WithHint("move the directory first; this command only records its new location")
 	}
 	res.Path = root
 	if root == res.Previous {
-		return res, control.Errorf(control.CodeFailed, "%s: %q is already at %s", action, r.Name, root)
+		return res, api.Errorf(api.CodeFailed, "%s: %q is already at %s", action, r.Name, root)
 	}
 	if err := s.manager.move(ctx, rec.ID, root); err != nil {
 		if errors.Is(err, errNoMarker) {
-			return res, control.Errorf(control.CodeFailed, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err).
+			return res, api.Errorf(api.CodeFailed, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err).
 				WithHint("move the hidden .lockstep directory too; to sync a different directory, use `lockstep folder rm` and `lockstep folder add`")
 		}
-		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err)
+		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err)
 	}
 	res.Left = folder.CheckRoot(res.Previous, rec.ID) == nil
 	return res, nil
 }
 
 // FolderAllow approves the deletions held by the mass-delete guard.
-func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
+func (s *Service) FolderAllow(ctx context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 	const action = "allow deletions"
 	const maxListed = 20
-	res := control.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
+	res := api.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
 	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
@@ -261,9 +261,9 @@ func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest)
 }
 
 // FolderRevert undoes held deletions and local-only changes.
-func (s *Service) FolderRevert(ctx context.Context, r control.FolderRevertRequest) (control.FolderRevertResult, error) {
+func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (api.FolderRevertResult, error) {
 	const action = "revert"
-	res := control.FolderRevertResult{Name: r.Name, DryRun: r.DryRun}
+	res := api.FolderRevertResult{Name: r.Name, DryRun: r.DryRun}
 	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
@@ -283,17 +283,17 @@ func heldError(action, name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, folder.ErrNothingHeld):
-		return control.Errorf(control.CodeFailed, "%s: nothing is held in folder %q", action, name).
+		return api.Errorf(api.CodeFailed, "%s: nothing is held in folder %q", action, name).
 			WithHint("see `lockstep status`")
 	case errors.Is(err, folder.ErrPaused):
 		return PausedError(action, name)
 	}
-	return control.Errorf(control.CodeFailed, "%s: folder %q: %w", action, name, err)
+	return api.Errorf(api.CodeFailed, "%s: folder %q: %w", action, name, err)
 }
 
 // PausedError returns the API error for an action attempted on a paused folder.
-func PausedError(action, name string) *control.Error {
-	return control.Errorf(control.CodeFailed, "%s: folder %q is paused on this node", action, name).
+func PausedError(action, name string) *api.Error {
+	return api.Errorf(api.CodeFailed, "%s: folder %q is paused on this node", action, name).
 		WithHint("resume it with `lockstep folder resume %s`", name)
 }
 
@@ -301,19 +301,19 @@ func PausedError(action, name string) *control.Error {
 const forgetTimeout = 5 * time.Minute
 
 // FolderForget stops tracking a path without deleting its files.
-func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetRequest) (control.FolderForgetResult, error) {
-	res := control.FolderForgetResult{DryRun: r.DryRun}
+func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (api.FolderForgetResult, error) {
+	res := api.FolderForgetResult{DryRun: r.DryRun}
 	f, e, p, err := s.manager.Resolve(r.Target)
 	switch {
 	case err != nil:
 		return res, err
 	case e == nil:
-		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
+		return res, api.Errorf(api.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
 	case p == "":
-		return res, control.Errorf(control.CodeFailed, "forget %s: cannot forget the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
+		return res, api.Errorf(api.CodeFailed, "forget %s: cannot forget the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
 	}
 	res.Folder = f.Name
-	res.Path, res.PathB64 = control.EncodePath(string(p))
+	res.Path, res.PathB64 = api.EncodePath(string(p))
 	const action = "forget"
 	if !r.DryRun {
 		lctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
@@ -332,7 +332,7 @@ func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetReques
 	var queued *folder.QueuedError
 	switch {
 	case errors.As(err, &refused):
-		out := control.Errorf(control.CodeFailed, "forget %s: %s", r.Target, refused.Why)
+		out := api.Errorf(api.CodeFailed, "forget %s: %s", r.Target, refused.Why)
 		if refused.Hint != "" {
 			out = out.WithHint("%s", refused.Hint)
 		}
@@ -348,7 +348,7 @@ func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetReques
 }
 
 // Ignored streams the ignored paths of one or all local folders.
-func (s *Service) Ignored(ctx context.Context, r control.IgnoredRequest, emit func(control.Ignored) error) error {
+func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(api.Ignored) error) error {
 	v := s.machine.View()
 	recs, err := v.Folders()
 	if err := errors.Join(err, v.Close()); err != nil {
@@ -367,31 +367,31 @@ func (s *Service) Ignored(ctx context.Context, r control.IgnoredRequest, emit fu
 		}
 	}
 	if !found {
-		return control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
+		return api.Errorf(api.CodeFailed, "folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
 	}
 	return nil
 }
 
-func ignoredItem(name string, p folder.IgnoredPath) control.Ignored {
-	out := control.Ignored{Folder: name, Kind: p.Kind.String(), RuleLine: p.Line}
-	out.Path, out.PathB64 = control.EncodePath(string(p.Path))
-	out.RuleFile, out.RuleFileB64 = control.EncodePath(string(p.RuleFile))
-	out.RulePattern, out.RulePatternB64 = control.EncodePath(p.Pattern)
+func ignoredItem(name string, p folder.IgnoredPath) api.Ignored {
+	out := api.Ignored{Folder: name, Kind: p.Kind.String(), RuleLine: p.Line}
+	out.Path, out.PathB64 = api.EncodePath(string(p.Path))
+	out.RuleFile, out.RuleFileB64 = api.EncodePath(string(p.RuleFile))
+	out.RulePattern, out.RulePatternB64 = api.EncodePath(p.Pattern)
 	return out
 }
 
 // Trace returns the recorded sync steps for a path.
-func (s *Service) Trace(ctx context.Context, r control.TraceRequest) ([]control.Step, error) {
+func (s *Service) Trace(ctx context.Context, r api.TraceRequest) ([]api.Step, error) {
 	_, e, p, err := s.manager.Resolve(r.Target)
 	if err != nil {
 		return nil, err
 	}
 	if e == nil {
-		return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Target.Folder)
+		return nil, api.Errorf(api.CodeFailed, "folder %q is not on this node", r.Target.Folder)
 	}
-	var out []control.Step
+	var out []api.Step
 	for _, st := range e.Trace(p) {
-		out = append(out, control.Step{Name: st.Name, Time: st.Time})
+		out = append(out, api.Step{Name: st.Name, Time: st.Time})
 	}
 	return out, nil
 }

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -101,7 +101,7 @@ const keyOnly = "only"
 func normalizeOnly(v string) (string, error) {
 	o, err := ignore.ParseOnly(v)
 	if bad, ok := errors.AsType[*ignore.OnlyError](err); ok {
-		return "", control.Errorf(control.CodeUsage, "only=%q: %w", v, err).WithHint("%s", bad.Hint)
+		return "", api.Errorf(api.CodeUsage, "only=%q: %w", v, err).WithHint("%s", bad.Hint)
 	}
 	if o == nil {
 		return "*", err
@@ -123,9 +123,9 @@ func (s setting) isLocal() bool { return s.put != nil }
 
 func (s setting) scope() string {
 	if s.isLocal() {
-		return control.ScopeNode
+		return api.ScopeNode
 	}
-	return control.ScopeCluster
+	return api.ScopeCluster
 }
 
 func oneOf(values ...string) func(string) bool {
@@ -142,7 +142,7 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 			for _, s := range settings {
 				known = append(known, s.key)
 			}
-			return nil, nil, control.Errorf(control.CodeUsage, "set folder: unknown setting %q", key).
+			return nil, nil, api.Errorf(api.CodeUsage, "set folder: unknown setting %q", key).
 				WithHint("valid settings are %s", strings.Join(known, ", "))
 		}
 		s := settings[i]
@@ -152,7 +152,7 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 				return nil, nil, err
 			}
 		} else if !s.check(value) {
-			return nil, nil, control.Errorf(control.CodeUsage, "set folder: invalid value %s=%q: use %s", key, value, s.values)
+			return nil, nil, api.Errorf(api.CodeUsage, "set folder: invalid value %s=%q: use %s", key, value, s.values)
 		}
 		if s.isLocal() {
 			own[key] = value
@@ -177,7 +177,7 @@ func applySettings(s *local.Settings, set map[string]string) {
 
 // showSettings lists the effective settings. own is nil if the folder is not synced on this
 // node.
-func showSettings(options map[string]string, own *local.Settings) (out []control.FolderSetting) {
+func showSettings(options map[string]string, own *local.Settings) (out []api.FolderSetting) {
 	for _, s := range settings {
 		v := options[s.key]
 		if s.isLocal() {
@@ -189,14 +189,14 @@ func showSettings(options map[string]string, own *local.Settings) (out []control
 		if v == "" {
 			v = s.defaultValue
 		}
-		out = append(out, control.FolderSetting{Key: s.key, Value: v, Scope: s.scope(), Values: s.values})
+		out = append(out, api.FolderSetting{Key: s.key, Value: v, Scope: s.scope(), Values: s.values})
 	}
 	return out
 }
 
 // badPolicy converts a retention syntax error to an API error.
 func badPolicy(text string, err error) error {
-	out := control.Errorf(control.CodeUsage, "retention=%q: %w", text, err)
+	out := api.Errorf(api.CodeUsage, "retention=%q: %w", text, err)
 	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
 		out = out.WithHint("%s", bad.Hint)
 	}
@@ -205,8 +205,8 @@ func badPolicy(text string, err error) error {
 
 // FolderSet changes settings. It validates all of them first, and commits the replicated ones
 // before the local ones, because the cluster may reject them.
-func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (control.FolderSettings, error) {
-	var res control.FolderSettings
+func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.FolderSettings, error) {
+	var res api.FolderSettings
 	replicated, own, err := splitSettings(r.Set)
 	if err != nil {
 		return res, err
@@ -216,11 +216,11 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 		return res, err
 	}
 	if len(own) > 0 && s.manager.Engine(rec.ID) == nil {
-		return res, control.Errorf(control.CodeFailed, "set folder: %q is not on this node, so it has no local settings", r.Name).
+		return res, api.Errorf(api.CodeFailed, "set folder: %q is not on this node, so it has no local settings", r.Name).
 			WithHint("add it with `lockstep folder add PATH --name %s`", r.Name)
 	}
 	if own[keyPrivileged] == "true" && os.Geteuid() != 0 {
-		return res, control.Errorf(control.CodeFailed, "set folder: privileged=true needs a daemon that runs as root").
+		return res, api.Errorf(api.CodeFailed, "set folder: privileged=true needs a daemon that runs as root").
 			WithHint("run this node as root, or leave the setting off to sync everything except owners and privileged attributes")
 	}
 	if len(replicated) > 0 {
@@ -235,11 +235,11 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 			if errors.Is(err, folder.ErrPaused) {
 				return res, PausedError("set folder", r.Name)
 			}
-			return res, control.Errorf(control.CodeFailed, "set folder: %w", err)
+			return res, api.Errorf(api.CodeFailed, "set folder: %w", err)
 		}
 		if only, ok := own[keyOnly]; ok {
 			if err := s.manager.waitReconciled(ctx, rec.ID); err != nil && only != "*" {
-				return res, control.Errorf(control.CodeFailed, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
+				return res, api.Errorf(api.CodeFailed, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
 					WithHint("do not delete excluded files until `lockstep status` shows that folder %q is syncing again", r.Name)
 			}
 		}
@@ -260,12 +260,12 @@ func (s *Service) setOptions(ctx context.Context, rec meta.Folder, options map[s
 		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return control.Errorf(control.CodeFailed, "set folder: %s", out.Reason)
+		return api.Errorf(api.CodeFailed, "set folder: %s", out.Reason)
 	}
 	return s.manager.applyOptions(rec.ID)
 }
 
-func (s *Service) settingsOf(f id.Folder) (res control.FolderSettings, err error) {
+func (s *Service) settingsOf(f id.Folder) (res api.FolderSettings, err error) {
 	v := s.machine.View()
 	defer v.Close()
 	rec, _, err := v.Folder(f)
@@ -283,5 +283,5 @@ func (s *Service) settingsOf(f id.Folder) (res control.FolderSettings, err error
 	replication, err := v.Replication(f)
 	options := map[string]string{meta.OptionCopies: strconv.Itoa(replication.Copies)}
 	maps.Copy(options, rec.Options)
-	return control.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(options, own)}, err
+	return api.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(options, own)}, err
 }

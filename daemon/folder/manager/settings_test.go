@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"cmp"
@@ -14,43 +14,43 @@ func TestSplitSettings(t *testing.T) {
 		key, value string
 		scope      string // empty if the setting is invalid
 	}{
-		{"conflicts", "copy", control.ScopeCluster},
-		{"conflicts", "history", control.ScopeCluster},
+		{"conflicts", "copy", api.ScopeCluster},
+		{"conflicts", "history", api.ScopeCluster},
 		{"conflicts", "none", ""},
-		{"mode", "both", control.ScopeNode},
-		{"mode", "send", control.ScopeNode},
-		{"mode", "receive", control.ScopeNode},
+		{"mode", "both", api.ScopeNode},
+		{"mode", "send", api.ScopeNode},
+		{"mode", "receive", api.ScopeNode},
 		{"mode", "", ""},
 		{"mode", "Send", ""},
-		{"only", "docs,/photos/2026", control.ScopeNode},
-		{"only", "*,!big", control.ScopeNode},
-		{"only", "*", control.ScopeNode},
+		{"only", "docs,/photos/2026", api.ScopeNode},
+		{"only", "*,!big", api.ScopeNode},
+		{"only", "*", api.ScopeNode},
 		{"only", "!big", ""},
 		{"only", "[a", ""},
-		{"merge", "text", control.ScopeCluster},
+		{"merge", "text", api.ScopeCluster},
 		{"merge", "all", ""},
-		{"xattrs", "true", control.ScopeCluster},
+		{"xattrs", "true", api.ScopeCluster},
 		{"owners", "yes", ""},
-		{"privileged", "true", control.ScopeNode},
-		{"retention", "all", control.ScopeCluster},
-		{"retention", "all=30d,monthly=all,last=9", control.ScopeCluster},
+		{"privileged", "true", api.ScopeNode},
+		{"retention", "all", api.ScopeCluster},
+		{"retention", "all=30d,monthly=all,last=9", api.ScopeCluster},
 		{"retention", "daily=30", ""},
-		{"copies", "3", control.ScopeCluster},
+		{"copies", "3", api.ScopeCluster},
 		{"copies", "0", ""},
-		{"history", "auto", control.ScopeNode},
+		{"history", "auto", api.ScopeNode},
 		{"", "x", ""},
 	} {
 		cluster, own, err := splitSettings(map[string]string{c.key: c.value})
 		got := ""
 		switch {
 		case err != nil:
-			if control.CodeOf(err) != control.CodeUsage {
+			if api.CodeOf(err) != api.CodeUsage {
 				t.Errorf("%s=%s: got %v, want a usage error", c.key, c.value, err)
 			}
 		case cluster[c.key] == c.value:
-			got = control.ScopeCluster
+			got = api.ScopeCluster
 		case own[c.key] == c.value:
-			got = control.ScopeNode
+			got = api.ScopeNode
 		}
 		if got != c.scope {
 			t.Errorf("%s=%s: scope %q, want %q (%v)", c.key, c.value, got, c.scope, err)

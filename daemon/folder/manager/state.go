@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -13,24 +13,24 @@ import (
 )
 
 // State summarizes an engine's state for the control API.
-func State(in folder.Info, quorum bool) control.FolderState {
+func State(in folder.Info, quorum bool) api.FolderState {
 	left := len(in.Kept) // local changes that wait for the user
 	if in.Held != nil {
 		left += in.Held.Deletes
 	}
 	switch {
 	case in.Phase == folder.StatePaused:
-		return control.StatePaused
+		return api.StatePaused
 	case in.Phase == folder.StateHalted:
-		return control.StateHalted
+		return api.StateHalted
 	case !quorum:
-		return control.StateOffline
+		return api.StateOffline
 	case in.Phase != folder.StateRunning:
-		return control.StateScanning
+		return api.StateScanning
 	case in.LocalChanges > left || in.PendingFiles > len(in.Blocked) || in.OnDisk < in.Head.Revision:
-		return control.StateSyncing
+		return api.StateSyncing
 	}
-	return control.StateIdle
+	return api.StateIdle
 }
 
 // reportProblems converts an engine's problems for a heartbeat. It omits hints, whose commands

@@ -1,4 +1,4 @@
-package folders
+package manager
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// BeginTransaction implements control.Service.
-func (s *Service) BeginTransaction(ctx context.Context, r control.TransactionRequest) (control.TransactionResult, error) {
+// BeginTransaction implements api.Service.
+func (s *Service) BeginTransaction(ctx context.Context, r api.TransactionRequest) (api.TransactionResult, error) {
 	const notRun = "the command was not run"
 	s.manager.ResumeRemounted(ctx)
 	res, e, p, err := s.resolveTransaction(r)
@@ -30,15 +30,15 @@ func (s *Service) BeginTransaction(ctx context.Context, r control.TransactionReq
 		return res, PausedError("commit", res.Folder)
 	case errors.Is(err, context.DeadlineExceeded):
 		cause := strings.Replace(err.Error(), context.DeadlineExceeded.Error(), "gave up after "+r.Timeout.String(), 1)
-		return res, control.Errorf(control.CodeTimeout, "commit %s: %s", r.Target, cause).WithHint(notRun + "; try a longer --timeout")
+		return res, api.Errorf(api.CodeTimeout, "commit %s: %s", r.Target, cause).WithHint(notRun + "; try a longer --timeout")
 	case err != nil:
-		return res, control.Errorf(control.CodeFailed, "commit %s: %w", r.Target, err).WithHint(notRun)
+		return res, api.Errorf(api.CodeFailed, "commit %s: %w", r.Target, err).WithHint(notRun)
 	}
 	return res, nil
 }
 
-// EndTransaction implements control.Service.
-func (s *Service) EndTransaction(ctx context.Context, r control.TransactionRequest) (control.TransactionResult, error) {
+// EndTransaction implements api.Service.
+func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) (api.TransactionResult, error) {
 	res, e, _, err := s.resolveTransaction(r)
 	if err != nil {
 		return res, err
@@ -50,7 +50,7 @@ func (s *Service) EndTransaction(ctx context.Context, r control.TransactionReque
 		out, err = e.Transactions().Result(ctx, string(r.Lock), r.Timeout)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return res, control.Errorf(control.CodeTimeout, "the transaction did not end within %s", r.Timeout)
+		return res, api.Errorf(api.CodeTimeout, "the transaction did not end within %s", r.Timeout)
 	} else if err != nil {
 		return res, err
 	}
@@ -64,18 +64,18 @@ func (s *Service) EndTransaction(ctx context.Context, r control.TransactionReque
 	return res, nil
 }
 
-func (s *Service) resolveTransaction(r control.TransactionRequest) (res control.TransactionResult, _ *folder.Engine, _ id.Path, _ error) {
+func (s *Service) resolveTransaction(r api.TransactionRequest) (res api.TransactionResult, _ *folder.Engine, _ id.Path, _ error) {
 	f, e, p, err := s.manager.Resolve(r.Target)
-	switch isLock, _ := filepath.Match(control.TransactionLockPattern, filepath.Base(string(r.Lock))); {
+	switch isLock, _ := filepath.Match(api.TransactionLockPattern, filepath.Base(string(r.Lock))); {
 	case err != nil:
 	case !isLock:
-		err = control.Errorf(control.CodeUsage, "%q is not the lock file of a transaction", string(r.Lock))
+		err = api.Errorf(api.CodeUsage, "%q is not the lock file of a transaction", string(r.Lock))
 	case len(r.Message) > meta.MaxMessage:
-		err = control.Errorf(control.CodeUsage, "the message is longer than %d bytes", meta.MaxMessage)
+		err = api.Errorf(api.CodeUsage, "the message is longer than %d bytes", meta.MaxMessage)
 	case e == nil:
-		err = control.Errorf(control.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
+		err = api.Errorf(api.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
 	}
 	res.Folder = f.Name
-	res.Path, res.PathB64 = control.EncodePath(string(p))
+	res.Path, res.PathB64 = api.EncodePath(string(p))
 	return res, e, p, err
 }

@@ -35,7 +35,7 @@ type Options struct {
 	Raft     *raftnode.Node
 	Peers    *peers.Peers
 	Proposer *propose.Proposer
-	Folders  *folders.Manager
+	Folders  *manager.Manager
 	// Addresses stores the addresses that the user sets.
 	Addresses *addrbook.Book
 	Keepers   *keeper.Service
@@ -64,9 +64,9 @@ func (s *Service) findMember(action, name string) (meta.NodeRecord, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return meta.NodeRecord{}, control.Errorf(control.CodeFailed, "%s: there is no node %q", action, name).WithHint("see `lockstep node ls`")
+		return meta.NodeRecord{}, api.Errorf(api.CodeFailed, "%s: there is no node %q", action, name).WithHint("see `lockstep node ls`")
 	}
-	return meta.NodeRecord{}, control.Errorf(control.CodeUsage, "%s: %q matches the IDs of %d nodes", action, name, len(found)).
+	return meta.NodeRecord{}, api.Errorf(api.CodeUsage, "%s: %q matches the IDs of %d nodes", action, name, len(found)).
 		WithHint("use a longer prefix or the node's name")
 }
 
@@ -81,20 +81,20 @@ func (s *Service) commit(ctx context.Context, action string, cmd meta.NodeCmd) e
 	case out.Kind == meta.Refused && out.Reason == meta.ReasonProposedSince:
 		return stillCommittingError(action, s.opts.Members.Name(cmd.Record.ID))
 	case out.Kind == meta.Refused:
-		return control.Errorf(control.CodeFailed, "%s: %s", action, out.Reason).WithHint("see `lockstep node ls`")
+		return api.Errorf(api.CodeFailed, "%s: %s", action, out.Reason).WithHint("see `lockstep node ls`")
 	}
 	return s.opts.Members.Refresh()
 }
 
 // NodeLead transfers leadership from this node to another voter.
-func (s *Service) NodeLead(ctx context.Context, r control.NodeLeadRequest) (control.NodeLeadResult, error) {
+func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.NodeLeadResult, error) {
 	const action = "transfer leadership"
-	var none control.NodeLeadResult
+	var none api.NodeLeadResult
 	switch leader := s.opts.Raft.Leader(); {
 	case leader.IsZero():
 		return none, s.opts.Quorum.CommitError(action, cluster.ErrNoQuorum, "")
 	case leader != s.opts.Members.Self():
-		return none, control.Errorf(control.CodeFailed, "%s: this node is not the leader", action).
+		return none, api.Errorf(api.CodeFailed, "%s: this node is not the leader", action).
 			WithHint("run this command on the leader, %s", s.opts.Members.Name(leader))
 	}
 	target, err := s.chooseLeader(action, r.To)
@@ -108,10 +108,10 @@ func (s *Service) NodeLead(ctx context.Context, r control.NodeLeadRequest) (cont
 		return none, err
 	}
 	if !leads {
-		return none, control.Errorf(control.CodeFailed, "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout).
+		return none, api.Errorf(api.CodeFailed, "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout).
 			WithHint("see `lockstep node ls`, and try again")
 	}
-	return control.NodeLeadResult{Leader: s.opts.Members.Name(target), ID: target.String()}, nil
+	return api.NodeLeadResult{Leader: s.opts.Members.Name(target), ID: target.String()}, nil
 }
 
 // leadership is the part of raftnode.Node that transferLeadership uses.
@@ -147,9 +147,9 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		case err != nil:
 			return target, err
 		case rec.ID == s.opts.Members.Self():
-			return target, control.Errorf(control.CodeFailed, "%s: %s is already the leader", action, rec.Name)
+			return target, api.Errorf(api.CodeFailed, "%s: %s is already the leader", action, rec.Name)
 		case !s.opts.Quorum.IsVoter(rec.ID) || !s.opts.Peers.Online(rec.ID):
-			return target, control.Errorf(control.CodeFailed, "%s: %s is not an online voter", action, rec.Name).WithHint("see `lockstep node ls`")
+			return target, api.Errorf(api.CodeFailed, "%s: %s is not an online voter", action, rec.Name).WithHint("see `lockstep node ls`")
 		}
 		return rec.ID, nil
 	}
@@ -159,25 +159,25 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		}
 	}
 	if target.IsZero() {
-		return target, control.Errorf(control.CodeFailed, "%s: no other voter is online", action).WithHint("see `lockstep node ls`")
+		return target, api.Errorf(api.CodeFailed, "%s: no other voter is online", action).WithHint("see `lockstep node ls`")
 	}
 	return target, nil
 }
 
 // Recover restarts this node as the only member of a cluster that has lost its quorum.
-func (s *Service) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
+func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
 	const action = "recover"
-	res := control.RecoverResult{DryRun: r.DryRun}
+	res := api.RecoverResult{DryRun: r.DryRun}
 	for _, m := range s.opts.Members.Nodes() {
 		res.Others = append(res.Others, s.opts.Members.Name(m))
 	}
 	slices.Sort(res.Others)
 	switch {
 	case s.opts.Raft.Status().HasQuorum:
-		return res, control.Errorf(control.CodeFailed, "%s: the cluster has a quorum and does not need recovery", action).
+		return res, api.Errorf(api.CodeFailed, "%s: the cluster has a quorum and does not need recovery", action).
 			WithHint("to remove a lost machine, run `lockstep node rm NAME`")
 	case s.opts.Quorum.LogEmpty():
-		return res, control.Errorf(control.CodeFailed, "%s: this node has not received any cluster data yet", action).WithHint("run it on another machine")
+		return res, api.Errorf(api.CodeFailed, "%s: this node has not received any cluster data yet", action).WithHint("run it on another machine")
 	}
 	if !r.DryRun {
 		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover`"})

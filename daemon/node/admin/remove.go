@@ -28,11 +28,11 @@ const (
 )
 
 // NodeRemove removes a member. The package comment describes the steps.
-func (s *Service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (control.NodeRemoveResult, error) {
+func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
 	const action = "remove node"
-	var none control.NodeRemoveResult
+	var none api.NodeRemoveResult
 	if lost, ok, err := s.findLost(r.Name); err != nil || ok {
-		res := control.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
+		res := api.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
 		if err != nil || r.DryRun {
 			return res, err
 		}
@@ -42,9 +42,9 @@ func (s *Service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (
 	if err != nil {
 		return none, err
 	}
-	res := control.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.opts.Quorum.IsVoter(rec.ID), DryRun: r.DryRun}
+	res := api.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.opts.Quorum.IsVoter(rec.ID), DryRun: r.DryRun}
 	if rec.ID == s.opts.Members.Self() {
-		return none, control.Errorf(control.CodeUsage, "%s: %s cannot remove itself", action, rec.Name).
+		return none, api.Errorf(api.CodeUsage, "%s: %s cannot remove itself", action, rec.Name).
 			WithHint("run this command on another node")
 	}
 	// Catch up first, so that the checks see the member's latest commits.
@@ -66,7 +66,7 @@ func (s *Service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (
 }
 
 // remove hands over a member's history, demotes it and removes it.
-func (s *Service) remove(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord, res *control.NodeRemoveResult) error {
+func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) error {
 	setLeaving := func(leaving bool) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cluster.CommitTimeout)
 		defer cancel()
@@ -101,7 +101,7 @@ func (s *Service) remove(ctx context.Context, action string, r control.NodeRemov
 }
 
 // handOver runs the checks until the member commits nothing during them, and returns NodeCmd.Limit.
-func (s *Service) handOver(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord, res *control.NodeRemoveResult) (id.Sequence, error) {
+func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (id.Sequence, error) {
 	for range maxRounds {
 		before, err := s.proposals(ctx, rec.ID)
 		if err = cmp.Or(err, failpoint.Hit("node/handover")); err == nil {
@@ -122,17 +122,17 @@ func (s *Service) handOver(ctx context.Context, action string, r control.NodeRem
 
 // checkFiles returns the folders whose latest files may be only on the member. Finding any is an
 // error, except in a forced removal or a dry run.
-func (s *Service) checkFiles(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
+func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
 	names, err := s.unreplicatedFolders(ctx, rec.ID)
 	if err != nil || len(names) == 0 || r.Force || r.DryRun {
 		return names, err
 	}
-	return nil, control.Errorf(control.CodeFailed, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", ")).
+	return nil, api.Errorf(api.CodeFailed, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", ")).
 		WithHint("wait until `lockstep status` shows another node in sync, or use --force to remove it anyway; its files are not deleted")
 }
 
 // checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
-func (s *Service) checkHistory(ctx context.Context, action string, r control.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
+func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
 	if r.Force || r.DryRun {
 		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 		defer cancel()
@@ -144,7 +144,7 @@ func (s *Service) checkHistory(ctx context.Context, action string, r control.Nod
 		return nil, err
 	}
 	cause := cmp.Or(risk.Cause, errors.New("no other online keeper could copy them"))
-	return nil, control.Errorf(control.CodeFailed, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
+	return nil, api.Errorf(api.CodeFailed, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
 		WithHint("try again while %s and the other keepers are online (a keeper needs history=full, or history=auto without only=), "+
 			"or use --force to remove it anyway and lose those versions", rec.Name)
 }
@@ -154,7 +154,7 @@ func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord
 	if err := s.setRole(ctx, action, rec.ID, meta.RoleLearner); err != nil || !s.opts.Quorum.IsVoter(rec.ID) {
 		return err
 	}
-	return control.Errorf(control.CodeTimeout, "%s: the node is still a voter", action).
+	return api.Errorf(api.CodeTimeout, "%s: the node is still a voter", action).
 		WithHint("try again in a few seconds; `lockstep node ls` shows the voters")
 }
 
@@ -256,7 +256,7 @@ func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []pee
 }
 
 func stillCommittingError(action, name string) error {
-	return control.Errorf(control.CodeFailed, "%s: %s is still committing changes that no other node has stored", action, name).
+	return api.Errorf(api.CodeFailed, "%s: %s is still committing changes that no other node has stored", action, name).
 		WithHint("run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
 }
 

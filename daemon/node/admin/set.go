@@ -12,8 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// NodeSet implements control.Service.
-func (s *Service) NodeSet(ctx context.Context, r control.NodeSetRequest) (none control.NodeSetResult, _ error) {
+// NodeSet implements api.Service.
+func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.NodeSetResult, _ error) {
 	rec, err := s.findMember("configure node", r.Name)
 	if err != nil {
 		return none, err
@@ -23,7 +23,7 @@ func (s *Service) NodeSet(ctx context.Context, r control.NodeSetRequest) (none c
 		roles := []meta.Role{meta.RoleVoter, meta.RoleAuto, meta.RoleLearner}
 		i := slices.IndexFunc(roles, func(role meta.Role) bool { return role.Vote() == r.Vote })
 		if i < 0 {
-			return none, control.Errorf(control.CodeUsage, "invalid vote %q: use always, auto or never", r.Vote)
+			return none, api.Errorf(api.CodeUsage, "invalid vote %q: use always, auto or never", r.Vote)
 		}
 		role = roles[i]
 	}
@@ -38,7 +38,7 @@ func (s *Service) NodeSet(ctx context.Context, r control.NodeSetRequest) (none c
 			return none, err
 		}
 	}
-	res := control.NodeSetResult{
+	res := api.NodeSetResult{
 		Name: rec.Name, ID: rec.ID.String(), Role: "learner", Vote: role.Vote(),
 		Addresses: s.opts.Addresses.Get(rec.ID, addrbook.Manual), Voters: s.voterNames(),
 	}
@@ -110,7 +110,7 @@ func (s *Service) hasSuccessor(node id.Node) bool {
 }
 
 func (s *Service) noSuccessorError(action, name string) error {
-	return control.Errorf(control.CodeFailed, "%s: no online node can replace %s as a voter", action, name).
+	return api.Errorf(api.CodeFailed, "%s: no online node can replace %s as a voter", action, name).
 		WithHint("start another node, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`")
 }
 

@@ -99,7 +99,7 @@ func (m *migration) checkRole() error {
 }
 
 func notReady(problem string) error {
-	return control.Errorf(control.CodeFailed, "cannot migrate: %s", problem).
+	return api.Errorf(api.CodeFailed, "cannot migrate: %s", problem).
 		WithHint("start the previous version of Lockstep, resume any paused folders, run `lockstep wait --all`, and stop it a minute later")
 }
 
@@ -140,7 +140,7 @@ func (m *migration) checkStopped() error {
 	if exists(m.archive.MetaDir()) {
 		return fmt.Errorf("%s is left from an earlier migration; move it away", m.archive)
 	}
-	if _, crashed := control.ReadLastRun(m.Home); crashed {
+	if _, crashed := api.ReadLastRun(m.Home); crashed {
 		return notReady("the daemon did not stop cleanly")
 	}
 	if _, recovering := h.PendingRecover(); recovering || exists(h.Staged().ConfigFile()) || exists(h.Path("joined")) {

@@ -30,8 +30,8 @@ type Backend struct {
 	Uptime   *cluster.UptimeMeter
 	Chunks   *chunks.Store
 	Share    *fetch.Share
-	Folders  *folders.Manager
-	Detector *recovery.Detector
+	Folders  *manager.Manager
+	Detector *rejoin.Detector
 	Remotes  *remote.Service
 
 	// Requests about keepers, leases and members go to the components that own that state.

@@ -1,3 +1,3 @@
-// Package api composes a node's components into the control API. Package control
+// Package service composes a node's components into the control API. Package control
 // defines the requests and serves them on the control socket.
-package api
+package service

@@ -10,7 +10,7 @@ import (
 // collector converts a node's status into metrics. It omits values that are unknown, because a
 // zero would read as "nothing is wrong".
 type collector struct {
-	status func() *control.Status // returns nil if the node does not answer
+	status func() *api.Status // returns nil if the node does not answer
 }
 
 // Describe implements prometheus.Collector. It describes nothing, which makes this an unchecked
@@ -42,7 +42,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, r := range st.Remotes {
 		s := sink{ch, prometheus.Labels{"remote": r.Name, "writer": r.Writer}}
-		s.flag("remote_up", "Whether the bucket's writer is online and reports no failure.", r.Cause == nil && r.State != control.RemoteOffline)
+		s.flag("remote_up", "Whether the bucket's writer is online and reports no failure.", r.Cause == nil && r.State != api.RemoteOffline)
 		s.gauge("remote_revisions_behind", "The number of revisions that the bucket has yet to store.", float64(r.Behind))
 		if r.Bytes > 0 {
 			s.gauge("remote_stored_bytes", "The size of the content in the bucket.", float64(r.Bytes))
@@ -58,16 +58,16 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-func collectFolderState(ch chan<- prometheus.Metric, f control.FolderStatus) {
+func collectFolderState(ch chan<- prometheus.Metric, f api.FolderStatus) {
 	sink{ch, prometheus.Labels{"folder": f.Name}}.flag("folder_in_sync", "Whether the folder is in sync on every online, unpaused node.", f.InSync)
-	for _, state := range []control.FolderState{
-		control.StateScanning, control.StateSyncing, control.StateIdle, control.StatePaused, control.StateOffline, control.StateHalted,
+	for _, state := range []api.FolderState{
+		api.StateScanning, api.StateSyncing, api.StateIdle, api.StatePaused, api.StateOffline, api.StateHalted,
 	} {
 		sink{ch, prometheus.Labels{"folder": f.Name, "state": string(state)}}.flag("folder_state", "Whether the folder is in this state.", f.State == state)
 	}
 }
 
-func collectFolderTotals(ch chan<- prometheus.Metric, f control.FolderStatus) {
+func collectFolderTotals(ch chan<- prometheus.Metric, f api.FolderStatus) {
 	s, local := sink{ch, prometheus.Labels{"folder": f.Name}}, f.LocalNode("")
 	s.gauge("folder_head_revision", "The newest revision known to this node.", float64(f.HeadRevision))
 	s.gauge("folder_applied_revision", "The revision on this node's disk.", float64(f.AppliedRevision))

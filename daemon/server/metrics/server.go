@@ -35,20 +35,20 @@ const (
 
 // Serve serves /metrics and /healthz on l until ctx is done, and then closes l. It returns an
 // error only if l fails.
-func Serve(ctx context.Context, l net.Listener, node *control.Client, log *slog.Logger) error {
+func Serve(ctx context.Context, l net.Listener, node *api.Client, log *slog.Logger) error {
 	var requests singleflight.Group
-	status := func() *control.Status {
+	status := func() *api.Status {
 		st, err, _ := requests.Do("", func() (any, error) {
 			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 			defer cancel()
-			st, err := node.Status(ctx, control.StatusRequest{})
+			st, err := node.Status(ctx, api.StatusRequest{})
 			return &st, err
 		})
 		if err != nil {
 			log.Debug("cannot read the status for metrics", "error", err)
 			return nil
 		}
-		return st.(*control.Status)
+		return st.(*api.Status)
 	}
 	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelDebug)
 	registry := prometheus.NewRegistry()
@@ -75,7 +75,7 @@ func Serve(ctx context.Context, l net.Listener, node *control.Client, log *slog.
 const healthy = "ok"
 
 // health returns the body of /healthz. st is nil if the node did not answer.
-func health(st *control.Status) string {
+func health(st *api.Status) string {
 	switch {
 	case st == nil:
 		return "unavailable"
@@ -87,7 +87,7 @@ func health(st *control.Status) string {
 		return "superseded"
 	case !st.Cluster.HasQuorum:
 		return "no_quorum"
-	case slices.ContainsFunc(st.Folders, func(f control.FolderStatus) bool { return f.State == control.StateHalted }):
+	case slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.State == api.StateHalted }):
 		return "folder_halted"
 	}
 	return healthy

@@ -24,12 +24,12 @@ const (
 
 // event is one conflict, held mass deletion or error. Its JSON form is documented for users.
 type event struct {
-	Message  string            `json:"message"`
-	Folder   string            `json:"folder,omitempty"`
-	Path     string            `json:"path,omitempty"`
-	PathB64  string            `json:"path_b64,omitempty"`
-	Cause    *reason.Reason    `json:"cause,omitempty"`
-	Conflict *control.Conflict `json:"conflict,omitempty"`
+	Message  string         `json:"message"`
+	Folder   string         `json:"folder,omitempty"`
+	Path     string         `json:"path,omitempty"`
+	PathB64  string         `json:"path_b64,omitempty"`
+	Cause    *reason.Reason `json:"cause,omitempty"`
+	Conflict *api.Conflict  `json:"conflict,omitempty"`
 }
 
 func exitEvent(err error) event {
@@ -44,7 +44,7 @@ type conflictMark struct {
 }
 
 // advance returns an event for each open conflict after m, and the mark that covers them.
-func (m conflictMark) advance(open []control.Conflict) (events []event, next conflictMark) {
+func (m conflictMark) advance(open []api.Conflict) (events []event, next conflictMark) {
 	next.Time = m.Time
 	for _, c := range open {
 		number, _ := strconv.ParseUint(strings.TrimPrefix(c.ID, c.Folder+"#"), 10, 64)
@@ -67,7 +67,7 @@ func (m conflictMark) advance(open []control.Conflict) (events []event, next con
 
 // conditions returns the held deletions and errors of this node. Other nodes report their own.
 // A lost quorum is not an error, because it is routine on a laptop.
-func conditions(st control.Status) (out []event) {
+func conditions(st api.Status) (out []event) {
 	for _, p := range st.Problems {
 		switch p.Code {
 		case reason.Halted, reason.NodeRemoved, reason.ClusterSuperseded, reason.Corruption, reason.FolderPendingFailed:
@@ -113,7 +113,7 @@ type conditionState struct {
 }
 
 // update returns the conditions in st that are now due to be reported.
-func (t *tracker) update(st control.Status, now time.Time) map[kind][]event {
+func (t *tracker) update(st api.Status, now time.Time) map[kind][]event {
 	due, active := make(map[kind][]event), make(map[conditionKey]conditionState)
 	for _, e := range conditions(st) {
 		key := conditionKey{e.Folder, e.Cause.Code}

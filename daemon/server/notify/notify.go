@@ -26,7 +26,7 @@ const (
 // Notifier watches one node. It is not safe for concurrent use.
 type Notifier struct {
 	home    home.Dir
-	node    *control.Client
+	node    *api.Client
 	command command
 	log     *slog.Logger
 
@@ -51,7 +51,7 @@ type folderVersion struct {
 // be empty. Each run is killed after timeout.
 func New(h home.Dir, args []string, timeout time.Duration, log *slog.Logger) *Notifier {
 	n := &Notifier{
-		home: h, node: control.NewClient(string(h)), command: command{args: args, timeout: timeout, home: string(h)},
+		home: h, node: api.NewClient(string(h)), command: command{args: args, timeout: timeout, home: string(h)},
 		log: log, listed: make(map[string]folderVersion),
 	}
 	if err := home.ReadJSON(h.NotifiedFile(), &n.saved); err != nil {
@@ -72,7 +72,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			return
 		case <-time.After(pause):
 		}
-		st, err := n.node.Status(ctx, control.StatusRequest{After: after})
+		st, err := n.node.Status(ctx, api.StatusRequest{After: after})
 		pause, after = checkInterval, 0
 		if err != nil { // the node is starting or restarting
 			n.log.Debug("cannot read the status for notifications", "error", err)
@@ -100,7 +100,7 @@ func (n *Notifier) ReportExit(ctx context.Context, err error) {
 }
 
 // check sends notifications for what is new in st, and reports whether there were any.
-func (n *Notifier) check(ctx context.Context, st control.Status) bool {
+func (n *Notifier) check(ctx context.Context, st api.Status) bool {
 	due := n.conditions.update(st, time.Now())
 	conflicts := n.newConflicts(ctx, st)
 	n.send(ctx, kindConflict, conflicts)
@@ -115,14 +115,14 @@ func (n *Notifier) check(ctx context.Context, st control.Status) bool {
 }
 
 // newConflicts returns the unreported open conflicts in the folders that this node syncs.
-func (n *Notifier) newConflicts(ctx context.Context, st control.Status) (out []event) {
+func (n *Notifier) newConflicts(ctx context.Context, st api.Status) (out []event) {
 	for _, f := range st.Folders {
 		version := folderVersion{f.HistoryHash, f.ConflictsOpen}
 		if f.ConflictsOpen == 0 || n.listed[f.ID] == version {
 			continue
 		}
-		var open []control.Conflict
-		err := n.node.Conflicts(ctx, control.ConflictsRequest{Folder: f.Name}, func(c control.Conflict) error {
+		var open []api.Conflict
+		err := n.node.Conflicts(ctx, api.ConflictsRequest{Folder: f.Name}, func(c api.Conflict) error {
 			open = append(open, c)
 			return nil
 		})

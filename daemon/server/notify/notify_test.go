@@ -13,21 +13,21 @@ import (
 )
 
 func TestConflictsAreReportedOnce(t *testing.T) {
-	at := func(number string, second int64) control.Conflict {
-		return control.Conflict{ID: "docs#" + number, Folder: "docs", Time: time.Unix(second, 0)}
+	at := func(number string, second int64) api.Conflict {
+		return api.Conflict{ID: "docs#" + number, Folder: "docs", Time: time.Unix(second, 0)}
 	}
 	var mark conflictMark
 	for _, step := range []struct {
 		name string
-		open []control.Conflict
+		open []api.Conflict
 		want int
 	}{
-		{"new", []control.Conflict{at("2", 20), at("1", 10)}, 2},
-		{"replaying the log", []control.Conflict{at("1", 10)}, 0},
-		{"replayed", []control.Conflict{at("2", 20), at("1", 10)}, 0},
-		{"clock set back", []control.Conflict{at("3", 5), at("2", 20)}, 1},
-		{"unchanged", []control.Conflict{at("3", 5), at("2", 20)}, 0},
-		{"number reused", []control.Conflict{at("2", 30)}, 1},
+		{"new", []api.Conflict{at("2", 20), at("1", 10)}, 2},
+		{"replaying the log", []api.Conflict{at("1", 10)}, 0},
+		{"replayed", []api.Conflict{at("2", 20), at("1", 10)}, 0},
+		{"clock set back", []api.Conflict{at("3", 5), at("2", 20)}, 1},
+		{"unchanged", []api.Conflict{at("3", 5), at("2", 20)}, 0},
+		{"number reused", []api.Conflict{at("2", 30)}, 1},
 	} {
 		var got []event
 		if got, mark = mark.advance(step.open); len(got) != step.want {
@@ -54,12 +54,12 @@ func TestErrorsAreReportedOncePerCause(t *testing.T) {
 		{"returned", []reason.Code{reason.Other}, 0},
 		{"it lasts again", []reason.Code{reason.Other}, 1},
 	} {
-		f := control.FolderStatus{Name: "docs", State: control.StatePaused}
+		f := api.FolderStatus{Name: "docs", State: api.StatePaused}
 		for _, code := range step.blocked {
-			f.Blocked = append(f.Blocked, control.BlockedPath{Cause: reason.New(code)})
+			f.Blocked = append(f.Blocked, api.BlockedPath{Cause: reason.New(code)})
 		}
-		st := control.Status{Folders: []control.FolderStatus{f}} // neither the pause nor the lost quorum is an error
-		st.Problems, now = control.Problems(st, now), now.Add(errorDelay)
+		st := api.Status{Folders: []api.FolderStatus{f}} // neither the pause nor the lost quorum is an error
+		st.Problems, now = api.Problems(st, now), now.Add(errorDelay)
 		if got := tr.update(st, now)[kindError]; len(got) != step.want {
 			t.Errorf("%s: got %+v, want %d events", step.name, got, step.want)
 		}

@@ -18,58 +18,58 @@ const (
 )
 
 // registerAPI adds the operations to mux and returns their description.
-func registerAPI(mux *http.ServeMux, node control.Service, auth *authenticator) *huma.OpenAPI {
-	api := newAPI(mux, auth)
+func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator) *huma.OpenAPI {
+	web := newAPI(mux, auth)
 	h := handlers{node, auth}
 
-	post(api, "login", "Exchange a one-time code for the token", h.login, withoutToken)
-	post(api, "status", "Get the state of the node; with after, wait for it to change", h.status)
-	post(api, "doctor", "Check this machine and its connections", node.Doctor)
+	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)
+	post(web, "status", "Get the state of the node; with after, wait for it to change", h.status)
+	post(web, "doctor", "Check this machine and its connections", node.Doctor)
 
-	post(api, "folders", "List the cluster's folders", h.folders)
-	post(api, "folder/add", "Start syncing a directory, creating it if its parent exists", h.folderAdd)
-	post(api, "folder/rm", "Stop syncing a folder", node.FolderRemove)
-	post(api, "folders/removed", "List the removed folders that can be restored", h.removedFolders)
-	post(api, "folder/restore", "Undo the removal of a folder from the cluster", node.FolderRestore)
-	post(api, "folder/destroy", "Erase the history of a removed folder", node.FolderDestroy)
-	post(api, "folder/set", "Read or change a folder's settings", node.FolderSet)
-	post(api, "folder/pause", "Pause or resume a folder on this node", node.FolderPause)
-	post(api, "folder/move", "Record that a folder's directory has moved", h.folderMove)
-	post(api, "folder/allow", "Approve a held mass deletion", h.folderAllow)
-	post(api, "folder/revert", "Undo held deletions and local-only changes", node.FolderRevert)
-	post(api, "ignore/get", "Read the ignore file in a folder's root", node.IgnoreRules)
-	post(api, "ignore/set", "Replace a folder's ignore file, unless it has changed since it was read", node.SetIgnoreRules)
-	post(api, "directories", "List the subdirectories of a directory on this machine", directories)
+	post(web, "folders", "List the cluster's folders", h.folders)
+	post(web, "folder/add", "Start syncing a directory, creating it if its parent exists", h.folderAdd)
+	post(web, "folder/rm", "Stop syncing a folder", node.FolderRemove)
+	post(web, "folders/removed", "List the removed folders that can be restored", h.removedFolders)
+	post(web, "folder/restore", "Undo the removal of a folder from the cluster", node.FolderRestore)
+	post(web, "folder/destroy", "Erase the history of a removed folder", node.FolderDestroy)
+	post(web, "folder/set", "Read or change a folder's settings", node.FolderSet)
+	post(web, "folder/pause", "Pause or resume a folder on this node", node.FolderPause)
+	post(web, "folder/move", "Record that a folder's directory has moved", h.folderMove)
+	post(web, "folder/allow", "Approve a held mass deletion", h.folderAllow)
+	post(web, "folder/revert", "Undo held deletions and local-only changes", node.FolderRevert)
+	post(web, "ignore/get", "Read the ignore file in a folder's root", node.IgnoreRules)
+	post(web, "ignore/set", "Replace a folder's ignore file, unless it has changed since it was read", node.SetIgnoreRules)
+	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
 
-	post(api, "invite", "Create a single-use token for joining the cluster", node.Invite)
-	post(api, "node/rm", "Remove a node from the cluster", node.NodeRemove)
-	post(api, "node/set", "Change a node's settings", node.NodeSet)
+	post(web, "invite", "Create a single-use token for joining the cluster", node.Invite)
+	post(web, "node/rm", "Remove a node from the cluster", node.NodeRemove)
+	post(web, "node/set", "Change a node's settings", node.NodeSet)
 
-	post(api, "list", "List a directory's existing or deleted entries at a revision", node.List)
-	post(api, "log", "List a folder's commits or a path's versions, newest first", h.log)
-	post(api, "activity", "Count a folder's revisions by time", node.Activity)
-	post(api, "show", "Get a commit and its changes", h.show)
-	post(api, "tags", "List tags", h.tags)
-	post(api, "compare", "Compare two versions line by line", h.compare)
-	post(api, "link", "Create a download link for one version, valid for ten minutes", h.link)
-	post(api, "rollback", "Restore an earlier state as a new revision, or preview that", withChanges(node.Rollback))
-	post(api, "undelete", "Recover deleted paths, or preview that", withChanges(node.Undelete))
-	post(api, "purge", "Erase a path's content from all history, or preview that", node.Purge)
-	post(api, "purges", "List past purges", h.purges)
+	post(web, "list", "List a directory's existing or deleted entries at a revision", node.List)
+	post(web, "log", "List a folder's commits or a path's versions, newest first", h.log)
+	post(web, "activity", "Count a folder's revisions by time", node.Activity)
+	post(web, "show", "Get a commit and its changes", h.show)
+	post(web, "tags", "List tags", h.tags)
+	post(web, "compare", "Compare two versions line by line", h.compare)
+	post(web, "link", "Create a download link for one version, valid for ten minutes", h.link)
+	post(web, "rollback", "Restore an earlier state as a new revision, or preview that", withChanges(node.Rollback))
+	post(web, "undelete", "Recover deleted paths, or preview that", withChanges(node.Undelete))
+	post(web, "purge", "Erase a path's content from all history, or preview that", node.Purge)
+	post(web, "purges", "List past purges", h.purges)
 
-	post(api, "conflicts", "List conflicts", h.conflicts)
-	post(api, "conflicts/show", "Get a conflict and its versions", node.ConflictShow)
-	post(api, "conflicts/resolve", "Resolve a conflict; keep is current, other or both", h.resolve)
+	post(web, "conflicts", "List conflicts", h.conflicts)
+	post(web, "conflicts/show", "Get a conflict and its versions", node.ConflictShow)
+	post(web, "conflicts/resolve", "Resolve a conflict; keep is current, other or both", h.resolve)
 
 	content := operation(http.MethodGet, "content", "Download the version that a link refers to", withoutToken)
 	content.Path += "/{ticket}"
 	content.Responses = map[string]*huma.Response{"200": {Content: map[string]*huma.MediaType{binaryType: {}, "image/*": {}}}}
-	huma.Register(api, content, h.content)
-	huma.Register(api, operation(http.MethodGet, "openapi.json", "Get this description"),
-		func(context.Context, *struct{}) (*message[any], error) { return &message[any]{api.OpenAPI()}, nil })
+	huma.Register(web, content, h.content)
+	huma.Register(web, operation(http.MethodGet, "openapi.json", "Get this description"),
+		func(context.Context, *struct{}) (*message[any], error) { return &message[any]{web.OpenAPI()}, nil })
 
-	allowNullObjects(api.OpenAPI().Components.Schemas)
-	return api.OpenAPI()
+	allowNullObjects(web.OpenAPI().Components.Schemas)
+	return web.OpenAPI()
 }
 
 // newAPI returns an API whose operations require the token unless they use withoutToken.
@@ -84,11 +84,11 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 		}},
 	}}
 	config.FieldsOptionalByDefault = true
-	api := humago.New(mux, config)
-	schemas := api.OpenAPI().Components.Schemas
-	schemas.RegisterTypeAlias(reflect.TypeFor[apiError](), reflect.TypeFor[control.Error]())
-	schemas.RegisterTypeAlias(reflect.TypeFor[control.RawPath](), reflect.TypeFor[rawPathSchema]())
-	api.UseMiddleware(func(ctx huma.Context, next func(huma.Context)) {
+	web := humago.New(mux, config)
+	schemas := web.OpenAPI().Components.Schemas
+	schemas.RegisterTypeAlias(reflect.TypeFor[apiError](), reflect.TypeFor[api.Error]())
+	schemas.RegisterTypeAlias(reflect.TypeFor[api.RawPath](), reflect.TypeFor[rawPathSchema]())
+	web.UseMiddleware(func(ctx huma.Context, next func(huma.Context)) {
 		if ctx.Operation().Metadata["public"] == nil && !auth.allows(ctx.Header("Authorization")) {
 			_, w := humago.Unwrap(ctx)
 			w.Header().Set("WWW-Authenticate", "Bearer")
@@ -97,7 +97,7 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 		}
 		next(ctx)
 	})
-	return api
+	return web
 }
 
 // withoutToken marks an operation that checks a credential of its own.
@@ -119,8 +119,8 @@ type message[T any] struct {
 	Body T
 }
 
-func post[In, Out any](api huma.API, name, summary string, do func(context.Context, In) (Out, error), options ...func(*huma.Operation)) {
-	huma.Register(api, operation(http.MethodPost, name, summary, options...), func(ctx context.Context, in *message[In]) (*message[Out], error) {
+func post[In, Out any](web huma.API, name, summary string, do func(context.Context, In) (Out, error), options ...func(*huma.Operation)) {
+	huma.Register(web, operation(http.MethodPost, name, summary, options...), func(ctx context.Context, in *message[In]) (*message[Out], error) {
 		out, err := do(ctx, in.Body)
 		if err != nil {
 			return nil, toAPIError(err)
@@ -129,7 +129,7 @@ func post[In, Out any](api huma.API, name, summary string, do func(context.Conte
 	})
 }
 
-// rawPathSchema describes the JSON form of control.RawPath.
+// rawPathSchema describes the JSON form of api.RawPath.
 type rawPathSchema struct{}
 
 func (rawPathSchema) Schema(huma.Registry) *huma.Schema {

@@ -26,8 +26,8 @@ var imageTypes = map[string]string{
 }
 
 type fileVersion struct {
-	Target control.Target `json:"target"`
-	Rev    control.Rev    `json:"rev" doc:"The default is the head."`
+	Target api.Target `json:"target"`
+	Rev    api.Rev    `json:"rev" doc:"The default is the head."`
 }
 
 type writerFunc func([]byte) (int, error)
@@ -36,10 +36,10 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // read returns a version's content. Of a version larger than limit bytes, it only checks that the
 // start can be read.
-func (h handlers) read(ctx context.Context, v fileVersion, limit int64) (info control.CatInfo, content string, _ error) {
+func (h handlers) read(ctx context.Context, v fileVersion, limit int64) (info api.CatInfo, content string, _ error) {
 	var buf strings.Builder
-	v.Rev.Kind = cmp.Or(v.Rev.Kind, control.RevHead)
-	err := h.node.Cat(ctx, control.CatRequest{Target: v.Target, Rev: v.Rev}, func(i control.CatInfo) io.Writer {
+	v.Rev.Kind = cmp.Or(v.Rev.Kind, api.RevHead)
+	err := h.node.Cat(ctx, api.CatRequest{Target: v.Target, Rev: v.Rev}, func(i api.CatInfo) io.Writer {
 		if info = i; info.Size > limit {
 			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
 		}
@@ -60,18 +60,18 @@ type linkResponse struct {
 }
 
 func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error) {
-	if v.Rev.Kind != control.RevNumber {
-		page, err := h.node.List(ctx, control.ListRequest{Target: v.Target, Rev: v.Rev, Limit: 1})
+	if v.Rev.Kind != api.RevNumber {
+		page, err := h.node.List(ctx, api.ListRequest{Target: v.Target, Rev: v.Rev, Limit: 1})
 		if err != nil {
 			return linkResponse{}, err
 		}
-		path, err := control.DecodePath(page.Path, page.PathB64) // A time can select a conflict copy.
+		path, err := api.DecodePath(page.Path, page.PathB64) // A time can select a conflict copy.
 		if err != nil {
 			return linkResponse{}, err
 		}
-		v.Target, v.Rev.Number = control.Target{Folder: page.Folder, Rel: control.RawPath(path)}, page.Revision
+		v.Target, v.Rev.Number = api.Target{Folder: page.Folder, Rel: api.RawPath(path)}, page.Revision
 	}
-	v.Rev = control.Rev{Kind: control.RevNumber, Number: v.Rev.Number, Text: strconv.FormatUint(v.Rev.Number, 10)}
+	v.Rev = api.Rev{Kind: api.RevNumber, Number: v.Rev.Number, Text: strconv.FormatUint(v.Rev.Number, 10)}
 	info, _, err := h.read(ctx, v, 0)
 	if err != nil {
 		return linkResponse{}, err
@@ -99,7 +99,7 @@ func (h handlers) download(ctx context.Context, w http.ResponseWriter, g grant) 
 	var started bool
 	// Cat can fail after its last write. Staying one write behind keeps such a download incomplete.
 	var pending []byte
-	err := h.node.Cat(ctx, control.CatRequest{Target: g.Version.Target, Rev: g.Version.Rev}, func(info control.CatInfo) io.Writer {
+	err := h.node.Cat(ctx, api.CatRequest{Target: g.Version.Target, Rev: g.Version.Rev}, func(info api.CatInfo) io.Writer {
 		if started = info.Content == g.Content; !started {
 			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
 		}

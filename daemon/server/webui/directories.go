@@ -16,29 +16,29 @@ import (
 
 // localPath expands a leading ~ and cleans the path. It rejects relative paths, because the user
 // does not know the daemon's working directory.
-func localPath(raw control.RawPath) (control.RawPath, error) {
+func localPath(raw api.RawPath) (api.RawPath, error) {
 	path := string(raw)
 	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || os.IsPathSeparator(rest[0])) {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", control.Errorf(control.CodeFailed, "locate your home directory: %w", err).WithHint("enter a full path")
+			return "", api.Errorf(api.CodeFailed, "locate your home directory: %w", err).WithHint("enter a full path")
 		}
 		path = home + rest
 	}
 	if !filepath.IsAbs(path) {
-		return "", control.Errorf(control.CodeUsage, "%q is not an absolute path", path).WithHint("enter a full path, or one that starts with ~/")
+		return "", api.Errorf(api.CodeUsage, "%q is not an absolute path", path).WithHint("enter a full path, or one that starts with ~/")
 	}
-	return control.RawPath(filepath.Clean(path)), nil
+	return api.RawPath(filepath.Clean(path)), nil
 }
 
-func (h handlers) folderAdd(ctx context.Context, r control.FolderAddRequest) (res control.FolderAddResult, err error) {
+func (h handlers) folderAdd(ctx context.Context, r api.FolderAddRequest) (res api.FolderAddResult, err error) {
 	if r.Path, err = localPath(r.Path); err != nil {
 		return res, err
 	}
 	err = os.Mkdir(string(r.Path), 0o777) // subject to the umask
 	created := err == nil
 	if !created && !isDir(string(r.Path)) {
-		return res, control.Errorf(control.CodeFailed, "create the folder's directory: %w", err).
+		return res, api.Errorf(api.CodeFailed, "create the folder's directory: %w", err).
 			WithHint("choose an existing directory, or a new name inside one")
 	}
 	res, err = h.node.FolderAdd(ctx, r)
@@ -48,7 +48,7 @@ func (h handlers) folderAdd(ctx context.Context, r control.FolderAddRequest) (re
 	return res, err
 }
 
-func (h handlers) folderMove(ctx context.Context, r control.FolderMoveRequest) (res control.FolderMoveResult, err error) {
+func (h handlers) folderMove(ctx context.Context, r api.FolderMoveRequest) (res api.FolderMoveResult, err error) {
 	if r.Path, err = localPath(r.Path); err != nil {
 		return res, err
 	}
@@ -56,7 +56,7 @@ func (h handlers) folderMove(ctx context.Context, r control.FolderMoveRequest) (
 }
 
 type directoriesRequest struct {
-	Path control.RawPath `json:"path" doc:"An absolute path, or one that starts with ~. The default is the user's home directory."`
+	Path api.RawPath `json:"path" doc:"An absolute path, or one that starts with ~. The default is the user's home directory."`
 }
 
 type directoriesResponse struct {

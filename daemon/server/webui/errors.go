@@ -20,26 +20,26 @@ func init() {
 	}
 }
 
-// apiError is an error response. Its body is a control.Error.
+// apiError is an error response. Its body is a api.Error.
 type apiError struct {
 	status int
-	body   *control.Error
+	body   *api.Error
 }
 
 // newError rejects a request that did not reach the node.
 func newError(status int, message, hint string) *apiError {
-	return &apiError{status, &control.Error{Code: control.CodeUsage, Message: message, Hint: hint}}
+	return &apiError{status, &api.Error{Code: api.CodeUsage, Message: message, Hint: hint}}
 }
 
 func toAPIError(err error) *apiError {
 	if e, ok := errors.AsType[*apiError](err); ok {
 		return e
 	}
-	body, ok := errors.AsType[*control.Error](err)
+	body, ok := errors.AsType[*api.Error](err)
 	if !ok {
-		body = control.Errorf(control.CodeFailed, "%w", err)
+		body = api.Errorf(api.CodeFailed, "%w", err)
 	}
-	return &apiError{control.HTTPStatus(body.Code), body}
+	return &apiError{api.HTTPStatus(body.Code), body}
 }
 
 func (e *apiError) Error() string                { return e.body.Error() }

@@ -54,9 +54,9 @@ func (l *list[T]) add(item T) error {
 	return nil
 }
 
-// handlers implements the operations that are more than one call of control.Service.
+// handlers implements the operations that are more than one call of api.Service.
 type handlers struct {
-	node control.Service
+	node api.Service
 	auth *authenticator
 }
 
@@ -76,7 +76,7 @@ func (h handlers) login(_ context.Context, r loginRequest) (loginResponse, error
 }
 
 type statusResponse struct {
-	control.Status
+	api.Status
 	Messages statusMessages `json:"messages"`
 }
 
@@ -110,14 +110,14 @@ func textsOf(reasons []*reason.Reason) []*text {
 	return texts
 }
 
-func (h handlers) status(ctx context.Context, r control.StatusRequest) (statusResponse, error) {
+func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusResponse, error) {
 	st, err := h.node.Status(ctx, r)
 	if err != nil {
 		return statusResponse{}, err
 	}
 	messages := statusMessages{
 		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance),
-		QuorumAdvice: textOf(control.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
+		QuorumAdvice: textOf(api.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
 	}
 	for i := range st.Folders {
 		f := &st.Folders[i]
@@ -130,12 +130,12 @@ func (h handlers) status(ctx context.Context, r control.StatusRequest) (statusRe
 
 type foldersRequest struct{}
 
-func (h handlers) folders(ctx context.Context, _ foldersRequest) (*list[control.Folder], error) {
+func (h handlers) folders(ctx context.Context, _ foldersRequest) (*list[api.Folder], error) {
 	folders, err := h.node.Folders(ctx)
 	return listOf(folders), err
 }
 
-func (h handlers) folderAllow(ctx context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
+func (h handlers) folderAllow(ctx context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 	r.By = ""
 	if u, err := user.Current(); err == nil {
 		r.By = u.Username
@@ -143,39 +143,39 @@ func (h handlers) folderAllow(ctx context.Context, r control.FolderAllowRequest)
 	return h.node.FolderAllow(ctx, r)
 }
 
-func (h handlers) removedFolders(ctx context.Context, _ foldersRequest) (*list[control.RemovedFolder], error) {
+func (h handlers) removedFolders(ctx context.Context, _ foldersRequest) (*list[api.RemovedFolder], error) {
 	folders, err := h.node.RemovedFolders(ctx)
 	return listOf(folders), err
 }
 
-func (h handlers) purges(ctx context.Context, r control.PurgesRequest) (*list[control.Purge], error) {
+func (h handlers) purges(ctx context.Context, r api.PurgesRequest) (*list[api.Purge], error) {
 	purges, err := h.node.Purges(ctx, r)
 	return listOf(purges), err
 }
 
-func (h handlers) tags(ctx context.Context, r control.TagsRequest) (*list[control.Tag], error) {
+func (h handlers) tags(ctx context.Context, r api.TagsRequest) (*list[api.Tag], error) {
 	tags, err := h.node.Tags(ctx, r)
 	return listOf(tags), err
 }
 
-func (h handlers) log(ctx context.Context, r control.LogRequest) (*list[control.LogEntry], error) {
-	entries := newList[control.LogEntry](r.Limit)
+func (h handlers) log(ctx context.Context, r api.LogRequest) (*list[api.LogEntry], error) {
+	entries := newList[api.LogEntry](r.Limit)
 	r.Limit = entries.limit + 1
 	_, err := h.node.Log(ctx, r, entries.add)
 	return entries, ignoreEnough(err)
 }
 
 type showResponse struct {
-	Commit control.ShowCommit   `json:"commit"`
-	Items  []control.PathChange `json:"items" nullable:"false"`
-	More   bool                 `json:"more"`
+	Commit api.ShowCommit   `json:"commit"`
+	Items  []api.PathChange `json:"items" nullable:"false"`
+	More   bool             `json:"more"`
 }
 
-func (h handlers) show(ctx context.Context, r control.ShowRequest) (showResponse, error) {
-	var commit control.ShowCommit
-	changes := newList[control.PathChange](r.Limit)
+func (h handlers) show(ctx context.Context, r api.ShowRequest) (showResponse, error) {
+	var commit api.ShowCommit
+	changes := newList[api.PathChange](r.Limit)
 	r.Limit = changes.limit + 1
-	err := h.node.Show(ctx, r, func(item control.ShowItem) error {
+	err := h.node.Show(ctx, r, func(item api.ShowItem) error {
 		if item.Commit != nil {
 			commit = *item.Commit
 			return nil
@@ -186,29 +186,29 @@ func (h handlers) show(ctx context.Context, r control.ShowRequest) (showResponse
 }
 
 type changesWith[T any] struct {
-	Result T                        `json:"result"`
-	Items  []control.RollbackChange `json:"items" nullable:"false" doc:"The changes that a dry run would make."`
-	More   bool                     `json:"more"`
+	Result T                    `json:"result"`
+	Items  []api.RollbackChange `json:"items" nullable:"false" doc:"The changes that a dry run would make."`
+	More   bool                 `json:"more"`
 }
 
 // withChanges adapts Rollback or Undelete.
-func withChanges[In, Out any](do func(context.Context, In, func(control.RollbackChange) error) (Out, error)) func(context.Context, In) (changesWith[Out], error) {
+func withChanges[In, Out any](do func(context.Context, In, func(api.RollbackChange) error) (Out, error)) func(context.Context, In) (changesWith[Out], error) {
 	return func(ctx context.Context, r In) (changesWith[Out], error) {
-		changes := newList[control.RollbackChange](0)
+		changes := newList[api.RollbackChange](0)
 		// The result follows the changes, so all of them must be read.
-		result, err := do(ctx, r, func(c control.RollbackChange) error { return ignoreEnough(changes.add(c)) })
+		result, err := do(ctx, r, func(c api.RollbackChange) error { return ignoreEnough(changes.add(c)) })
 		return changesWith[Out]{result, changes.Items, changes.More}, err
 	}
 }
 
-func (h handlers) conflicts(ctx context.Context, r control.ConflictsRequest) (*list[control.Conflict], error) {
-	conflicts := newList[control.Conflict](0)
+func (h handlers) conflicts(ctx context.Context, r api.ConflictsRequest) (*list[api.Conflict], error) {
+	conflicts := newList[api.Conflict](0)
 	return conflicts, ignoreEnough(h.node.Conflicts(ctx, r, conflicts.add))
 }
 
-func (h handlers) resolve(ctx context.Context, r control.ResolveRequest) (control.ResolveResult, error) {
-	if r.With != nil || r.Keep == control.KeepWith {
-		return control.ResolveResult{}, control.Errorf(control.CodeUsage, "this API does not accept uploads").
+func (h handlers) resolve(ctx context.Context, r api.ResolveRequest) (api.ResolveResult, error) {
+	if r.With != nil || r.Keep == api.KeepWith {
+		return api.ResolveResult{}, api.Errorf(api.CodeUsage, "this API does not accept uploads").
 			WithHint("set keep to current, other or both")
 	}
 	return h.node.ConflictResolve(ctx, r, nil)

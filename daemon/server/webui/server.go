@@ -1,4 +1,4 @@
-// Package webui serves the web interface and its HTTP API, as a client of control.Service.
+// Package webui serves the web interface and its HTTP API, as a client of api.Service.
 //
 // The static files contain no data and are public. Everything else needs the bearer token, or a
 // short-lived login code or content link that was obtained with it. There are no cookies, because
@@ -63,7 +63,7 @@ type Options struct {
 	PublicURL string
 	// TokenFile stores the token. The first Login creates it.
 	TokenFile string
-	Node      control.Service
+	Node      api.Service
 	Log       *slog.Logger
 }
 
@@ -73,7 +73,7 @@ type Server struct {
 	addr     *net.TCPAddr
 	public   *url.URL // has no Host unless there is a proxy
 	auth     *authenticator
-	node     control.Service
+	node     api.Service
 	log      *slog.Logger
 }
 
@@ -116,18 +116,18 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Login is a control.UILoginFunc. It fails if the token file cannot be written.
-func (s *Server) Login(_ context.Context, r control.UILoginRequest) (control.UILogin, error) {
+// Login is a api.UILoginFunc. It fails if the token file cannot be written.
+func (s *Server) Login(_ context.Context, r api.UILoginRequest) (api.UILogin, error) {
 	token, code, err := s.auth.issue(r.ResetToken)
 	if err != nil {
-		return control.UILogin{}, err
+		return api.UILogin{}, err
 	}
 	addr := *s.addr
 	if addr.IP.IsUnspecified() {
 		addr.IP = net.IPv4(127, 0, 0, 1)
 	}
 	base := cmp.Or(s.public.String(), "http://"+addr.String()+"/")
-	return control.UILogin{URL: base + "#token=" + token, OneTimeURL: base + "#code=" + code, Address: addr.String(), Token: token}, nil
+	return api.UILogin{URL: base + "#token=" + token, OneTimeURL: base + "#code=" + code, Address: addr.String(), Token: token}, nil
 }
 
 // protect sets the security headers and rejects requests that other websites cause.

@@ -9,12 +9,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
-func checkReachability(f Facts) []control.Finding {
+func checkReachability(f Facts) []api.Finding {
 	if f.Node.Removed {
-		return []control.Finding{withFix(problem("this node was removed from the cluster, so other nodes refuse its connections"),
+		return []api.Finding{withFix(problem("this node was removed from the cluster, so other nodes refuse its connections"),
 			"to join again, run `lockstep join TOKEN` with a new invite")}
 	}
-	var out []control.Finding
+	var out []api.Finding
 	for _, m := range f.Members {
 		x := reachability(m)
 		x.Connection = &m.Connection
@@ -25,24 +25,24 @@ func checkReachability(f Facts) []control.Finding {
 
 // reachability describes the connection to m. Any route will do, whichever node dialed. An
 // unreachable node is only a note, because machines are often switched off.
-func reachability(m Member) control.Finding {
+func reachability(m Member) api.Finding {
 	c := m.Connection
 	rtt := "not measured yet"
 	if c.RTTS > 0 {
 		rtt = render.RoundTrip(c.RTTS)
 	}
 	switch {
-	case c.Route == control.RouteUnreachable:
+	case c.Route == api.RouteUnreachable:
 		return unreachable(m)
 	case !m.Answered:
 		return withFix(note("it has a %s connection but did not answer a request", c.Route), "try again in a few seconds; if this persists, check its load and its log")
-	case c.Route == control.RouteRelayed:
+	case c.Route == api.RouteRelayed:
 		return ok("the connection is relayed via %s (round trip: %s)", c.Via, rtt)
 	}
 	return ok("the connection is direct (round trip: %s)", rtt)
 }
 
-func unreachable(m Member) control.Finding {
+func unreachable(m Member) api.Finding {
 	seen := "not since this daemon started"
 	if !m.LastSeen.IsZero() {
 		seen = render.Duration(time.Since(m.LastSeen)) + " ago"
@@ -62,8 +62,8 @@ const (
 	clockProblem = 30 * time.Second
 )
 
-func checkClock(f Facts) []control.Finding {
-	var out []control.Finding
+func checkClock(f Facts) []api.Finding {
+	var out []api.Finding
 	known := 0
 	for _, m := range f.Members {
 		if !m.ClockKnown {
@@ -76,12 +76,12 @@ func checkClock(f Facts) []control.Finding {
 		}
 		x := note("its clock is %s %s this machine's", formatSkew(m.Ahead.Abs()), direction(m.Ahead))
 		if off >= clockProblem {
-			x.Level = control.LevelProblem
+			x.Level = api.LevelProblem
 		}
 		out = append(out, about(m.Name, withCommand(withFix(x, "enable time synchronization on the machine whose clock is wrong"), "timedatectl set-ntp true")))
 	}
 	if known == 0 && len(f.Members) > 0 {
-		return []control.Finding{skipped("no other node has reported its time; they are offline or run an older version")}
+		return []api.Finding{skipped("no other node has reported its time; they are offline or run an older version")}
 	}
 	return orDefault(out, ok("this machine's clock agrees with %s to within %s", nodes(known), clockNote))
 }
@@ -100,8 +100,8 @@ func nodes(n int) string {
 	return count(n) + " other nodes"
 }
 
-func checkVersion(f Facts) []control.Finding {
-	var out []control.Finding
+func checkVersion(f Facts) []api.Finding {
+	var out []api.Finding
 	for _, m := range f.Members {
 		if m.Version != "" && m.Version != f.Node.Version {
 			out = append(out, about(m.Name, withFix(note("it runs version %s, but this node runs version %s", m.Version, f.Node.Version), "upgrade the nodes to the same version, one at a time")))
@@ -110,29 +110,29 @@ func checkVersion(f Facts) []control.Finding {
 	return orDefault(out, ok("all known nodes run version %s", f.Node.Version))
 }
 
-func checkQuorum(f Facts) []control.Finding {
+func checkQuorum(f Facts) []api.Finding {
 	if f.Node.Removed {
-		return []control.Finding{skipped("this node was removed from the cluster")}
+		return []api.Finding{skipped("this node was removed from the cluster")}
 	}
 	n := f.Node
 	need := n.Voters/2 + 1
 	spare := n.VotersOnline - need
 	switch {
 	case n.Voters == 0:
-		return []control.Finding{skipped("the voters are not known yet")}
+		return []api.Finding{skipped("the voters are not known yet")}
 	case !n.Quorum && spare >= 0:
-		return []control.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
+		return []api.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:
-		return []control.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
-			"%s", render.Message(control.VotersNeeded(n.VotersOnline, n.Offline)))}
+		return []api.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
+			"%s", render.Message(api.VotersNeeded(n.VotersOnline, n.Offline)))}
 	case n.Voters == 1 && len(f.Members) == 0:
-		return []control.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), "lockstep invite")}
+		return []api.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), "lockstep invite")}
 	case n.Voters == 1 && len(f.Members) > 1:
-		return []control.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another node online with it for a minute; three nodes must have been started and must not have vote=never")}
+		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another node online with it for a minute; three nodes must have been started and must not have vote=never")}
 	case n.Voters == 1:
-		return []control.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "add a third node that is usually online, so that any one of the three can be offline")}
+		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "add a third node that is usually online, so that any one of the three can be offline")}
 	case spare == 0:
-		return []control.Finding{withFix(note("%d of %d voters are online; commits will stop if another goes offline", n.VotersOnline, n.Voters), "start %s", join(n.Offline))}
+		return []api.Finding{withFix(note("%d of %d voters are online; commits will stop if another goes offline", n.VotersOnline, n.Voters), "start %s", join(n.Offline))}
 	}
-	return []control.Finding{ok("%d of %d voters are online; %d can go offline without stopping commits", n.VotersOnline, n.Voters, spare)}
+	return []api.Finding{ok("%d of %d voters are online; %d can go offline without stopping commits", n.VotersOnline, n.Voters, spare)}
 }

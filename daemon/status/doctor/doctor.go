@@ -23,7 +23,7 @@ type Facts struct {
 	Limits  Limits
 	Folders []Folder
 	Members []Member // excludes this node
-	Remotes []control.Remote
+	Remotes []api.Remote
 }
 
 // Home describes the node's home directory.
@@ -111,7 +111,7 @@ type Clash struct {
 type Member struct {
 	Name, Version string
 	Addresses     []string
-	Connection    control.Connection
+	Connection    api.Connection
 	Answered      bool // it answered a request just now
 	LastSeen      time.Time
 	// If ClockKnown, the member's clock is ahead by Ahead, plus or minus Within.
@@ -127,7 +127,7 @@ type check struct {
 	linux bool
 	// daemon is true if the check needs a running daemon.
 	daemon bool
-	run    func(Facts) []control.Finding
+	run    func(Facts) []api.Finding
 }
 
 // checks is ordered so that the user fixes prerequisites first.
@@ -150,15 +150,15 @@ var checks = []check{
 }
 
 // Run runs all checks.
-func Run(f Facts) control.DoctorReport {
-	r := control.DoctorReport{Running: f.Running}
+func Run(f Facts) api.DoctorReport {
+	r := api.DoctorReport{Running: f.Running}
 	for _, c := range checks {
-		var found []control.Finding
+		var found []api.Finding
 		switch {
 		case c.linux && f.OS != "linux":
-			found = []control.Finding{skipped("not applicable on %s", f.OS)}
+			found = []api.Finding{skipped("not applicable on %s", f.OS)}
 		case c.daemon && !f.Running:
-			found = []control.Finding{skipped("this check needs a running daemon")}
+			found = []api.Finding{skipped("this check needs a running daemon")}
 		default:
 			found = c.run(f)
 		}

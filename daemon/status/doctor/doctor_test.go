@@ -17,7 +17,7 @@ func healthyFacts() Facts {
 	disk := Disk{Known: true, Free: 100 << 30, Type: "ext4"}
 	member := func(name, ip string) Member {
 		return Member{Name: name, Addresses: []string{ip + ":7417"}, Version: "1", Answered: true, LastSeen: time.Now(),
-			Connection: control.Connection{Route: control.RouteDirect, RTTS: 0.0012},
+			Connection: api.Connection{Route: api.RouteDirect, RTTS: 0.0012},
 			ClockKnown: true, Ahead: 20 * time.Millisecond, Within: 10 * time.Millisecond}
 	}
 	return Facts{
@@ -28,7 +28,7 @@ func healthyFacts() Facts {
 			Files: &Files{Soft: 4096, Hard: 4096, Open: 60}},
 		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &vfs.Capabilities{Reflinks: true}}},
 		Members: []Member{member("b", "192.0.2.2"), member("c", "192.0.2.3")},
-		Remotes: []control.Remote{{Name: "s3", Writer: "b", State: control.RemoteCurrent}},
+		Remotes: []api.Remote{{Name: "s3", Writer: "b", State: api.RemoteCurrent}},
 	}
 }
 
@@ -39,7 +39,7 @@ func TestHealthyCluster(t *testing.T) {
 		t.Errorf("got %d findings from %d checks, with %d problems", len(r.Findings), len(checks), r.Problems())
 	}
 	for _, f := range r.Findings { // one per check, plus one for the second member
-		if f.Level != control.LevelOK || f.Check == "" || f.Message == "" || f.Fix != "" {
+		if f.Level != api.LevelOK || f.Check == "" || f.Message == "" || f.Fix != "" {
 			t.Errorf("%+v", f)
 		}
 	}
@@ -49,7 +49,7 @@ func TestSmallEmptyDiskIsNotFull(t *testing.T) {
 	t.Parallel()
 	f := healthyFacts()
 	f.Folders[0].Disk = Disk{Known: true, Free: 45 << 20, Total: 48 << 20}
-	if got := checkDisk(f)[0]; got.Level != control.LevelOK {
+	if got := checkDisk(f)[0]; got.Level != api.LevelOK {
 		t.Errorf("got %+v, want no warning", got)
 	}
 }
@@ -59,21 +59,21 @@ func TestSmallEmptyDiskIsNotFull(t *testing.T) {
 func TestFindings(t *testing.T) {
 	t.Parallel()
 	const (
-		note    = control.LevelNote
-		problem = control.LevelProblem
-		skipped = control.LevelSkipped
+		note    = api.LevelNote
+		problem = api.LevelProblem
+		skipped = api.LevelSkipped
 	)
 	broken := errors.New("broken")
 	disconnect := func(cause reason.Code) func(*Facts) {
 		return func(f *Facts) {
-			f.Members[0].Connection = control.Connection{Route: control.RouteUnreachable, Cause: reason.New(cause)}
+			f.Members[0].Connection = api.Connection{Route: api.RouteUnreachable, Cause: reason.New(cause)}
 		}
 	}
 	covered := map[string]bool{}
 	for _, c := range []struct {
 		check, name string
 		change      func(*Facts)
-		level       control.Level
+		level       api.Level
 		subject     string
 		want        string // substring of the message, fix or command
 	}{
@@ -127,10 +127,10 @@ func TestFindings(t *testing.T) {
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
 		{"quorum", "removed", func(f *Facts) { f.Node.Removed, f.Node.Voters, f.Node.VotersOnline = true, 3, 1 }, skipped, "", "removed"},
 		{"reachability", "removed", func(f *Facts) { f.Node.Removed = true }, problem, "", "join again"},
-		{"reachability", "direct", func(*Facts) {}, control.LevelOK, "b", "direct (round trip: 1.2ms)"},
+		{"reachability", "direct", func(*Facts) {}, api.LevelOK, "b", "direct (round trip: 1.2ms)"},
 		{"reachability", "relayed", func(f *Facts) {
-			f.Members[0].Connection = control.Connection{Route: control.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.New(reason.NoResponse)}
-		}, control.LevelOK, "b", "relayed via c (round trip: 80ms)"},
+			f.Members[0].Connection = api.Connection{Route: api.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.New(reason.NoResponse)}
+		}, api.LevelOK, "b", "relayed via c (round trip: 80ms)"},
 		{"reachability", "hung", func(f *Facts) { f.Members[0].Answered = false }, note, "b", "did not answer"},
 		{"reachability", "stopped", disconnect(reason.PortClosed), note, "b", "nothing is listening"},
 		{"reachability", "moved", disconnect(reason.NoResponse), note, "b", "lockstep node set b address=HOST:PORT"},
@@ -148,7 +148,7 @@ func TestFindings(t *testing.T) {
 		{"quorum", "single voter", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline = 1, 1 }, note, "", "a is the only voter"},
 		{"quorum", "not known", func(f *Facts) { f.Node.Voters = 0 }, skipped, "", "not known"},
 		{"remotes", "denied", func(f *Facts) { f.Remotes[0].Cause = reason.New(reason.RemoteDenied) }, problem, "s3", "AWS_ACCESS_KEY_ID"},
-		{"remotes", "offline", func(f *Facts) { f.Remotes[0].State = control.RemoteOffline }, note, "s3", "recovery key"},
+		{"remotes", "offline", func(f *Facts) { f.Remotes[0].State = api.RemoteOffline }, note, "s3", "recovery key"},
 	} {
 		covered[c.check] = true
 		f := healthyFacts()

@@ -12,36 +12,36 @@ import (
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 )
 
-func ok(format string, args ...any) control.Finding {
-	return control.Finding{Level: control.LevelOK, Message: fmt.Sprintf(format, args...)}
+func ok(format string, args ...any) api.Finding {
+	return api.Finding{Level: api.LevelOK, Message: fmt.Sprintf(format, args...)}
 }
 
-func note(format string, args ...any) control.Finding {
-	return control.Finding{Level: control.LevelNote, Message: fmt.Sprintf(format, args...)}
+func note(format string, args ...any) api.Finding {
+	return api.Finding{Level: api.LevelNote, Message: fmt.Sprintf(format, args...)}
 }
 
-func problem(format string, args ...any) control.Finding {
-	return control.Finding{Level: control.LevelProblem, Message: fmt.Sprintf(format, args...)}
+func problem(format string, args ...any) api.Finding {
+	return api.Finding{Level: api.LevelProblem, Message: fmt.Sprintf(format, args...)}
 }
 
-func skipped(format string, args ...any) control.Finding {
-	return control.Finding{Level: control.LevelSkipped, Message: fmt.Sprintf(format, args...)}
+func skipped(format string, args ...any) api.Finding {
+	return api.Finding{Level: api.LevelSkipped, Message: fmt.Sprintf(format, args...)}
 }
 
 // withFix returns f with advice on how to fix it.
-func withFix(f control.Finding, format string, args ...any) control.Finding {
+func withFix(f api.Finding, format string, args ...any) api.Finding {
 	f.Fix = fmt.Sprintf(format, args...)
 	return f
 }
 
 // withCommand returns f with a shell command that carries out its fix.
-func withCommand(f control.Finding, format string, args ...any) control.Finding {
+func withCommand(f api.Finding, format string, args ...any) api.Finding {
 	f.Command = fmt.Sprintf(format, args...)
 	return f
 }
 
 // about returns f with the given subject.
-func about(subject string, f control.Finding) control.Finding {
+func about(subject string, f api.Finding) api.Finding {
 	f.Subject = subject
 	return f
 }
@@ -51,11 +51,11 @@ func size(n uint64) string { return humanize.IBytes(n) }
 func count(n int) string { return humanize.Comma(int64(n)) }
 
 // orDefault returns found, or just f if found is empty.
-func orDefault(found []control.Finding, f control.Finding) []control.Finding {
+func orDefault(found []api.Finding, f api.Finding) []api.Finding {
 	if len(found) > 0 {
 		return found
 	}
-	return []control.Finding{f}
+	return []api.Finding{f}
 }
 
 func join(names []string) string { return strings.Join(names, ", ") }

@@ -7,8 +7,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-func checkDisk(f Facts) []control.Finding {
-	var out []control.Finding
+func checkDisk(f Facts) []api.Finding {
+	var out []api.Finding
 	for _, x := range f.Folders {
 		if x.Err != nil {
 			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %v", x.Err), "mount the disk, or put the directory back at %s", x.Root)))
@@ -30,8 +30,8 @@ func checkDisk(f Facts) []control.Finding {
 	return orDefault(out, ok("no folders"))
 }
 
-func checkFilesystem(f Facts) []control.Finding {
-	var out []control.Finding
+func checkFilesystem(f Facts) []api.Finding {
+	var out []api.Finding
 	for _, x := range f.Folders {
 		switch {
 		case x.Err != nil || x.FS == nil && x.FSErr == nil:
@@ -47,8 +47,8 @@ func checkFilesystem(f Facts) []control.Finding {
 }
 
 // features reports the limitations of a folder's filesystem and their effects.
-func features(os string, x Folder) (out []control.Finding) {
-	add := func(f control.Finding) { out = append(out, about(x.Name, f)) }
+func features(os string, x Folder) (out []api.Finding) {
+	add := func(f api.Finding) { out = append(out, about(x.Name, f)) }
 	kind := x.Disk.Type
 	if kind == "" {
 		kind = "the filesystem"
@@ -118,8 +118,8 @@ func present(features []feature) (names []string) {
 // shownClashes is the maximum number of clashes listed in a finding.
 const shownClashes = 5
 
-func checkNames(f Facts) []control.Finding {
-	var out []control.Finding
+func checkNames(f Facts) []api.Finding {
+	var out []api.Finding
 	for _, x := range f.Folders {
 		if len(x.Clashes) == 0 {
 			continue

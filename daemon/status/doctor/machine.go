@@ -10,25 +10,25 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
-func checkSettings(f Facts) []control.Finding {
+func checkSettings(f Facts) []api.Finding {
 	if f.Home.Settings != nil {
-		return []control.Finding{withFix(problem("%v", f.Home.Settings), "correct that line; `lockstep config --sample` shows every key")}
+		return []api.Finding{withFix(problem("%v", f.Home.Settings), "correct that line; `lockstep config --sample` shows every key")}
 	}
-	return []control.Finding{ok("config.toml is valid or absent")}
+	return []api.Finding{ok("config.toml is valid or absent")}
 }
 
-func checkHome(f Facts) []control.Finding {
+func checkHome(f Facts) []api.Finding {
 	h := f.Home
 	if errors.Is(h.Err, home.ErrOldFormat) {
-		return []control.Finding{withCommand(withFix(problem("%s is from an earlier version of Lockstep", h.Path), "convert it"), "lockstep migrate --help")}
+		return []api.Finding{withCommand(withFix(problem("%s is from an earlier version of Lockstep", h.Path), "convert it"), "lockstep migrate --help")}
 	}
 	if h.Err != nil {
-		return []control.Finding{withFix(problem("%v", h.Err), "run the command as the user who owns %s, or select another home directory with --home", h.Path)}
+		return []api.Finding{withFix(problem("%v", h.Err), "run the command as the user who owns %s, or select another home directory with --home", h.Path)}
 	}
 	if h.Missing {
-		return []control.Finding{withCommand(withFix(problem("there is no node in %s", h.Path), "create one"), "lockstep up PATH")}
+		return []api.Finding{withCommand(withFix(problem("there is no node in %s", h.Path), "create one"), "lockstep up PATH")}
 	}
-	var out []control.Finding
+	var out []api.Finding
 	if h.Exposed {
 		out = append(out, withCommand(withFix(problem("other users can access %s, which contains the node's private key", h.Path), "restrict its permissions"), "chmod 700 %s", shellQuote(h.Path)))
 	}
@@ -50,11 +50,11 @@ const (
 )
 
 // lowSpace returns a finding if the disk is low on space or cannot hold the pending bytes.
-func lowSpace(d Disk, pending uint64, where string) (control.Finding, bool) {
+func lowSpace(d Disk, pending uint64, where string) (api.Finding, bool) {
 	const how = "free some space; `lockstep status` lists any blocked paths"
 	switch {
 	case !d.Known:
-		return control.Finding{}, false
+		return api.Finding{}, false
 	case pending > 0 && d.Free < pending:
 		return withFix(problem("incoming files need %s in %s, but only %s is free", size(pending), where, size(d.Free)), how), true
 	case d.Free < fullBytes:
@@ -62,17 +62,17 @@ func lowSpace(d Disk, pending uint64, where string) (control.Finding, bool) {
 	case d.Free < lowBytes:
 		return withFix(note("the disk containing %s has only %s free", where, size(d.Free)), how), true
 	}
-	return control.Finding{}, false
+	return api.Finding{}, false
 }
 
-func checkDaemon(f Facts) []control.Finding {
+func checkDaemon(f Facts) []api.Finding {
 	switch {
 	case f.Running:
-		return []control.Finding{ok("the daemon is running version %s", f.Node.Version)}
+		return []api.Finding{ok("the daemon is running version %s", f.Node.Version)}
 	case f.Home.Missing:
-		return []control.Finding{skipped("there is no node to run")}
+		return []api.Finding{skipped("there is no node to run")}
 	}
-	return []control.Finding{withCommand(withFix(problem("the daemon is not running, so nothing is synced and some checks were skipped"),
+	return []api.Finding{withCommand(withFix(problem("the daemon is not running, so nothing is synced and some checks were skipped"),
 		"start it with `systemctl --user start lockstep` if you use the service, or with:"), "lockstep up")}
 }
 
@@ -80,35 +80,35 @@ func checkDaemon(f Facts) []control.Finding {
 // descriptors, and each connection and file transfer uses another.
 const minFiles = 2048
 
-func checkFiles(f Facts) []control.Finding {
+func checkFiles(f Facts) []api.Finding {
 	l := f.Limits.Files
 	switch {
 	case l == nil:
-		return []control.Finding{skipped("this system does not report its open file limit")}
+		return []api.Finding{skipped("this system does not report its open file limit")}
 	case l.Hard < minFiles:
-		return []control.Finding{withFix(problem("the open file limit is %d, but at least %d is needed", l.Hard, minFiles),
+		return []api.Finding{withFix(problem("the open file limit is %d, but at least %d is needed", l.Hard, minFiles),
 			"set LimitNOFILE=65536 in the systemd unit, or run \"ulimit -Hn 65536\" before starting the daemon")}
 	case uint64(l.Open)*10 > l.Soft*8:
-		return []control.Finding{withFix(problem("%d files are open, which is close to the limit of %d", l.Open, l.Soft),
+		return []api.Finding{withFix(problem("%d files are open, which is close to the limit of %d", l.Open, l.Soft),
 			"set LimitNOFILE=%d in the systemd unit or run \"ulimit -n %d\", then restart the daemon", 4*l.Soft, 4*l.Soft)}
 	}
-	return []control.Finding{ok("the open file limit is %d, with %d in use", l.Soft, l.Open)}
+	return []api.Finding{ok("the open file limit is %d, with %d in use", l.Soft, l.Open)}
 }
 
 // minWatches is the lowest limit that is suggested. A high limit is cheap because only watches
 // in use consume kernel memory, about 1 KiB each.
 const minWatches = 1 << 20
 
-func checkInotify(f Facts) []control.Finding {
+func checkInotify(f Facts) []api.Finding {
 	l := f.Limits.Inotify
 	if l == nil {
-		return []control.Finding{skipped("this system does not report its inotify limits")}
+		return []api.Finding{skipped("this system does not report its inotify limits")}
 	}
 	dirs := len(f.Folders)
 	for _, x := range f.Folders {
 		dirs += int(x.Dirs)
 	}
-	var out []control.Finding
+	var out []api.Finding
 	switch {
 	case dirs+l.OtherWatches > l.MaxWatches:
 		out = append(out, withSysctlFix(problem("the folders need %s watches and other programs use %s, but the limit is %s; some changes will be found only by periodic scans",
@@ -134,13 +134,13 @@ func suggestedWatches(need int) int {
 }
 
 // withSysctlFix returns f with a command that raises an inotify limit permanently.
-func withSysctlFix(f control.Finding, key string, n int) control.Finding {
+func withSysctlFix(f api.Finding, key string, n int) api.Finding {
 	return withCommand(withFix(f, "raise the limit to %s", count(n)),
 		"echo fs.inotify.%s=%d | sudo tee /etc/sysctl.d/90-lockstep-%s.conf && sudo sysctl --system", key, n, key)
 }
 
-func checkWatching(f Facts) []control.Finding {
-	var out []control.Finding
+func checkWatching(f Facts) []api.Finding {
+	var out []api.Finding
 	for _, x := range f.Folders {
 		switch {
 		case x.Halted != "":
@@ -166,11 +166,11 @@ func folders(n int) string {
 
 // checkAddress reports whether other nodes can dial this one. It never finds a problem, because a
 // node that only dials out is a full member.
-func checkAddress(f Facts) []control.Finding {
+func checkAddress(f Facts) []api.Finding {
 	n := f.Node
 	host, port, err := net.SplitHostPort(n.Advertise)
 	if err != nil {
-		return []control.Finding{skipped("the node has no address yet")}
+		return []api.Finding{skipped("the node has no address yet")}
 	}
 	listen, listenPort, _ := net.SplitHostPort(n.Listen)
 	ip := net.ParseIP(host)
@@ -179,15 +179,15 @@ func checkAddress(f Facts) []control.Finding {
 	case loopback(host):
 		x := note("this node announces %s, which is reachable only from this machine; it can still connect to other machines", n.Advertise)
 		if loopback(listen) {
-			return []control.Finding{withFix(x, "to accept connections, set listen = \"0.0.0.0:7417\" in %s and restart the daemon", f.Home.settings())}
+			return []api.Finding{withFix(x, "to accept connections, set listen = \"0.0.0.0:7417\" in %s and restart the daemon", f.Home.settings())}
 		}
-		return []control.Finding{withFix(x, "to accept connections, join a network, or set advertise = \"HOST:%s\" in %s and restart the daemon", listenPort, f.Home.settings())}
+		return []api.Finding{withFix(x, "to accept connections, join a network, or set advertise = \"HOST:%s\" in %s and restart the daemon", listenPort, f.Home.settings())}
 	case loopback(listen), port != listenPort:
-		return []control.Finding{note("this node announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
+		return []api.Finding{note("this node announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
 	case ip != nil && len(n.LocalIPs) > 0 && !slices.Contains(n.LocalIPs, ip.String()):
-		return []control.Finding{note("this node announces %s, which is not an address of this machine (it has %s), so incoming connections need port forwarding", n.Advertise, join(n.LocalIPs))}
+		return []api.Finding{note("this node announces %s, which is not an address of this machine (it has %s), so incoming connections need port forwarding", n.Advertise, join(n.LocalIPs))}
 	}
-	return []control.Finding{ok("this node listens on %s and announces %s", n.Listen, all)}
+	return []api.Finding{ok("this node listens on %s and announces %s", n.Listen, all)}
 }
 
 func loopback(host string) bool {

@@ -8,9 +8,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
-func checkRemotes(f Facts) (out []control.Finding) {
+func checkRemotes(f Facts) (out []api.Finding) {
 	if name := f.Node.Superseded; name != "" {
-		r := control.Superseded(name)
+		r := api.Superseded(name)
 		out = append(out, about(name, withFix(problem("%s", render.Message(r)), "%s", render.Hint(r))))
 	}
 	for _, r := range f.Remotes {
@@ -21,7 +21,7 @@ func checkRemotes(f Facts) (out []control.Finding) {
 			if r.Cause.Is(reason.RemoteFailed) && r.Writer == f.Node.Name {
 				x.Fix = "fix the cause; the upload is retried automatically"
 			}
-		case r.State == control.RemoteOffline:
+		case r.State == api.RemoteOffline:
 			x = withFix(note("its writer, %s, is offline", r.Writer), "start that node or, if it is lost, run `lockstep remote add` here with the recovery key")
 		}
 		out = append(out, about(r.Name, x))

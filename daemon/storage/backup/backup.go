@@ -50,7 +50,7 @@ type Options struct {
 	Chunks    *chunks.Store
 	Members   *cluster.Members
 	Quorum    *cluster.Quorum
-	Folders   *folders.Manager
+	Folders   *manager.Manager
 	Leases    *history.Leases
 	Puller    fetch.Puller
 	Fatal     func(error) // receives unrecoverable errors from stores opened here
@@ -67,7 +67,7 @@ type Service struct {
 	chunks    *chunks.Store
 	members   *cluster.Members
 	quorum    *cluster.Quorum
-	folders   *folders.Manager
+	folders   *manager.Manager
 	leases    *history.Leases
 	puller    fetch.Puller
 	fatal     func(error)
@@ -95,9 +95,9 @@ func New(o Options) *Service {
 
 // Backup streams an archive to the writer returned by start. Syncing continues meanwhile.
 // Uncommitted changes and unavailable versions do not fail the backup; the result lists them.
-func (s *Service) Backup(ctx context.Context, _ control.BackupRequest, start func(control.BackupInfo) io.Writer) (res control.BackupResult, err error) {
+func (s *Service) Backup(ctx context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (res api.BackupResult, err error) {
 	if s.quorum.LogEmpty() {
-		return res, control.Errorf(control.CodeFailed, "backup: this node has not received the cluster's history yet")
+		return res, api.Errorf(api.CodeFailed, "backup: this node has not received the cluster's history yet")
 	}
 	res.Uncommitted = s.flushAll(ctx)
 	if err := os.MkdirAll(s.home.ScratchDir(), 0o700); err != nil {
@@ -118,13 +118,13 @@ func (s *Service) Backup(ctx context.Context, _ control.BackupRequest, start fun
 	if err := b.snapshot(ctx); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Created, res.Folders = b.info.Created, []control.BackupFolder{}
+	res.Created, res.Folders = b.info.Created, []api.BackupFolder{}
 	var current int64
 	for _, f := range b.info.Folders {
 		current += f.Bytes
-		res.Folders = append(res.Folders, control.BackupFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes})
+		res.Folders = append(res.Folders, api.BackupFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes})
 	}
-	if err := b.write(ctx, start(control.BackupInfo{Bytes: max(b.packs.Size(), current)})); err != nil {
+	if err := b.write(ctx, start(api.BackupInfo{Bytes: max(b.packs.Size(), current)})); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
 	res.Missing, res.Names = b.trailer.Incomplete, b.trailer.Names

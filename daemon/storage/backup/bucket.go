@@ -35,7 +35,7 @@ const maxLostNamed = 500
 type RecoverOptions struct {
 	Home string
 	// Remote has the bucket's location, credentials and recovery key. Its name is ignored.
-	Remote control.RemoteAddRequest
+	Remote api.RemoteAddRequest
 	// Name, Listen and Advertise are as for a new node, but Name defaults to that of the bucket's writer.
 	Name, Listen, Advertise string
 	// To is the absolute path of the directory that gets one subdirectory per folder. If it is
@@ -70,7 +70,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 		}
 		note.Result = r.result
 	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
-		err = errors.Join(h.ClearRestore(), recovery.Resume(ctx, h))
+		err = errors.Join(h.ClearRestore(), rejoin.Resume(ctx, h))
 		if release(); err != nil {
 			return note.Result, err
 		}
@@ -91,7 +91,7 @@ func recoverError(url string, err error) error {
 		bucket.ErrNotFound:    "check the prefix",
 	} {
 		if errors.Is(err, cause) {
-			return control.Errorf(control.CodeFailed, "recover from %s: %w", url, err).WithHint("%s", hint)
+			return api.Errorf(api.CodeFailed, "recover from %s: %w", url, err).WithHint("%s", hint)
 		}
 	}
 	return fmt.Errorf("recover from %s: %w", url, err)

@@ -59,13 +59,13 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	a := r.probe(ctx, old)
 	switch {
 	case a.running:
-		return control.Errorf(control.CodeFailed, "restore backup: the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name).
+		return api.Errorf(api.CodeFailed, "restore backup: the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name).
 			WithHint("stop it first, or to run both, create a token there with `lockstep invite` and pass it with --join")
 	case r.opts.Alone && len(a.answered) > 0:
-		return control.Errorf(control.CodeFailed, "restore backup: the cluster still exists (reachable: %s)", strings.Join(a.answered, ", ")).
+		return api.Errorf(api.CodeFailed, "restore backup: the cluster still exists (reachable: %s)", strings.Join(a.answered, ", ")).
 			WithHint("omit --i-know-the-others-are-gone to rejoin the cluster and receive its newer changes")
 	case len(a.answered) > 0 && !a.member:
-		return control.Errorf(control.CodeFailed, "restore backup: %s is no longer a member of the cluster", r.info.Node.Name).
+		return api.Errorf(api.CodeFailed, "restore backup: %s is no longer a member of the cluster", r.info.Node.Name).
 			WithHint("run `lockstep invite` on %s and pass the token with --join", a.answered[0])
 	}
 	r.membership = &membership{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
@@ -196,7 +196,7 @@ const resumeTimeout = 20 * time.Second
 func (r *restoreJob) resumeMembership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
-	if err := recovery.Resume(ctx, r.home); err != nil {
+	if err := rejoin.Resume(ctx, r.home); err != nil {
 		return fmt.Errorf("the data was restored, but rejoining failed and will be retried when the daemon starts: %w", err)
 	}
 	return nil

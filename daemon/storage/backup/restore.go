@@ -101,7 +101,7 @@ func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	} else {
 		err = r.build(ctx, r.stageArchive)
 	}
-	if _, ok := errors.AsType[*control.Error](err); err != nil && !ok {
+	if _, ok := errors.AsType[*api.Error](err); err != nil && !ok {
 		err = fmt.Errorf("restore backup: %w", err)
 	}
 	return r.result, err
@@ -114,7 +114,7 @@ func (r *restoreJob) check(ctx context.Context) error {
 		return err
 	}
 	if len(r.result.Corruption) > 0 {
-		return control.Errorf(control.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
+		return api.Errorf(api.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
 	}
 	r.result.Incomplete, r.result.Names = r.trailer.Incomplete, append(r.result.Names, r.trailer.Names...)
 	return nil
@@ -262,6 +262,6 @@ func (r *restoreJob) validate() error {
 		return nil
 	}
 	detail := cmp.Or(strings.Join(r.result.Corruption, "; "), "objects are missing")
-	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete).
+	return api.Errorf(api.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete).
 		WithHint("nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
 }

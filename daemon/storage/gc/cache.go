@@ -96,7 +96,7 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 		if due && !c.running.TryAcquire(1) {
 			continue
 		} else if due {
-			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, control.GCRequest{}) })
+			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, api.GCRequest{}) })
 			c.running.Release(1)
 			last, _ = c.measureCache()
 			last.watermarks = s.watermarks
@@ -125,7 +125,7 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 
 // evict is like collect, but also frees what enough other keepers hold. That needs a leader, because
 // old watermarks may belong to keepers that have since lost their data.
-func (c *Collector) evict(ctx context.Context, r control.GCRequest) (chunks.CollectStats, []id.Digest, error) {
+func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectStats, []id.Digest, error) {
 	s, err := c.measureCache()
 	if err != nil || len(s.evictable) == 0 || c.raft.Leader().IsZero() {
 		return c.collect(ctx, r)

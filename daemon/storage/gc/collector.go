@@ -43,7 +43,7 @@ type Options struct {
 	Raft     *raftnode.Node
 	Members  *cluster.Members
 	Peers    *peers.Peers
-	Folders  *folders.Manager
+	Folders  *manager.Manager
 	Marker   *Marker
 	Pruner   *Pruner
 	Repairer Repairer
@@ -65,7 +65,7 @@ type Collector struct {
 	raft     *raftnode.Node
 	members  *cluster.Members
 	peers    *peers.Peers
-	folders  *folders.Manager
+	folders  *manager.Manager
 	marker   *Marker
 	pruner   *Pruner
 	repairer Repairer
@@ -100,7 +100,7 @@ func New(o Options) *Collector {
 // GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
 // is lost, unless r.AcceptLoss is set and no member has a copy.
 // With r.Ended it calls destroyRemoved first.
-func (c *Collector) GC(ctx context.Context, r control.GCRequest, destroyRemoved func() error) (res control.GCResult, err error) {
+func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (res api.GCResult, err error) {
 	if err := c.running.Acquire(ctx, 1); err != nil {
 		return res, err
 	}
@@ -136,7 +136,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest, destroyRemoved 
 	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Remaining, stats.Live
 	unsure := errors.Is(err, chunks.ErrIncompleteMark)
 	if unsure && len(lost) == 0 {
-		return res, control.Errorf(control.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")
+		return res, api.Errorf(api.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")
 	}
 	if err != nil && !unsure || len(lost) == 0 {
 		return res, err
@@ -153,13 +153,13 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest, destroyRemoved 
 	if len(affected) > maxNamed {
 		versions += " and others"
 	}
-	return res, control.Errorf(control.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
+	return res, api.Errorf(api.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
 		WithHint("it will be repaired automatically from any member that has it (%s); if none does, run `lockstep gc --accept-loss`", c.repairer.PeerSummary())
 }
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
 // collection or, with r.AcceptLoss, were abandoned. Only Collector.evict passes folders to evict.
-func (c *Collector) collect(ctx context.Context, r control.GCRequest, evict ...id.Folder) (stats chunks.CollectStats, lost []id.Digest, err error) {
+func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Folder) (stats chunks.CollectStats, lost []id.Digest, err error) {
 	if err := c.marker.CheckReady(ctx); err != nil {
 		return stats, nil, err
 	}
@@ -261,7 +261,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 			if read.Unsure {
 				format = "nothing was freed: %s is reading the history of %s and is too far behind to know whether it was pruned"
 			}
-			return control.Errorf(control.CodeFailed, format, c.members.Name(m), source).
+			return api.Errorf(api.CodeFailed, format, c.members.Name(m), source).
 				WithHint("try again when the restore, cat, bisect or backup on that node has finished")
 		})
 	}
@@ -270,7 +270,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 
 // collectAcceptingLoss repairs as many lost manifests as it can and collects without the rest.
 // It loops because a repaired manifest node may reference further lost ones.
-func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.CollectStats, _ []id.Digest, err error) {
+func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r api.GCRequest) (stats chunks.CollectStats, _ []id.Digest, err error) {
 	for tried := make(map[id.Digest]bool); ; {
 		var miss []chunks.Lost
 		for _, d := range lost {
@@ -317,11 +317,11 @@ func (c *Collector) confirmUnrecoverable(ctx context.Context, lost []id.Digest) 
 			}
 			has, err := c.peers.Has(ctx, m.ID, want)
 			if err != nil {
-				return control.Errorf(control.CodeFailed, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
+				return api.Errorf(api.CodeFailed, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
 					WithHint("start that node or, if it is gone for good, run `lockstep node rm %s` first", m.Name)
 			}
 			if slices.Contains(has, true) {
-				return control.Errorf(control.CodeFailed, "nothing was discarded: %s has some of the missing data", m.Name).
+				return api.Errorf(api.CodeFailed, "nothing was discarded: %s has some of the missing data", m.Name).
 					WithHint("it will be repaired automatically; try again in a minute")
 			}
 		}

@@ -19,7 +19,7 @@ func (c *Collector) Erase(ctx context.Context) error {
 	}
 	defer c.running.Release(1)
 	_, cloneErr := c.updateClones(ctx)
-	_, _, err := c.collect(ctx, control.GCRequest{Exhaustive: true})
+	_, _, err := c.collect(ctx, api.GCRequest{Exhaustive: true})
 	return cmp.Or(err, cloneErr)
 }
 

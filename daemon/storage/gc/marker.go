@@ -65,18 +65,18 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	const op = "collect garbage"
 	quarantined, err := os.ReadDir(mk.home.QuarantineDir())
 	if err == nil && len(quarantined) > 0 {
-		return control.Errorf(control.CodeFailed, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
+		return api.Errorf(api.CodeFailed, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
 			WithHint("remove %s once you no longer need anything from it", mk.home.QuarantineDir())
 	}
 	wait, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := mk.waitReady(wait); err != nil {
-		return control.Errorf(control.CodeTimeout, "%s: this node has not caught up with the cluster's log yet", op).WithHint("try again when `lockstep status` shows that it is in sync")
+		return api.Errorf(api.CodeTimeout, "%s: this node has not caught up with the cluster's log yet", op).WithHint("try again when `lockstep status` shows that it is in sync")
 	}
 	v := mk.machine.View()
 	defer v.Close()
 	if c, err := v.Cluster(); err != nil || c.ID != mk.clusterID {
-		return errors.Join(err, control.Errorf(control.CodeFailed, "%s: this node does not have the cluster's history yet", op))
+		return errors.Join(err, api.Errorf(api.CodeFailed, "%s: this node does not have the cluster's history yet", op))
 	}
 	mappings, err := mk.local.Folders()
 	if err != nil {
@@ -88,7 +88,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 			return err
 		}
 		if !ok || m.Diverged || m.IndexLost {
-			return control.Errorf(control.CodeFailed, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
+			return api.Errorf(api.CodeFailed, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
 				WithHint("try again when `lockstep status %s` shows that it is in sync", f.Name)
 		}
 	}

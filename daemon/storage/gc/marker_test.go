@@ -143,7 +143,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 		}},
 		{"log not replayed", "has not caught up", func(fx *historytest.Fixture, _ *local.Folder) error { return fx.Local.SetCommitted(1000) }},
 		{"folders not recreated after rejoin", "has not caught up", func(fx *historytest.Fixture, _ *local.Folder) error {
-			fx.Folders = folders.NewManager(folders.Options{Machine: fx.Machine, Local: fx.Local})
+			fx.Folders = manager.NewManager(manager.Options{Machine: fx.Machine, Local: fx.Local})
 			return nil
 		}},
 		{"cluster history not received", "does not have the cluster's history", func(fx *historytest.Fixture, _ *local.Folder) error {
@@ -182,7 +182,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 			collector := New(Options{
 				Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Log: discard,
 			})
-			_, _, err := collector.collect(t.Context(), control.GCRequest{})
+			_, _, err := collector.collect(t.Context(), api.GCRequest{})
 			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
 				t.Errorf("got %v, want %q", err, c.wantErr)
 			}

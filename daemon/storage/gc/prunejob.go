@@ -31,13 +31,13 @@ type pruneJob struct {
 	folder     meta.Folder
 	policy     retention.Policy
 	plan       retention.Plan
-	res        control.RetentionResult
+	res        api.RetentionResult
 	maxChanges uint64 // pruneChanges, except in tests
 }
 
 // applyPolicy prunes the revisions that f's policy does not retain. For a dry run, or a folder
 // that is not on this node, it only reports the plan. Several members may run it concurrently.
-func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (control.RetentionResult, error) {
+func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (api.RetentionResult, error) {
 	job, err := p.plan(ctx, f, "", nil)
 	if err == nil && !dry && p.folders.Engine(f) != nil {
 		err = job.apply(ctx)
@@ -47,7 +47,7 @@ func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (contro
 
 // plan evaluates f's policy, or trial if it is not empty. each may be nil. The job is non-nil
 // even on error.
-func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(control.RevisionDecision) error) (job *pruneJob, err error) {
+func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(api.RevisionDecision) error) (job *pruneJob, err error) {
 	job = &pruneJob{pruner: p, maxChanges: pruneChanges}
 	v := p.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
@@ -62,7 +62,7 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	if job.policy, err = retention.Parse(text); err != nil {
 		return job, policyError(text, err)
 	}
-	job.res = control.RetentionResult{Folder: job.folder.Name, Policy: job.policy.String(), DryRun: true}
+	job.res = api.RetentionResult{Folder: job.folder.Name, Policy: job.policy.String(), DryRun: true}
 	head, err := v.Head(f)
 	if err != nil {
 		return job, err
@@ -86,7 +86,7 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		if each == nil {
 			return nil
 		}
-		return each(control.RevisionDecision{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
+		return each(api.RevisionDecision{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
 	})
 	job.res.Kept, job.res.Dropped = job.plan.Keeps, job.plan.Drops
 	return job, err
@@ -102,7 +102,7 @@ func policyOf(f meta.Folder) string {
 
 // policyError converts an error from retention.Parse into a usage error with a hint.
 func policyError(text string, err error) error {
-	out := control.Errorf(control.CodeUsage, "retention=%q: %w", text, err)
+	out := api.Errorf(api.CodeUsage, "retention=%q: %w", text, err)
 	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
 		out = out.WithHint("%s", bad.Hint)
 	}
@@ -156,10 +156,10 @@ func (job *pruneJob) count(x retention.Verdict) {
 		if strings.HasPrefix(reason, tagPrefix) {
 			reason = "tags" // all tags share one total
 		}
-		i := slices.IndexFunc(job.res.Rules, func(x control.RetentionRule) bool { return x.Rule == reason })
+		i := slices.IndexFunc(job.res.Rules, func(x api.RetentionRule) bool { return x.Rule == reason })
 		if i < 0 {
 			i = len(job.res.Rules)
-			job.res.Rules = append(job.res.Rules, control.RetentionRule{Rule: reason})
+			job.res.Rules = append(job.res.Rules, api.RetentionRule{Rule: reason})
 		}
 		rule := &job.res.Rules[i]
 		rule.Keeps++
@@ -212,7 +212,7 @@ func (job *pruneJob) engine() (*folder.Engine, error) {
 	if e := job.pruner.folders.Engine(job.folder.ID); e != nil {
 		return e, nil
 	}
-	return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", job.folder.Name).WithHint("apply its retention policy on a node that syncs it")
+	return nil, api.Errorf(api.CodeFailed, "folder %q is not on this node", job.folder.Name).WithHint("apply its retention policy on a node that syncs it")
 }
 
 // submit commits c. The command names the planned policy, so it is refused if the policy has
@@ -230,7 +230,7 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 	c.Folder, c.Policy = job.folder.ID, job.folder.Options[retention.Option]
 	out, err := e.Submit(ctx, c)
 	if err == nil && out.Kind == meta.Refused {
-		return control.Errorf(control.CodeFailed, "prune folder %q: %s", job.folder.Name, out.Reason)
+		return api.Errorf(api.CodeFailed, "prune folder %q: %s", job.folder.Name, out.Reason)
 	}
 	return err
 }

@@ -32,7 +32,7 @@ type PrunerOptions struct {
 	Members *cluster.Members
 	Quorum  *cluster.Quorum
 	Peers   *peers.Peers
-	Folders *folders.Manager
+	Folders *manager.Manager
 	Clock   *Clock
 	Log     *slog.Logger
 }
@@ -46,7 +46,7 @@ type Pruner struct {
 	members *cluster.Members
 	quorum  *cluster.Quorum
 	peers   *peers.Peers
-	folders *folders.Manager
+	folders *manager.Manager
 	clock   *Clock
 	log     *slog.Logger
 }
@@ -69,21 +69,21 @@ func NewPruner(o PrunerOptions) *Pruner {
 
 // Retention reports what a folder's policy, or the trial policy in r, would prune. With r.Apply
 // it prunes immediately. With r.Each it emits a verdict for every revision.
-func (p *Pruner) Retention(ctx context.Context, r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error) {
+func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit func(api.RevisionDecision) error) (api.RetentionResult, error) {
 	if r.Apply && r.Policy != "" {
-		return control.RetentionResult{}, control.Errorf(control.CodeUsage, "retention: a trial policy cannot be applied").
+		return api.RetentionResult{}, api.Errorf(api.CodeUsage, "retention: a trial policy cannot be applied").
 			WithHint("set it first with `lockstep folder set %s retention=%s`", r.Folder, r.Policy)
 	}
 	rec, err := p.folders.ByName(r.Folder)
 	if err != nil {
-		return control.RetentionResult{}, err
+		return api.RetentionResult{}, err
 	}
 	if !r.Each {
 		emit = nil
 	}
 	if r.Apply {
 		if err := p.catchUp(ctx); err != nil {
-			return control.RetentionResult{}, err
+			return api.RetentionResult{}, err
 		}
 	}
 	x, err := p.plan(ctx, rec.ID, r.Policy, emit)
@@ -98,7 +98,7 @@ func (p *Pruner) Retention(ctx context.Context, r control.RetentionRequest, emit
 
 // applyPolicies applies every folder's policy and records the outcome in res. A failure only
 // retains more history, so it does not stop the collection.
-func (p *Pruner) applyPolicies(ctx context.Context, res *control.GCResult) error {
+func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult) error {
 	v := p.machine.View()
 	all, err := v.Folders()
 	if err = errors.Join(err, v.Close()); err != nil {
@@ -113,7 +113,7 @@ func (p *Pruner) applyPolicies(ctx context.Context, res *control.GCResult) error
 			return context.Cause(ctx)
 		}
 		if err != nil {
-			res.NotApplied = append(res.NotApplied, control.NotApplied{Folder: f.Name, Reason: err.Error()})
+			res.NotApplied = append(res.NotApplied, api.NotApplied{Folder: f.Name, Reason: err.Error()})
 		}
 		if got.Notice != "" {
 			res.Notice = got.Notice // the clock notice is the same for all folders

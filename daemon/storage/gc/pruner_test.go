@@ -52,8 +52,8 @@ func TestRetentionReport(t *testing.T) {
 	fx.Prune(6, 7)
 	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v1", Revision: 1})
 	var each []string
-	r := control.RetentionRequest{Folder: "docs", Policy: "last=1", Each: true}
-	res, err := fx.Retention(context.Background(), r, func(x control.RevisionDecision) error {
+	r := api.RetentionRequest{Folder: "docs", Policy: "last=1", Each: true}
+	res, err := fx.Retention(context.Background(), r, func(x api.RevisionDecision) error {
 		each = append(each, fmt.Sprint(x.Revision, x.KeptBy))
 		return nil
 	})
@@ -63,7 +63,7 @@ func TestRetentionReport(t *testing.T) {
 	if res.Head != 8 || res.Kept != 2 || res.Dropped != 1 || res.Gone != 5 || !res.DryRun || len(res.Rules) != 3 || res.Rules[2].Rule != "tags" || res.Rules[2].Oldest != 1 {
 		t.Errorf("%+v", res)
 	}
-	for _, bad := range []control.RetentionRequest{{Folder: "docs", Policy: "daily=30"}, {Folder: "docs", Policy: "last=1", Apply: true}} {
+	for _, bad := range []api.RetentionRequest{{Folder: "docs", Policy: "daily=30"}, {Folder: "docs", Policy: "last=1", Apply: true}} {
 		if _, err := fx.Retention(context.Background(), bad, nil); err == nil {
 			t.Errorf("%+v: no error", bad)
 		}

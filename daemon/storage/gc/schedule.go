@@ -107,7 +107,7 @@ func (c *Collector) collectPruned(ctx context.Context) error {
 	if before, _ := strconv.ParseUint(string(note), 10, 64); pruned == before {
 		return nil
 	}
-	if _, _, err := c.collect(ctx, control.GCRequest{}); err != nil {
+	if _, _, err := c.collect(ctx, api.GCRequest{}); err != nil {
 		return fmt.Errorf("collect garbage after pruning: %w", err)
 	}
 	if !swept {
@@ -154,7 +154,7 @@ func (c *Collector) compactThin(ctx context.Context) error {
 	}
 	due, err := c.collectionDue()
 	if due {
-		if _, _, err = c.collect(ctx, control.GCRequest{}); err != nil {
+		if _, _, err = c.collect(ctx, api.GCRequest{}); err != nil {
 			err = fmt.Errorf("collect garbage of thin folders: %w", err)
 		}
 	}

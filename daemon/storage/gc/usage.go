@@ -19,14 +19,14 @@ import (
 type Usage struct {
 	machine *meta.Machine
 	chunks  *chunks.Store
-	folders *folders.Manager
+	folders *manager.Manager
 
 	mu    sync.Mutex // guards cache and serializes queries
 	cache map[id.Folder]*cachedTally
 }
 
 // NewUsage returns a Usage with an empty cache.
-func NewUsage(m *meta.Machine, c *chunks.Store, f *folders.Manager) *Usage {
+func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Manager) *Usage {
 	return &Usage{machine: m, chunks: c, folders: f}
 }
 
@@ -102,7 +102,7 @@ func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.T
 
 // Space reports the disk usage of the named folder. By default it covers all folders on this
 // node and removed folders that still take up space.
-func (u *Usage) Space(ctx context.Context, r control.SpaceRequest) (out control.Space, err error) {
+func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	v := u.machine.View()
@@ -128,13 +128,13 @@ func (u *Usage) Space(ctx context.Context, r control.SpaceRequest) (out control.
 		if f.Removed && t.Stored == 0 {
 			continue
 		}
-		out.Folders = append(out.Folders, control.FolderSpace{
+		out.Folders = append(out.Folders, api.FolderSpace{
 			Name: f.Name, Ended: f.Removed, Working: int64(now.Bytes), History: max(0, t.Files-int64(now.Bytes)),
 			DedupSaved: max(0, t.Files-t.Distinct), CompressionSaved: t.Packed - t.Stored, Stored: t.Stored,
 		})
 	}
 	if r.Folder != "" && len(out.Folders) == 0 {
-		return out, control.Errorf(control.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return out, api.Errorf(api.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
 	}
 	out.Packs, err = u.chunks.PackBytes()
 	return out, err

@@ -42,7 +42,7 @@ type Options struct {
 	Quorum   *cluster.Quorum
 	Peers    *peers.Peers
 	Proposer *propose.Proposer
-	Folders  *folders.Manager
+	Folders  *manager.Manager
 	// Uptime returns the percentage of time for which a member is online.
 	Uptime func(id.Node) int
 	// BucketsDown returns the buckets that are not known to work. They count as offline.

@@ -149,7 +149,7 @@ func (e *eraser) checkArchives(ctx context.Context, f meta.Folder) (err error) {
 
 // GC collects garbage. With r.Ended it first destroys the removed folders, so that no node frees
 // content that the cluster still counts on.
-func (s *Service) GC(ctx context.Context, r control.GCRequest) (control.GCResult, error) {
+func (s *Service) GC(ctx context.Context, r api.GCRequest) (api.GCResult, error) {
 	return s.opts.Collector.GC(ctx, r, func() error {
 		all, err := s.folders()
 		for _, f := range all {

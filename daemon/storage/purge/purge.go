@@ -38,14 +38,14 @@ type Options struct {
 	Members   *cluster.Members
 	Quorum    *cluster.Quorum
 	Proposer  *propose.Proposer
-	Folders   *folders.Manager
+	Folders   *manager.Manager
 	Collector *gc.Collector
 	Keepers   *keeper.Service
 	Clock     *gc.Clock
 	Log       *slog.Logger
 }
 
-// Service implements control.PurgeService. It is safe for concurrent use.
+// Service implements api.PurgeService. It is safe for concurrent use.
 type Service struct {
 	opts   Options
 	notice atomic.Pointer[reason.Reason]
@@ -65,14 +65,14 @@ func (s *Service) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Purge implements control.PurgeService. Even a dry run commits local changes first, and needs a quorum.
-func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res control.PurgeResult, err error) {
+// Purge implements api.PurgeService. Even a dry run commits local changes first, and needs a quorum.
+func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeResult, err error) {
 	f, e, p, err := s.opts.Folders.Resolve(r.Target)
 	if err != nil {
 		return res, err
 	}
 	if p == "" {
-		return res, control.Errorf(control.CodeUsage, "purge: %s is a whole folder", r.Target).
+		return res, api.Errorf(api.CodeUsage, "purge: %s is a whole folder", r.Target).
 			WithHint("name a path in it, or run `lockstep folder rm %s --everywhere` and then `lockstep folder destroy %[1]s`", f.Name)
 	}
 	if err := s.catchUp(ctx, "purge", e); err != nil {
@@ -87,7 +87,7 @@ func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res contro
 	if _, known, err := v.At(f.ID, p, ^id.Revision(0)); err != nil {
 		return res, err
 	} else if !known && pruned.Revisions == 0 {
-		return res, control.Errorf(control.CodeFailed, "purge: %q has no history in folder %q", string(p), f.Name).
+		return res, api.Errorf(api.CodeFailed, "purge: %q has no history in folder %q", string(p), f.Name).
 			WithHint("see `lockstep ls --deleted -R %s`", f.Name)
 	}
 	plan, err := v.PlanPurge(f.ID, p)
@@ -95,16 +95,16 @@ func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res contro
 		return res, err
 	}
 	if len(plan.Current) > 0 && !r.KeepCurrent {
-		return res, control.Errorf(control.CodeFailed, "purge: %q still exists", string(plan.Current[0])).
+		return res, api.Errorf(api.CodeFailed, "purge: %q still exists", string(plan.Current[0])).
 			WithHint("delete it or move it out of the folder first, or use --keep-current to purge only earlier content")
 	}
 	if len(plan.Versions) == 0 && len(plan.Elsewhere) > 0 {
-		return res, control.Errorf(control.CodeFailed, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0])).
+		return res, api.Errorf(api.CodeFailed, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0])).
 			WithHint("purge that path instead")
 	}
 	res = describe(f, p, plan)
 	if r.Plan != "" && r.Plan != res.Plan {
-		return res, control.Errorf(control.CodeFailed, "purge: %q has changed since the preview", string(p)).WithHint("nothing was purged; try again")
+		return res, api.Errorf(api.CodeFailed, "purge: %q has changed since the preview", string(p)).WithHint("nothing was purged; try again")
 	}
 	res.DryRun = r.DryRun
 	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
@@ -121,21 +121,21 @@ func (s *Service) Purge(ctx context.Context, r control.PurgeRequest) (res contro
 	return res, nil
 }
 
-func purgePath(folder string, p id.Path, versions int) control.PurgePath {
-	text, b64 := control.EncodePath(string(p))
-	return control.PurgePath{Folder: folder, Path: text, PathB64: b64, Versions: uint64(versions)}
+func purgePath(folder string, p id.Path, versions int) api.PurgePath {
+	text, b64 := api.EncodePath(string(p))
+	return api.PurgePath{Folder: folder, Path: text, PathB64: b64, Versions: uint64(versions)}
 }
 
 // appendPaths adds paths to a list, in order, until it is full. It never returns nil.
-func appendPaths(list []control.PurgePath, folder string, versions map[id.Path]int) []control.PurgePath {
-	list = append([]control.PurgePath{}, list...)
-	for _, p := range slices.Sorted(maps.Keys(versions))[:min(len(versions), control.MaxPurgePaths-len(list))] {
+func appendPaths(list []api.PurgePath, folder string, versions map[id.Path]int) []api.PurgePath {
+	list = append([]api.PurgePath{}, list...)
+	for _, p := range slices.Sorted(maps.Keys(versions))[:min(len(versions), api.MaxPurgePaths-len(list))] {
 		list = append(list, purgePath(folder, p, versions[p]))
 	}
 	return list
 }
 
-func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) control.PurgeResult {
+func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) api.PurgeResult {
 	var selected []byte
 	for _, x := range plan.Versions {
 		selected = append(binary.AppendUvarint(selected, uint64(x.Revision)), x.ID[:]...)
@@ -144,7 +144,7 @@ func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) control.PurgeResult
 	for _, p := range plan.Elsewhere {
 		elsewhere[p] = 0
 	}
-	res := control.PurgeResult{
+	res := api.PurgeResult{
 		PurgePath: purgePath(f.Name, p, len(plan.Versions)), Plan: id.Sum(selected).String(), Current: len(plan.Current),
 		Paths: len(plan.Paths), List: appendPaths(nil, f.Name, plan.Paths), Elsewhere: appendPaths(nil, f.Name, elsewhere),
 	}
@@ -155,7 +155,7 @@ func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) control.PurgeResult
 }
 
 // identical finds the versions that would keep some content of the plan in history.
-func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.PurgePlan) (list []control.PurgePath, err error) {
+func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.PurgePlan) (list []api.PurgePath, err error) {
 	selected := make(map[meta.Position]bool, len(plan.Versions))
 	for _, p := range plan.Versions {
 		selected[p] = true
@@ -179,8 +179,8 @@ func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.Pu
 	return list, err
 }
 
-// Purges implements control.PurgeService.
-func (s *Service) Purges(_ context.Context, r control.PurgesRequest) ([]control.Purge, error) {
+// Purges implements api.PurgeService.
+func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, error) {
 	if r.Folder != "" {
 		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
 			return nil, err
@@ -189,7 +189,7 @@ func (s *Service) Purges(_ context.Context, r control.PurgesRequest) ([]control.
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
-	out, erased := []control.Purge{}, s.erased()
+	out, erased := []api.Purge{}, s.erased()
 	for _, f := range all {
 		if r.Folder != "" && (f.Name != r.Folder || f.Removed) {
 			continue
@@ -199,13 +199,13 @@ func (s *Service) Purges(_ context.Context, r control.PurgesRequest) ([]control.
 			return nil, err
 		}
 		for i, x := range records {
-			out = append(out, control.Purge{
+			out = append(out, api.Purge{
 				PurgePath: purgePath(f.Name, x.Path, int(x.Versions)), Time: x.Time, Node: s.opts.Members.Name(x.Node),
 				Revision: uint64(x.Revision), Erased: uint64(i) < erased[f.ID],
 			})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b control.Purge) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(out, func(a, b api.Purge) int { return a.Time.Compare(b.Time) })
 	return out, err
 }
 
@@ -234,7 +234,7 @@ func (s *Service) commit(ctx context.Context, action string, cmd meta.Command) e
 		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return control.Errorf(control.CodeFailed, "%s: %s", action, out.Reason)
+		return api.Errorf(api.CodeFailed, "%s: %s", action, out.Reason)
 	}
 	return nil
 }

@@ -20,32 +20,32 @@ const (
 	removalsNote   = "removals" // local note: removals
 )
 
-// RemovedFolders implements control.PurgeService.
-func (s *Service) RemovedFolders(context.Context) ([]control.RemovedFolder, error) {
+// RemovedFolders implements api.PurgeService.
+func (s *Service) RemovedFolders(context.Context) ([]api.RemovedFolder, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
-	out := []control.RemovedFolder{}
+	out := []api.RemovedFolder{}
 	for _, f := range all {
 		if f.Restorable {
 			x, headErr := s.describeRemoved(v, f)
 			out, err = append(out, x), cmp.Or(err, headErr)
 		}
 	}
-	slices.SortFunc(out, func(a, b control.RemovedFolder) int { return a.Removed.Compare(b.Removed) })
+	slices.SortFunc(out, func(a, b api.RemovedFolder) int { return a.Removed.Compare(b.Removed) })
 	return out, err
 }
 
-func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (control.RemovedFolder, error) {
+func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (api.RemovedFolder, error) {
 	head, err := v.Head(f.ID)
-	return control.RemovedFolder{
+	return api.RemovedFolder{
 		Name: f.Name, ID: f.ID.String(), Path: s.opts.Folders.Removed()[f.ID].Root, HeadRevision: uint64(head.Revision),
 		Removed: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Expires: f.RemovedAt.Add(gracePeriod),
 	}, err
 }
 
 // findRemoved returns the restorable folder that r names.
-func (s *Service) findRemoved(ctx context.Context, action string, r control.RemovedFolderRequest) (f meta.Folder, res control.RemovedFolder, err error) {
+func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedFolderRequest) (f meta.Folder, res api.RemovedFolder, err error) {
 	if err := s.catchUp(ctx, action, nil); err != nil {
 		return f, res, err
 	}
@@ -57,9 +57,9 @@ func (s *Service) findRemoved(ctx context.Context, action string, r control.Remo
 	case err != nil:
 		return f, res, err
 	case len(all) == 0:
-		return f, res, control.Errorf(control.CodeFailed, "%s: there is no removed folder %q", action, r.Name).WithHint("see `lockstep folder ls --removed`")
+		return f, res, api.Errorf(api.CodeFailed, "%s: there is no removed folder %q", action, r.Name).WithHint("see `lockstep folder ls --removed`")
 	case len(all) > 1:
-		return f, res, control.Errorf(control.CodeFailed, "%s: %d removed folders are named %q", action, len(all), r.Name).
+		return f, res, api.Errorf(api.CodeFailed, "%s: %d removed folders are named %q", action, len(all), r.Name).
 			WithHint("use an ID from `lockstep folder ls --removed`")
 	}
 	res, err = s.describeRemoved(v, all[0])
@@ -67,8 +67,8 @@ func (s *Service) findRemoved(ctx context.Context, action string, r control.Remo
 	return all[0], res, err
 }
 
-// FolderRestore implements control.PurgeService.
-func (s *Service) FolderRestore(ctx context.Context, r control.RemovedFolderRequest) (control.RemovedFolder, error) {
+// FolderRestore implements api.PurgeService.
+func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest) (api.RemovedFolder, error) {
 	const action = "restore folder"
 	f, res, err := s.findRemoved(ctx, action, r)
 	if err != nil {
@@ -76,10 +76,10 @@ func (s *Service) FolderRestore(ctx context.Context, r control.RemovedFolderRequ
 	}
 	res.Name = cmp.Or(r.As, f.Name)
 	if err := id.CheckName(res.Name); err != nil {
-		return res, control.Errorf(control.CodeUsage, "%s: %w", action, err)
+		return res, api.Errorf(api.CodeUsage, "%s: %w", action, err)
 	}
 	if _, err := s.opts.Folders.ByName(res.Name); err == nil {
-		return res, control.Errorf(control.CodeFailed, "%s: another folder is named %q", action, res.Name).WithHint("choose a new name with --as")
+		return res, api.Errorf(api.CodeFailed, "%s: another folder is named %q", action, res.Name).WithHint("choose a new name with --as")
 	}
 	if r.DryRun {
 		return res, nil
@@ -87,8 +87,8 @@ func (s *Service) FolderRestore(ctx context.Context, r control.RemovedFolderRequ
 	return res, s.commit(ctx, action, meta.FolderCmd{Op: meta.FolderRestore, ID: f.ID, Name: res.Name})
 }
 
-// FolderDestroy implements control.PurgeService.
-func (s *Service) FolderDestroy(ctx context.Context, r control.RemovedFolderRequest) (control.RemovedFolder, error) {
+// FolderDestroy implements api.PurgeService.
+func (s *Service) FolderDestroy(ctx context.Context, r api.RemovedFolderRequest) (api.RemovedFolder, error) {
 	f, res, err := s.findRemoved(ctx, "destroy folder", r)
 	if err != nil || r.DryRun {
 		return res, err

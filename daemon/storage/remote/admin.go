@@ -38,7 +38,7 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 		defer func() { s.admin <- run }()
 		return fn(ctx, run)
 	case <-ctx.Done():
-		return control.Errorf(control.CodeTimeout, "the node is not ready to change its remotes").WithHint("see `lockstep status`")
+		return api.Errorf(api.CodeTimeout, "the node is not ready to change its remotes").WithHint("see `lockstep status`")
 	}
 }
 
@@ -79,14 +79,14 @@ func (s *Service) replace(run context.Context, old *remote, add ...home.Remote) 
 	return nil
 }
 
-// RemoteAdd implements control.Service.
-func (s *Service) RemoteAdd(ctx context.Context, req control.RemoteAddRequest) (res control.RemoteAddResult, err error) {
+// RemoteAdd implements api.Service.
+func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
 	c := home.NewRemote(req)
 	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
-		return res, control.Errorf(control.CodeUsage, "add remote: %w", err)
+		return res, api.Errorf(api.CodeUsage, "add remote: %w", err)
 	}
 	if (c.AccessKey == "") != (c.SecretKey == "") {
-		return res, control.Errorf(control.CodeUsage, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+		return res, api.Errorf(api.CodeUsage, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
 	res.Name, res.URL = c.Name, c.URL
 	err = s.administer(ctx, func(ctx, run context.Context) (err error) {
@@ -113,18 +113,18 @@ func (s *Service) RemoteAdd(ctx context.Context, req control.RemoteAddRequest) (
 func (s *Service) checkAdd(ctx context.Context, c home.Remote, old *remote) error {
 	switch {
 	case old != nil && (old.Name != c.Name || old.URL != c.URL):
-		return control.Errorf(control.CodeFailed, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
+		return api.Errorf(api.CodeFailed, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
 			WithHint("choose another, or run `lockstep remote rm %s` first", old.Name)
 	case old != nil:
 		return nil // Replacing credentials needs no quorum.
 	case len(s.all()) >= peers.MaxRemotes:
-		return control.Errorf(control.CodeFailed, "a node can write at most %d remotes", peers.MaxRemotes).WithHint("add this one on another node")
+		return api.Errorf(api.CodeFailed, "a node can write at most %d remotes", peers.MaxRemotes).WithHint("add this one on another node")
 	}
 	return s.awaitMetadata(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
 }
 
 // connect makes this node the bucket's writer, which also checks that it can read and write there.
-// It completes c and returns a control.RemoteAddResult.Action.
+// It completes c and returns a api.RemoteAddResult.Action.
 func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (action string, err error) {
 	action, c.ID, c.Writer = "attached", id.Node(id.Sum([]byte(rand.Text()))), rand.Text()
 	if old != nil {
@@ -150,10 +150,10 @@ func connectError(c home.Remote, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = bucket.ErrUnreachable
 	}
-	e := control.Errorf(control.CodeFailed, "add %s: %w", c.URL, err)
+	e := api.Errorf(api.CodeFailed, "add %s: %w", c.URL, err)
 	switch code := codeOf(err); {
 	case errors.Is(err, bucket.ErrExists):
-		return control.NewError(control.CodeFailed, reason.New(reason.RemoteInUse))
+		return api.NewError(api.CodeFailed, reason.New(reason.RemoteInUse))
 	case errors.Is(err, bucket.ErrOtherCluster):
 		return e.WithHint("choose another prefix, or recover that cluster with `lockstep remote recover`")
 	case errors.Is(err, bucket.ErrProfile):
@@ -167,8 +167,8 @@ func connectError(c home.Remote, err error) error {
 	}
 }
 
-// RemoteRemove implements control.Service.
-func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequest) (res control.RemoteRemoveResult, err error) {
+// RemoteRemove implements api.Service.
+func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest) (res api.RemoteRemoveResult, err error) {
 	const action = "remove the remote"
 	err = s.administer(ctx, func(ctx, run context.Context) error {
 		r := s.find(func(r *remote) bool { return r.Name == req.Name })
@@ -180,7 +180,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req control.RemoteRemoveRequ
 			}
 		}
 		if r == nil {
-			return control.Errorf(control.CodeFailed, "this node has no remote %q", req.Name).
+			return api.Errorf(api.CodeFailed, "this node has no remote %q", req.Name).
 				WithHint("run the command on the writer that `lockstep remote ls` shows")
 		}
 		res.Name, res.URL = r.Name, r.URL
@@ -227,7 +227,7 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		successor := slices.ContainsFunc(f.Keepers, func(k meta.Keeper) bool { return k.ID != r.ID && k.Willing() })
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
 			if r.s.opts.Keepers.Flush(ctx, f.ID); !successor || ctxutil.Sleep(ctx, time.Second) != nil {
-				return control.Errorf(control.CodeFailed, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
+				return api.Errorf(api.CodeFailed, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
 					WithHint("run `lockstep folder set %[1]s history=full` and `lockstep wait %[1]s --copies 2` on a node with enough space, or use --force", f.Name)
 			}
 		}

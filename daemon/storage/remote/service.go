@@ -40,7 +40,7 @@ type Options struct {
 	Quorum   *cluster.Quorum
 	Peers    *peers.Peers
 	Proposer *propose.Proposer
-	Folders  *folders.Manager
+	Folders  *manager.Manager
 	Keepers  *keeper.Service
 	Changed  func()      // called when the status has changed
 	Fatal    func(error) // see kv.Options

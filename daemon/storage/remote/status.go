@@ -98,12 +98,12 @@ func (s *Service) hasQueued(f folder) bool {
 }
 
 // List describes the remotes of all members, sorted by name. It sends no request.
-func (s *Service) List() (out []control.Remote, err error) {
+func (s *Service) List() (out []api.Remote, err error) {
 	all, err := view(s, foldersOf)
 	listed := map[id.Node]bool{}
-	describe := func(k meta.Keeper) control.Remote {
+	describe := func(k meta.Keeper) api.Remote {
 		listed[k.ID] = true
-		r := control.Remote{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: control.RemoteOffline}
+		r := api.Remote{Name: k.Name, Writer: s.opts.Members.Name(k.Writer), State: api.RemoteOffline}
 		for _, f := range all {
 			if !f.Removed {
 				r.Behind += uint64(f.Head - f.Keeper(k.ID).Complete())
@@ -115,11 +115,11 @@ func (s *Service) List() (out []control.Remote, err error) {
 		for _, st := range s.statesOf(m.ID) {
 			k := meta.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID}
 			r := describe(k)
-			r.State, r.Bytes, r.Saved = control.RemoteCurrent, st.Bytes, st.Saved
+			r.State, r.Bytes, r.Saved = api.RemoteCurrent, st.Bytes, st.Saved
 			if st.Problem != "" {
-				r.State, r.Cause = control.RemoteFailed, reason.New(st.Problem)
+				r.State, r.Cause = api.RemoteFailed, reason.New(st.Problem)
 			} else if now, _ := view(s, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
-				r.State = control.RemoteBehind
+				r.State = api.RemoteBehind
 			}
 			if own := s.find(func(own *remote) bool { return own.owns(k) }); own != nil {
 				r.URL = own.URL
@@ -137,7 +137,7 @@ func (s *Service) List() (out []control.Remote, err error) {
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b control.Remote) int {
+	slices.SortFunc(out, func(a, b api.Remote) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Writer, b.Writer))
 	})
 	return out, err

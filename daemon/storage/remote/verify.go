@@ -13,12 +13,12 @@ import (
 // Storage extends the node's gc and verify commands to the buckets that it writes.
 type Storage struct {
 	Remotes   *Service
-	Collector api.Collector
-	Verifier  api.Verifier
+	Collector service.Collector
+	Verifier  service.Verifier
 }
 
 // GC collects the node's garbage, and then that of the buckets in the background.
-func (s Storage) GC(ctx context.Context, req control.GCRequest) (control.GCResult, error) {
+func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error) {
 	res, err := s.Collector.GC(ctx, req)
 	if err != nil || req.DryRun {
 		return res, err
@@ -31,32 +31,32 @@ func (s Storage) GC(ctx context.Context, req control.GCRequest) (control.GCResul
 }
 
 // Verify verifies the node. Unless req names a folder, it then downloads and checks the buckets.
-func (s Storage) Verify(ctx context.Context, req control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	res, err := s.Verifier.Verify(ctx, req, emit)
 	if err != nil || req.Folder != "" {
 		return res, err
 	}
 	for _, r := range s.Remotes.all() {
-		if err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: "remote " + r.Name}}); err != nil {
+		if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "remote " + r.Name}}); err != nil {
 			return res, err
 		}
-		var found []control.VerifyProblem
+		var found []api.VerifyProblem
 		r.awaitOpen(ctx)
 		err := r.use(ctx, func(ctx context.Context, x *session) (err error) {
 			found, err = x.verify(ctx, req.Repair)
 			return err
 		})
 		if err != nil {
-			found = append(found, control.VerifyProblem{Message: "it cannot be checked: " + err.Error(), Note: "see `lockstep remote ls`"})
+			found = append(found, api.VerifyProblem{Message: "it cannot be checked: " + err.Error(), Note: "see `lockstep remote ls`"})
 		} else {
 			res.Remotes++
 		}
 		for _, p := range found {
-			p.Part, p.Pack = control.PartRemote, r.Name
+			p.Part, p.Pack = api.PartRemote, r.Name
 			if res.Problems++; !p.Repaired {
 				res.Unrepaired++
 			}
-			if err := emit(control.VerifyItem{Problem: &p}); err != nil {
+			if err := emit(api.VerifyItem{Problem: &p}); err != nil {
 				return res, err
 			}
 		}
@@ -65,7 +65,7 @@ func (s Storage) Verify(ctx context.Context, req control.VerifyRequest, emit fun
 }
 
 // verify checks every object. What was lost is always uploaded again; with repair, verify waits for that.
-func (x *session) verify(ctx context.Context, repair bool) (found []control.VerifyProblem, err error) {
+func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyProblem, err error) {
 	watched, stop := x.watch(ctx)
 	corrupt, err := x.repo.Verify(watched, true)
 	stop()
@@ -75,7 +75,7 @@ func (x *session) verify(ctx context.Context, repair bool) (found []control.Veri
 	if x.r.s.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
 		err = x.checkRecords(ctx)
 	}
-	p := control.VerifyProblem{Note: "its content is uploaded again if a node has it"}
+	p := api.VerifyProblem{Note: "its content is uploaded again if a node has it"}
 	if repair && err == nil {
 		var missing int
 		if missing, err = x.target.save(ctx, true); missing > 0 {

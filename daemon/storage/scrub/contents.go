@@ -146,12 +146,12 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if count == 0 {
 		return nil
 	}
-	path, _ := control.EncodePath(string(p))
-	files, _ := control.EncodePath(string(c.firstDiscarded))
+	path, _ := api.EncodePath(string(p))
+	files, _ := api.EncodePath(string(c.firstDiscarded))
 	if count > 1 {
 		files += fmt.Sprintf(" and %d more", count-1)
 	}
-	return control.Errorf(control.CodeFailed, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
+	return api.Errorf(api.CodeFailed, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
 		path, files, target).WithHint("roll back the other paths individually, or use `lockstep restore` to recover what is available")
 }
 
@@ -382,8 +382,8 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 		}
 	}
 	for _, l := range items {
-		p := control.VerifyProblem{Part: control.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
-		p.Path, p.PathB64 = control.EncodePath(string(l.path))
+		p := api.VerifyProblem{Part: api.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
+		p.Path, p.PathB64 = api.EncodePath(string(l.path))
 		p.Repaired = c.v.repair
 		for range c.missing(ctx, l.file, false) { //nolint:errcheck // An error also means that it is not repaired.
 			p.Repaired = false
@@ -452,7 +452,7 @@ func (c *contentCheck) reportRemote() {
 				return
 			}
 		}
-		c.v.res.Elsewhere = append(c.v.res.Elsewhere, control.VerifyElsewhere{Node: name, Online: online, Versions: count})
+		c.v.res.Elsewhere = append(c.v.res.Elsewhere, api.VerifyElsewhere{Node: name, Online: online, Versions: count})
 	}
 	for n, count := range c.remote {
 		add(n, true, count)
@@ -460,5 +460,5 @@ func (c *contentCheck) reportRemote() {
 	for n, count := range c.offline {
 		add(n, false, count)
 	}
-	slices.SortFunc(c.v.res.Elsewhere, func(a, b control.VerifyElsewhere) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(c.v.res.Elsewhere, func(a, b api.VerifyElsewhere) int { return strings.Compare(a.Node, b.Node) })
 }

@@ -20,7 +20,7 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 	if err != nil || f.Removed {
 		return err
 	}
-	out := control.UnderReplicated{Folder: f.Name, Copies: r.Copies}
+	out := api.UnderReplicated{Folder: f.Name, Copies: r.Copies}
 	err = view.Contents(f.ID, r.Durable(r.Copies), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, r.Copies) {
 			return ctx.Err()
@@ -29,7 +29,7 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 			return ctx.Err()
 		}
 		p, err := view.PathOf(f.ID, c.Position)
-		text, _ := control.EncodePath(string(p))
+		text, _ := api.EncodePath(string(p))
 		out.Oldest = append(out.Oldest, fmt.Sprintf("%s@%d", text, c.Revision))
 		return err
 	})

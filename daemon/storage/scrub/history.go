@@ -35,7 +35,7 @@ func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err err
 		if note == "" {
 			note = v.repairHistory(ctx)
 		}
-		return v.report(control.VerifyProblem{Part: control.PartHistory, Folder: f.Name, Revision: uint64(c.Revision), Message: c.Fault, Note: note})
+		return v.report(api.VerifyProblem{Part: api.PartHistory, Folder: f.Name, Revision: uint64(c.Revision), Message: c.Fault, Note: note})
 	})
 }
 

@@ -55,7 +55,7 @@ type RepairerOptions struct {
 	Chunks  *chunks.Store
 	Members *cluster.Members
 	Peers   *peers.Peers
-	Folders *folders.Manager
+	Folders *manager.Manager
 	Marker  Marker
 	Changed func() // called when the status has changed
 	// Lost is called when a pass leaves objects missing that the previous one did not. After it
@@ -73,7 +73,7 @@ type Repairer struct {
 	chunks  *chunks.Store
 	members *cluster.Members
 	peers   *peers.Peers
-	folders *folders.Manager
+	folders *manager.Manager
 	marker  Marker
 	changed func()
 	lost    func(context.Context) error

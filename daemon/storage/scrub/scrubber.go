@@ -41,13 +41,13 @@ type scrubState struct {
 	Last  time.Time `json:"last"`
 	// Problems counts the unrepaired problems from the last scrub. Found lists the first of
 	// them.
-	Problems int                     `json:"problems"`
-	Found    []control.VerifyProblem `json:"found,omitempty"`
+	Problems int                 `json:"problems"`
+	Found    []api.VerifyProblem `json:"found,omitempty"`
 	// The remaining fields describe the unfinished scrub. Started is zero if there is none.
-	Started  time.Time               `json:"begun"`
-	At       cursor                  `json:"at"`
-	NewCount int                     `json:"new_count,omitempty"`
-	New      []control.VerifyProblem `json:"new,omitempty"`
+	Started  time.Time           `json:"begun"`
+	At       cursor              `json:"at"`
+	NewCount int                 `json:"new_count,omitempty"`
+	New      []api.VerifyProblem `json:"new,omitempty"`
 }
 
 // Options holds the dependencies of a Scrubber.
@@ -63,7 +63,7 @@ type Options struct {
 	Members      *cluster.Members
 	Quorum       *cluster.Quorum
 	Peers        *peers.Peers
-	Folders      *folders.Manager
+	Folders      *manager.Manager
 	Repairer     *Repairer
 	IntervalDays int         // days between scrubs; 0 disables them
 	Rate         int64       // read limit of a scrub in bytes per second; 0 means none
@@ -86,7 +86,7 @@ type Scrubber struct {
 	quorum       *cluster.Quorum
 	connect      func(context.Context)
 	peers        *peers.Peers
-	folders      *folders.Manager
+	folders      *manager.Manager
 	repairer     *Repairer
 	intervalDays int
 	rate         int64
@@ -250,7 +250,7 @@ func (s *Scrubber) recordResult(v *verification, only *meta.Folder) error {
 	if only == nil {
 		s.state = scrubState{Since: s.state.Since, Last: time.Now(), Problems: v.res.Unrepaired, Found: v.found}
 	} else {
-		var others []control.VerifyProblem
+		var others []api.VerifyProblem
 		for _, p := range s.state.Found {
 			if p.Folder != only.Name {
 				others = append(others, p)
@@ -267,7 +267,7 @@ func (s *Scrubber) recordResult(v *verification, only *meta.Folder) error {
 }
 
 // Status returns the schedule, progress and unrepaired problems.
-func (s *Scrubber) Status() (out control.ScrubStatus) {
+func (s *Scrubber) Status() (out api.ScrubStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.state
@@ -291,7 +291,7 @@ func (s *Scrubber) Status() (out control.ScrubStatus) {
 
 // Verify checks one folder or the whole node at full speed, emitting progress and problems. It
 // preempts a background scrub, and fails if another Verify is running.
-func (s *Scrubber) Verify(ctx context.Context, r control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 	v := &verification{s: s, repair: r.Repair, emit: emit}
 	v.res.Folder = r.Folder
 	if r.Folder != "" {
@@ -301,7 +301,7 @@ func (s *Scrubber) Verify(ctx context.Context, r control.VerifyRequest, emit fun
 			return v.res, err
 		}
 		if !ok || s.folders.Engine(f.ID) == nil {
-			return v.res, control.Errorf(control.CodeFailed, "verify: folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
+			return v.res, api.Errorf(api.CodeFailed, "verify: folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
 		}
 		v.only = &f
 	}
@@ -315,7 +315,7 @@ func (s *Scrubber) Verify(ctx context.Context, r control.VerifyRequest, emit fun
 	case s.running <- struct{}{}:
 	default:
 		if !preempted {
-			return v.res, control.Errorf(control.CodeFailed, "verify: another `lockstep verify` is already running on this node")
+			return v.res, api.Errorf(api.CodeFailed, "verify: another `lockstep verify` is already running on this node")
 		}
 		select {
 		case s.running <- struct{}{}:

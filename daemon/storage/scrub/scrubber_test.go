@@ -124,7 +124,7 @@ func TestScrubEachMonth(t *testing.T) {
 		}
 		first := *s.Last
 		time.Sleep(month + day)
-		if s := scrubber.Status(); s.Last == nil || s.Last.Before(first.Add(month)) || s.Problems != 1 || len(s.Found) != 1 || s.Found[0].Part != control.PartPack {
+		if s := scrubber.Status(); s.Last == nil || s.Last.Before(first.Add(month)) || s.Problems != 1 || len(s.Found) != 1 || s.Found[0].Part != api.PartPack {
 			t.Errorf("status a month after corrupting a pack: %+v", s)
 		}
 	})
@@ -135,10 +135,10 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		corrupt func(t *testing.T, db *kv.DB, dir string)
-		want    control.VerifyProblem // Message is a prefix
+		want    api.VerifyProblem // Message is a prefix
 	}{
-		{"altered version", overwriteVersion, control.VerifyProblem{Part: control.PartHistory, Folder: "docs", Revision: 2, Message: "its file versions do not match"}},
-		{"corrupt table", corruptTables, control.VerifyProblem{Part: control.PartIndex, Message: "a database on this node is corrupt: "}},
+		{"altered version", overwriteVersion, api.VerifyProblem{Part: api.PartHistory, Folder: "docs", Revision: 2, Message: "its file versions do not match"}},
+		{"corrupt table", corruptTables, api.VerifyProblem{Part: api.PartIndex, Message: "a database on this node is corrupt: "}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -157,9 +157,9 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 			if err := fx.Chunks.Sync(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			verify := func() (found []control.VerifyProblem) {
+			verify := func() (found []api.VerifyProblem) {
 				t.Helper()
-				res, err := scrubber.Verify(t.Context(), control.VerifyRequest{}, func(x control.VerifyItem) error {
+				res, err := scrubber.Verify(t.Context(), api.VerifyRequest{}, func(x api.VerifyItem) error {
 					if x.Problem != nil {
 						found = append(found, *x.Problem)
 					}

@@ -53,14 +53,14 @@ type verification struct {
 	at          cursor
 	// save, if not nil, receives each position from which the pass can resume.
 	save func(cursor) error
-	emit func(control.VerifyItem) error
+	emit func(api.VerifyItem) error
 
 	// rejoin is set if the node must rejoin after the pass to replace a corrupt history.
 	rejoin bool
 
-	res          control.VerifyResult
-	found        []control.VerifyProblem // the first unrepaired problems
-	packProblems []control.VerifyProblem // reported after a repair has been attempted
+	res          api.VerifyResult
+	found        []api.VerifyProblem // the first unrepaired problems
+	packProblems []api.VerifyProblem // reported after a repair has been attempted
 
 	mu           sync.Mutex // guards the fields below and calls to emit
 	activity     string
@@ -175,7 +175,7 @@ func (v *verification) reportBehind(all []meta.Folder) error {
 			return err
 		}
 		if n := in.PendingFiles + in.Left + in.Skipped; n > 0 || in.OnDisk < in.Head.Revision {
-			v.res.Behind = append(v.res.Behind, control.VerifyBehind{Folder: f.Name, Paths: n, OnDisk: uint64(in.OnDisk), Head: uint64(in.Head.Revision)})
+			v.res.Behind = append(v.res.Behind, api.VerifyBehind{Folder: f.Name, Paths: n, OnDisk: uint64(in.OnDisk), Head: uint64(in.Head.Revision)})
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func (v *verification) progress() error {
 		return nil
 	}
 	v.lastProgress = time.Now()
-	return v.emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: v.activity, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
+	return v.emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: v.activity, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
 }
 
 func (v *verification) setActivity(activity string) {
@@ -218,7 +218,7 @@ func (v *verification) saveCursor() error {
 }
 
 // report counts and emits a problem.
-func (v *verification) report(p control.VerifyProblem) error {
+func (v *verification) report(p api.VerifyProblem) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.res.Problems++
@@ -231,7 +231,7 @@ func (v *verification) report(p control.VerifyProblem) error {
 	if v.emit == nil {
 		return nil
 	}
-	return v.emit(control.VerifyItem{Problem: &p})
+	return v.emit(api.VerifyItem{Problem: &p})
 }
 
 // checkFiles compares a folder's files with their recorded hashes.
@@ -250,11 +250,11 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			return v.saveCursor()
 		},
 		Found: func(d integrity.Finding) error {
-			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Repaired: v.repair && d.RepairErr == nil}
-			p.Path, p.PathB64 = control.EncodePath(string(d.Path))
+			p := api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: d.Reason, Repaired: v.repair && d.RepairErr == nil}
+			p.Path, p.PathB64 = api.EncodePath(string(d.Path))
 			switch {
 			case p.Repaired && d.MovedTo != "":
-				movedTo, _ := control.EncodePath(string(d.MovedTo))
+				movedTo, _ := api.EncodePath(string(d.MovedTo))
 				p.Note = "restored the committed version; the corrupt file was moved to " + movedTo
 			case p.Repaired:
 				p.Note = "restored the committed version"
@@ -265,7 +265,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 		},
 	})
 	if err != nil && ctx.Err() == nil && !home.IsCorrupt(err) {
-		return v.report(control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
+		return v.report(api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
 	}
 	return err
 }
@@ -313,7 +313,7 @@ func (v *verification) checkClones(ctx context.Context) (err error) {
 		}
 	})
 	if corrupt > 0 {
-		v.packProblems = append(v.packProblems, control.VerifyProblem{Part: control.PartPack, Pack: "clones", Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(corrupt, "clone"), plural(lost, "chunk"))})
+		v.packProblems = append(v.packProblems, api.VerifyProblem{Part: api.PartPack, Pack: "clones", Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(corrupt, "clone"), plural(lost, "chunk"))})
 	}
 	return err
 }
@@ -321,7 +321,7 @@ func (v *verification) checkClones(ctx context.Context) (err error) {
 func (v *verification) recordPack(c chunks.PackCheck) error {
 	v.res.Packs, v.res.Objects = v.res.Packs+1, v.res.Objects+c.Objects
 	if c.Header {
-		p := control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
+		p := api.VerifyProblem{Part: api.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
 		if v.repair {
 			if err := v.s.chunks.Verifier().RepairHeader(c.Pack); err != nil {
 				return err
@@ -333,7 +333,7 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 		}
 	}
 	if c.Lost > 0 {
-		v.packProblems = append(v.packProblems, control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(c.Damaged, "place"), plural(c.Lost, "chunk"))})
+		v.packProblems = append(v.packProblems, api.VerifyProblem{Part: api.PartPack, Pack: c.Name(), Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(c.Damaged, "place"), plural(c.Lost, "chunk"))})
 	}
 	v.mu.Lock()
 	v.at.Pack, v.at.Indexed[c.Pack] = c.Pack, c.Indexed
@@ -350,7 +350,7 @@ func (v *verification) checkIndex(ctx context.Context) error {
 		return err
 	}
 	if lost > 0 {
-		v.packProblems = append(v.packProblems, control.VerifyProblem{Part: control.PartIndex, Message: fmt.Sprintf("the index has the wrong location for %s", plural(lost, "chunk"))})
+		v.packProblems = append(v.packProblems, api.VerifyProblem{Part: api.PartIndex, Message: fmt.Sprintf("the index has the wrong location for %s", plural(lost, "chunk"))})
 	}
 	if err := v.s.local.KV().Verify(ctx, v.pace); err != nil {
 		return err
@@ -367,8 +367,8 @@ func (v *verification) checkIndex(ctx context.Context) error {
 // reportCorruptStore reports a corrupt database. The store has already notified the node, which
 // quarantines it and restarts.
 func (v *verification) reportCorruptStore(err error) error {
-	return v.report(control.VerifyProblem{
-		Part: control.PartIndex, Message: fmt.Sprintf("a database on this node is corrupt: %v", err),
+	return v.report(api.VerifyProblem{
+		Part: api.PartIndex, Message: fmt.Sprintf("a database on this node is corrupt: %v", err),
 		Note: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
 	})
 }

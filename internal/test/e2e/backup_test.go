@@ -403,7 +403,7 @@ func TestRestoreBackupWithStaleFiles(t *testing.T) {
 				add = append(add, "--prefer", "both")
 			}
 			for _, dry := range []string{"--dry-run=true", "--dry-run=false"} {
-				p := decode[control.FolderAddResult](t, lockstep(t, ctx, b, 0, append(add, "--json", dry)...).Stdout).Plan
+				p := decode[api.FolderAddResult](t, lockstep(t, ctx, b, 0, append(add, "--json", dry)...).Stdout).Plan
 				if p == nil || [...]int{p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyHere.Count, p.Different.Count} !=
 					[...]int{1, tt.older, tt.deletedThere, tt.onlyHere, tt.differ} {
 					t.Errorf("%s: unexpected plan %+v", dry, p)

@@ -34,7 +34,7 @@ func TestRecoverFromBucket(t *testing.T) {
 	a := c.Nodes[0]
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "copies=3")
 	location := []string{server.URL("home"), "--endpoint", server.Endpoint}
-	added := decode[control.RemoteAddResult](t, lockstep(t, ctx, a, 0, append([]string{"--json", "remote", "add", "cloud"}, location...)...).Stdout)
+	added := decode[api.RemoteAddResult](t, lockstep(t, ctx, a, 0, append([]string{"--json", "remote", "add", "cloud"}, location...)...).Stdout)
 	saved := make(versionSet)
 	saved.fill(t, ctx, c.Nodes[1])
 	tagged := snapshot(t, a)

@@ -356,16 +356,16 @@ func TestChaosJournal(t *testing.T) {
 
 // conflictRecord is an unscripted conflict together with the versions involved.
 type conflictRecord struct {
-	control.Conflict
+	api.Conflict
 	// won and lost are the committed versions. They are nil for a deletion, or if the path has
 	// since been renamed.
-	won, lost *control.PathState
+	won, lost *api.PathState
 	// bases lists the versions that either change may have been based on.
-	bases []*control.PathState
+	bases []*api.PathState
 }
 
 // record looks up the versions involved in k.
-func (h *historyIndex) record(k control.Conflict) conflictRecord {
+func (h *historyIndex) record(k api.Conflict) conflictRecord {
 	r := conflictRecord{Conflict: k}
 	if k.CopyPath == "" || originalPath(k.CopyPath) == originalPath(k.Path) { // Otherwise the path has since been renamed.
 		r.won, r.lost = h.changes[k.WinnerRevision][k.Path], h.changes[k.LoserRevision][k.CopyPath]
@@ -383,7 +383,7 @@ func (h *historyIndex) record(k control.Conflict) conflictRecord {
 }
 
 // sumOf returns the hash of a version's content or symlink target.
-func sumOf(x *control.PathState) (sum [32]byte) {
+func sumOf(x *api.PathState) (sum [32]byte) {
 	if x.Target != "" {
 		return harness.Sum([]byte(x.Target))
 	}
@@ -402,8 +402,8 @@ func (j *chaosJournal) unexplained(r conflictRecord) string {
 	near := j.opsAt(r.Path, maxRenameHops)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	did := func(node string, what opSet, to ...*control.PathState) bool {
-		return near[node]&what != 0 || slices.ContainsFunc(to, func(x *control.PathState) bool {
+	did := func(node string, what opSet, to ...*api.PathState) bool {
+		return near[node]&what != 0 || slices.ContainsFunc(to, func(x *api.PathState) bool {
 			return x != nil && j.handled[versionKey{node, sumOf(x)}]&what != 0
 		})
 	}
@@ -436,9 +436,9 @@ func TestChaosJournalExplainsConflicts(t *testing.T) {
 	for _, n := range []string{"a", "b", "c"} {
 		j.up(n)
 	}
-	file := func(node, path, content string) *control.PathState {
+	file := func(node, path, content string) *api.PathState {
 		j.recordWrite(node, path, harness.Sum([]byte(content)), len(content))
-		return &control.PathState{Kind: "file", Content: hexSum([]byte(content))}
+		return &api.PathState{Kind: "file", Content: hexSum([]byte(content))}
 	}
 	base, a, a2, b := file("c", "old", "base"), file("a", "f", "a's"), file("a", "g", "a's too"), file("b", "f", "b's")
 	j.recordTouch("b", opWrite, sumOf(base))
@@ -446,7 +446,7 @@ func TestChaosJournalExplainsConflicts(t *testing.T) {
 	for _, x := range []struct {
 		kind, winner, loser, path string
 		base                      uint64
-		won, lost                 *control.PathState
+		won, lost                 *api.PathState
 		ok                        bool
 	}{
 		{"edit/edit", "a", "b", "f", 1, a, b, true},
@@ -456,13 +456,13 @@ func TestChaosJournalExplainsConflicts(t *testing.T) {
 		{"create/create", "a", "c", "f", 0, a, b, false}, // c only pulled b's version
 		{"create/create", "c", "b", "f", 0, a, b, false},
 		{"create/create", "a", "a", "g", 0, a, a2, false},
-		{"kind", "a", "b", "f", 0, a, &control.PathState{Kind: "directory"}, true},
+		{"kind", "a", "b", "f", 0, a, &api.PathState{Kind: "directory"}, true},
 		{"edit/delete", "b", "a", "f", 1, b, nil, true},
 		{"edit/delete", "a", "c", "f", 1, a, nil, false}, // c did not delete the file
 	} {
-		r := conflictRecord{won: x.won, lost: x.lost, Conflict: control.Conflict{Path: x.path, Kind: x.kind, WinnerNode: x.winner, LoserNode: x.loser, BaseRevision: x.base}}
+		r := conflictRecord{won: x.won, lost: x.lost, Conflict: api.Conflict{Path: x.path, Kind: x.kind, WinnerNode: x.winner, LoserNode: x.loser, BaseRevision: x.base}}
 		if x.base != 0 {
-			r.bases = []*control.PathState{base}
+			r.bases = []*api.PathState{base}
 		}
 		if why := j.unexplained(r); (why == "") != x.ok {
 			t.Errorf("%s of %s and %s at %s: %q", x.kind, x.winner, x.loser, x.path, why)

@@ -42,7 +42,7 @@ func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
 
 // check replays the entries committed since the last call and compares the result with a node's
 // folder status and conflict list. The cluster must be idle.
-func (l *logReplayer) check(ctx context.Context, now control.FolderStatus, listed []control.Conflict) (bad []string, err error) {
+func (l *logReplayer) check(ctx context.Context, now api.FolderStatus, listed []api.Conflict) (bad []string, err error) {
 	log, err := l.committed(ctx)
 	if err != nil {
 		return nil, err
@@ -68,17 +68,17 @@ func (l *logReplayer) check(ctx context.Context, now control.FolderStatus, liste
 
 func TestDiffConflicts(t *testing.T) {
 	t.Parallel()
-	one, two := control.Conflict{ID: "docs#1", Path: "a"}, control.Conflict{ID: "docs#2", Path: "b"}
+	one, two := api.Conflict{ID: "docs#1", Path: "a"}, api.Conflict{ID: "docs#2", Path: "b"}
 	changed := one
 	changed.State = "open"
 	for _, x := range []struct {
-		own, listed []control.Conflict
+		own, listed []api.Conflict
 		bad         int
 	}{
-		{[]control.Conflict{one, two}, []control.Conflict{two, one}, 0},
-		{[]control.Conflict{one, two}, []control.Conflict{two}, 1},
-		{[]control.Conflict{one}, []control.Conflict{two, one}, 1},
-		{[]control.Conflict{one}, []control.Conflict{changed}, 1},
+		{[]api.Conflict{one, two}, []api.Conflict{two, one}, 0},
+		{[]api.Conflict{one, two}, []api.Conflict{two}, 1},
+		{[]api.Conflict{one}, []api.Conflict{two, one}, 1},
+		{[]api.Conflict{one}, []api.Conflict{changed}, 1},
 	} {
 		if bad := diffConflicts(x.own, x.listed); len(bad) != x.bad {
 			t.Errorf("diffConflicts(%v, %v) returned the wrong number of differences: %q", x.own, x.listed, bad)
@@ -87,8 +87,8 @@ func TestDiffConflicts(t *testing.T) {
 }
 
 // diffConflicts compares the conflicts from a replay with those listed by a node.
-func diffConflicts(replayed, listed []control.Conflict) (bad []string) {
-	byID := make(map[string]control.Conflict)
+func diffConflicts(replayed, listed []api.Conflict) (bad []string) {
+	byID := make(map[string]api.Conflict)
 	for _, k := range listed {
 		k.Time = k.Time.UTC()
 		byID[k.ID] = k
@@ -107,7 +107,7 @@ func diffConflicts(replayed, listed []control.Conflict) (bad []string) {
 }
 
 // listConflicts returns the expected output of `conflicts ls --all`.
-func listConflicts(v *meta.View, f meta.Folder) (out []control.Conflict, err error) {
+func listConflicts(v *meta.View, f meta.Folder) (out []api.Conflict, err error) {
 	nodes, err := v.Nodes()
 	if err != nil {
 		return nil, err
@@ -117,12 +117,12 @@ func listConflicts(v *meta.View, f meta.Folder) (out []control.Conflict, err err
 		names[n.ID] = n.Name
 	}
 	err = v.Conflicts(f.ID, func(c meta.Conflict) error {
-		k := control.Conflict{ID: fmt.Sprintf("%s#%d", f.Name, c.Number), Folder: f.Name, Kind: c.Kind.String(), State: c.State.String(),
+		k := api.Conflict{ID: fmt.Sprintf("%s#%d", f.Name, c.Number), Folder: f.Name, Kind: c.Kind.String(), State: c.State.String(),
 			BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser), Time: c.Time.UTC(),
 			WinnerNode: names[c.WinnerNode], LoserNode: names[c.LoserNode], ResolvedBy: names[c.ResolvedBy], Resolution: c.Resolution}
-		k.Path, k.PathB64 = control.EncodePath(string(c.Path))
+		k.Path, k.PathB64 = api.EncodePath(string(c.Path))
 		if !c.Hidden {
-			k.CopyPath, k.CopyPathB64 = control.EncodePath(string(c.CopyPath))
+			k.CopyPath, k.CopyPathB64 = api.EncodePath(string(c.CopyPath))
 		}
 		out = append(out, k)
 		return nil

@@ -99,7 +99,7 @@ func (m *conflictScript) checkQueued(ctx context.Context) error {
 		if a == actMove {
 			p += ".second"
 		}
-		w, err := m.offline.n.Client().Why(ctx, control.WhyRequest{Target: control.Target{Folder: folderName, Rel: control.RawPath(p)}})
+		w, err := m.offline.n.Client().Why(ctx, api.WhyRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(p)}})
 		if err != nil {
 			return err
 		}
@@ -111,13 +111,13 @@ func (m *conflictScript) checkQueued(ctx context.Context) error {
 }
 
 // check returns the invariants that the converged tree and this round's conflict records violate.
-func (m *conflictScript) check(tree harness.Tree, records []control.Conflict) (bad []string) {
+func (m *conflictScript) check(tree harness.Tree, records []api.Conflict) (bad []string) {
 	for name := range m.first {
 		p := m.dir + "/" + name
 		related := func(q string) bool { return q == p || strings.HasPrefix(q, p+".") || strings.HasPrefix(q, p+" ") }
 		files := maps.Clone(tree)
 		maps.DeleteFunc(files, func(q string, _ harness.Entry) bool { return !related(q) })
-		own := slices.DeleteFunc(slices.Clone(records), func(k control.Conflict) bool { return !related(k.Path) })
+		own := slices.DeleteFunc(slices.Clone(records), func(k api.Conflict) bool { return !related(k.Path) })
 		if problem := m.checkFile(name, files, own); problem != "" {
 			bad = append(bad, fmt.Sprintf("%s: %s: files %q, conflicts %+v", p, problem, slices.Sorted(maps.Keys(files)), own))
 		}
@@ -127,7 +127,7 @@ func (m *conflictScript) check(tree harness.Tree, records []control.Conflict) (b
 }
 
 // checkFile checks what became of one file. It does not care which side won.
-func (m *conflictScript) checkFile(name string, files harness.Tree, records []control.Conflict) string {
+func (m *conflictScript) checkFile(name string, files harness.Tree, records []api.Conflict) string {
 	did := func(a action) bool { return m.first[name] == a || m.second[name] == a }
 	sum := func(what string) [32]byte { return harness.Sum([]byte(m.content(name, what))) }
 	want, got := map[[32]byte]int{}, map[[32]byte]int{}
@@ -145,7 +145,7 @@ func (m *conflictScript) checkFile(name string, files harness.Tree, records []co
 			return "a chmod or move was lost or invented"
 		}
 	}
-	open := slices.DeleteFunc(slices.Clone(records), func(k control.Conflict) bool { return k.State != "open" })
+	open := slices.DeleteFunc(slices.Clone(records), func(k api.Conflict) bool { return k.State != "open" })
 	switch {
 	case !maps.Equal(got, want):
 		return "content was lost, duplicated or brought back"

@@ -191,24 +191,24 @@ func (s *chaos) injectFaults(ctx context.Context, duration time.Duration) (kills
 // historyIndex indexes the versions in the folder's history by content hash and by revision.
 type historyIndex struct {
 	seen   uint64 // the latest revision indexed
-	byHash map[string]control.CatRequest
+	byHash map[string]api.CatRequest
 	// links holds the hashes of symlink targets.
 	links map[string]bool
 	// changes holds the new state of each path that a revision changed.
-	changes map[uint64]map[string]*control.PathState
+	changes map[uint64]map[string]*api.PathState
 }
 
 func newHistoryIndex() historyIndex {
-	return historyIndex{byHash: map[string]control.CatRequest{}, links: map[string]bool{}, changes: map[uint64]map[string]*control.PathState{}}
+	return historyIndex{byHash: map[string]api.CatRequest{}, links: map[string]bool{}, changes: map[uint64]map[string]*api.PathState{}}
 }
 
 // read indexes n's revisions up to head.
 func (h *historyIndex) read(ctx context.Context, n *harness.Node, head uint64) error {
 	for ; h.seen < head; h.seen++ {
-		r := control.ShowRequest{Target: control.Target{Folder: folderName}, Rev: control.Rev{Kind: control.RevNumber, Number: h.seen + 1}}
-		made := map[string]*control.PathState{}
+		r := api.ShowRequest{Target: api.Target{Folder: folderName}, Rev: api.Rev{Kind: api.RevNumber, Number: h.seen + 1}}
+		made := map[string]*api.PathState{}
 		h.changes[h.seen+1] = made
-		err := n.Client().Show(ctx, r, func(i control.ShowItem) error {
+		err := n.Client().Show(ctx, r, func(i api.ShowItem) error {
 			if i.Change == nil || i.Change.New == nil {
 				return nil
 			}
@@ -217,7 +217,7 @@ func (h *historyIndex) read(ctx context.Context, n *harness.Node, head uint64) e
 				h.links[hexSum([]byte(to))] = true
 			}
 			if sum := i.Change.New.Content; sum != "" {
-				h.byHash[sum] = control.CatRequest{Target: control.Target{Folder: folderName, Rel: control.RawPath(i.Change.Path)}, Rev: r.Rev}
+				h.byHash[sum] = api.CatRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(i.Change.Path)}, Rev: r.Rev}
 			}
 			return nil
 		})
@@ -267,7 +267,7 @@ func (s *chaos) checkRestorable(ctx context.Context) (bad []string) {
 		fetched++
 		n, r := s.c.Nodes[s.rnd.IntN(len(s.c.Nodes))], s.history.byHash[sum]
 		var got bytes.Buffer
-		if err := n.Client().Cat(ctx, r, func(control.CatInfo) io.Writer { return &got }); err != nil || hexSum(got.Bytes()) != sum {
+		if err := n.Client().Cat(ctx, r, func(api.CatInfo) io.Writer { return &got }); err != nil || hexSum(got.Bytes()) != sum {
 			bad = append(bad, fmt.Sprintf("%s@%d on %s: %v, content %s, want %s", r.Target.Rel, r.Rev.Number, n.Name, err, hexSum(got.Bytes()), sum))
 		}
 	}
@@ -276,7 +276,7 @@ func (s *chaos) checkRestorable(ctx context.Context) (bad []string) {
 }
 
 // converge waits until all nodes are idle and have identical trees.
-func (s *chaos) converge(ctx context.Context) (control.FolderStatus, harness.Tree) {
+func (s *chaos) converge(ctx context.Context) (api.FolderStatus, harness.Tree) {
 	s.t.Helper()
 	err := harness.Until(ctx, "the nodes to converge", func() error {
 		s.allowDeletions(ctx)
@@ -316,7 +316,7 @@ func (s *chaos) allowDeletions(ctx context.Context) {
 		if err != nil || len(f.Held) == 0 {
 			continue
 		}
-		r, err := n.Client().FolderAllow(ctx, control.FolderAllowRequest{Name: folderName, By: "chaos"})
+		r, err := n.Client().FolderAllow(ctx, api.FolderAllowRequest{Name: folderName, By: "chaos"})
 		s.t.Logf("  %s holds %+v; allowed %d: %v", n.Name, f.Held, r.Deletes, err)
 	}
 }
@@ -371,10 +371,10 @@ func (s *chaos) fail(format string, args ...any) {
 // checkConflicts compares all conflicts with a replay of the Raft log. New conflicts must also
 // satisfy the script's invariants or be explained by the journal.
 func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *conflictScript) (bad []string) {
-	var list []control.Conflict
+	var list []api.Conflict
 	for _, n := range s.c.Nodes {
 		all := conflicts(s.t, ctx, n, "--all")
-		slices.SortFunc(all, func(a, b control.Conflict) int { return strings.Compare(a.ID, b.ID) })
+		slices.SortFunc(all, func(a, b api.Conflict) int { return strings.Compare(a.ID, b.ID) })
 		if list != nil && !slices.Equal(conflictIDs(list), conflictIDs(all)) {
 			bad = append(bad, fmt.Sprintf("%s lists the conflicts %v, %s %v", s.c.Nodes[0].Name, conflictIDs(list), n.Name, conflictIDs(all)))
 		}
@@ -386,7 +386,7 @@ func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *confli
 	must(s.t, err)
 	s.t.Logf("  %d log entries replayed", s.log.m.AppliedIndex())
 	bad = append(bad, wrong...)
-	var scripted []control.Conflict
+	var scripted []api.Conflict
 	others := 0
 	for _, k := range list {
 		if s.known[k.ID] {
@@ -410,7 +410,7 @@ func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *confli
 	return bad
 }
 
-func conflictIDs(list []control.Conflict) (out []string) {
+func conflictIDs(list []api.Conflict) (out []string) {
 	for _, k := range list {
 		out = append(out, k.ID)
 	}

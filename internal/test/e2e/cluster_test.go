@@ -54,7 +54,7 @@ func TestClusterGrowth(t *testing.T) {
 	must(t, c.WaitVoters(ctx, 3))
 	var ids []string
 	for _, n := range c.Nodes {
-		st, err := n.Client().Status(ctx, control.StatusRequest{})
+		st, err := n.Client().Status(ctx, api.StatusRequest{})
 		must(t, err)
 		ids = append(ids, st.Cluster.ID)
 	}
@@ -81,7 +81,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "kept", []byte("over a restart"))
 	waitSynced(t, ctx, c, a)
-	before, err := a.Client().Status(ctx, control.StatusRequest{})
+	before, err := a.Client().Status(ctx, api.StatusRequest{})
 	must(t, err)
 	must(t, c.Stop(ctx))
 
@@ -93,7 +93,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 		must(t, n.Start(ctx))
 	}
 	must(t, c.WaitVoters(ctx, 3))
-	after, err := a.Client().Status(ctx, control.StatusRequest{})
+	after, err := a.Client().Status(ctx, api.StatusRequest{})
 	must(t, err)
 	if after.Node.Listen != before.Node.Listen || after.Node.ID != before.Node.ID {
 		t.Errorf("node %s on %s became %s on %s", before.Node.ID, before.Node.Listen, after.Node.ID, after.Node.Listen)

@@ -265,7 +265,7 @@ func TestResolveConflicts(t *testing.T) {
 	lockstep(t, ctx, a, 0, "conflicts", "resolve", ids["current"], "--keep", "current")
 	lockstep(t, ctx, b, 0, "conflicts", "resolve", ids["other"], "--keep", "other")
 	lockstep(t, ctx, a, 0, "conflicts", "resolve", ids["both"], "--keep", "both")
-	res := decode[control.ResolveResult](t, lockstep(t, ctx, b, 0, "conflicts", "resolve", ids["with"], "--with", given, "--json").Stdout)
+	res := decode[api.ResolveResult](t, lockstep(t, ctx, b, 0, "conflicts", "resolve", ids["with"], "--with", given, "--json").Stdout)
 	if res.State != "resolved" || res.Resolution != "with" || res.ResolvedBy != "b" || res.Revision == 0 {
 		t.Errorf("%+v", res)
 	}
@@ -415,7 +415,7 @@ func TestMergeText(t *testing.T) {
 		}
 	}
 	origins := 0
-	for _, x := range decode[[]control.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "--json").Stdout) {
+	for _, x := range decode[[]api.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "--json").Stdout) {
 		if x.Origin == "merge" {
 			origins++
 		}

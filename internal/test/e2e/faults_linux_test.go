@@ -192,7 +192,7 @@ func (f *faultRunner) startCluster(ctx context.Context, nodes int, prepare func(
 		}
 		args := []string{"init"}
 		if i > 0 {
-			inv, err := c.Nodes[0].Client().Invite(ctx, control.InviteRequest{Role: "auto", TTL: time.Hour})
+			inv, err := c.Nodes[0].Client().Invite(ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
 			must(t, err)
 			args = []string{"join", inv.Token}
 		}
@@ -368,7 +368,7 @@ func (f *faultRunner) finishRound(ctx context.Context) error {
 
 // converge waits until all nodes have the same head and identical trees, making any decisions
 // that they need from the user.
-func (f *faultRunner) converge(ctx context.Context) (head control.FolderStatus, tree harness.Tree, err error) {
+func (f *faultRunner) converge(ctx context.Context) (head api.FolderStatus, tree harness.Tree, err error) {
 	err = harness.Until(ctx, "the nodes to converge", func() (err error) {
 		if head, err = commonHead(ctx, f.c); err != nil {
 			f.answerPrompts(ctx)

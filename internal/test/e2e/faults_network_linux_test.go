@@ -146,7 +146,7 @@ func (f *faultRunner) waitDemoted(ctx context.Context, n *harness.Node) error {
 	other := f.c.Nodes[(slices.Index(f.c.Nodes, n)+1)%len(f.c.Nodes)]
 	return harness.Until(ctx, n.Name+" to lose its vote", func() error {
 		members, err := other.Client().Nodes(ctx)
-		if slices.ContainsFunc(members, func(m control.ClusterMember) bool { return m.Name == n.Name && m.Role == "voter" }) {
+		if slices.ContainsFunc(members, func(m api.ClusterMember) bool { return m.Name == n.Name && m.Role == "voter" }) {
 			return errors.New("still a voter")
 		}
 		return err
@@ -204,7 +204,7 @@ func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, mode he
 	f.startCluster(ctx, 5, s.add)
 	if mode != healOnceReplaced {
 		for _, n := range f.c.Nodes {
-			_, err := n.Client().NodeSet(ctx, control.NodeSetRequest{Name: n.Name, Vote: "always"})
+			_, err := n.Client().NodeSet(ctx, api.NodeSetRequest{Name: n.Name, Vote: "always"})
 			must(f.t, err)
 		}
 		must(f.t, f.c.WaitVoters(ctx, 5))
@@ -319,7 +319,7 @@ func (f *faultRunner) healWhenDetected(ctx context.Context, s *namespaces, pairs
 // checkConnected returns nil if n sees both its leader and a majority online or, when want is
 // false, neither.
 func checkConnected(ctx context.Context, n *harness.Node, want bool) error {
-	st, err := n.Client().Status(ctx, control.StatusRequest{})
+	st, err := n.Client().Status(ctx, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -382,7 +382,7 @@ func (h *registers) write(ctx context.Context, client int, n *harness.Node, stop
 			return err
 		}
 		err := harness.Until(ctx, "the register of "+n.Name+" to be committed", func() error {
-			_, err := n.Client().Wait(ctx, control.WaitRequest{Folder: folderName, Timeout: 5 * time.Second})
+			_, err := n.Client().Wait(ctx, api.WaitRequest{Folder: folderName, Timeout: 5 * time.Second})
 			return err
 		})
 		if err != nil {
@@ -404,8 +404,8 @@ func (h *registers) read(ctx context.Context, client int, n *harness.Node, stop 
 		register := registerOf(h.f.c.Nodes[i%len(h.f.c.Nodes)])
 		call, got := time.Now(), ""
 		callCtx, cancel := context.WithTimeout(ctx, 3*time.Second)
-		r := control.LogRequest{Target: control.Target{Folder: folderName, Rel: control.RawPath(register)}, Limit: 1, Linearizable: true}
-		_, err := n.Client().Log(callCtx, r, func(e control.LogEntry) error {
+		r := api.LogRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(register)}, Limit: 1, Linearizable: true}
+		_, err := n.Client().Log(callCtx, r, func(e api.LogEntry) error {
 			if e.Version != nil {
 				got = e.Version.Content
 			}

@@ -67,7 +67,7 @@ func TestMassDeletePauseAndMove(t *testing.T) {
 	checkPausedOn(t, ctx, a, b.Name)
 	f, err := b.Folder(ctx, folderName)
 	must(t, err)
-	if _, err := os.Stat(treePath(b, "while")); f.State != control.StatePaused || !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(treePath(b, "while")); f.State != api.StatePaused || !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("state = %s, stat of a's new file = %v; want paused and not pulled", f.State, err)
 	}
 	must(t, harness.Until(ctx, "the new revision to reach "+b.Name, func() error {
@@ -141,7 +141,7 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	must(t, os.Rename(b.Tree, away))
 	must(t, harness.Until(ctx, "the folder to halt", func() error {
 		st, err := b.Folder(ctx, folderName)
-		if err == nil && st.State != control.StateHalted {
+		if err == nil && st.State != api.StateHalted {
 			err = os.ErrDeadlineExceeded
 		}
 		return err
@@ -215,7 +215,7 @@ func TestMissingRootHaltsAndDeletesNothing(t *testing.T) {
 				}
 				must(t, harness.Until(ctx, "the folder to halt", func() error {
 					f, err := b.Folder(ctx, folderName)
-					if err == nil && (f.State != control.StateHalted || f.Error == "") {
+					if err == nil && (f.State != api.StateHalted || f.Error == "") {
 						err = fmt.Errorf("state %s, error %q", f.State, f.Error)
 					}
 					return err
@@ -294,7 +294,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 	text := func(i, version int) []byte {
 		return bytes.Repeat(fmt.Appendf(nil, "%d of %d;", version, i), 4096)[:4096]
 	}
-	_, err := a.Client().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(a.Tree), Name: folderName})
+	_, err := a.Client().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(a.Tree), Name: folderName})
 	must(t, err)
 	start := time.Now()
 	for i := range n {
@@ -331,7 +331,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 	must(t, err)
 
 	start = time.Now()
-	dry := decode[control.FolderAddResult](t, lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName, "--dry-run", "--json").Stdout)
+	dry := decode[api.FolderAddResult](t, lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName, "--dry-run", "--json").Stdout)
 	t.Logf("dry run: %.2f s", time.Since(start).Seconds())
 	if p := dry.Plan; !p.Stops || p.Different.Count != differ || p.Older.Count != len(stale)-differ || p.DeletedThere.Count != deleted {
 		t.Errorf("dry run: %+v", p)
@@ -353,7 +353,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 
 	start = time.Now()
 	r = lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName, "--prefer", "cluster", "--json")
-	res := decode[control.FolderAddResult](t, r.Stdout)
+	res := decode[api.FolderAddResult](t, r.Stdout)
 	added := time.Since(start)
 	must(t, harness.WaitTree(ctx, want, b))
 	t.Logf("added after %.2f s, equal after %.2f s", added.Seconds(), time.Since(start).Seconds())

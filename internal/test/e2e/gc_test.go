@@ -67,14 +67,14 @@ func TestKillDuringGC(t *testing.T) {
 		}))
 		must(t, n.Kill())
 		must(t, n.Start(ctx))
-		res := decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
+		res := decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
 		if need := int64(len(versions)) * 300_000; res.Needed < need || res.Needed > need+junk/2 {
 			t.Errorf("after a kill at %s: %d live bytes, want about %d", point, res.Needed, need)
 		}
-		if res = decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout); res.Freed != 0 || res.Kept > junk/10 {
+		if res = decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout); res.Freed != 0 || res.Kept > junk/10 {
 			t.Errorf("after a kill at %s: a second gc still found garbage: %+v", point, res)
 		}
-		log := decode[[]control.LogVersion](t, lockstep(t, ctx, n, 0, "log", folderName+":file", "--json").Stdout)
+		log := decode[[]api.LogVersion](t, lockstep(t, ctx, n, 0, "log", folderName+":file", "--json").Stdout)
 		if len(log) != len(versions) {
 			t.Fatalf("%d versions, want %d", len(log), len(versions))
 		}
@@ -104,7 +104,7 @@ func TestGCImmediatelyAfterRestart(t *testing.T) {
 		head := waitIdle(t, ctx, c).HeadRevision
 		must(t, b.Kill())
 		must(t, b.Start(ctx))
-		got, err := b.Client().GC(ctx, control.GCRequest{})
+		got, err := b.Client().GC(ctx, api.GCRequest{})
 		must(t, err)
 		if len(got.Retention) != 1 || got.Retention[0].Head != head || got.Retention[0].Kept != 2 {
 			t.Errorf("round %d: %+v; want 2 revisions kept, up to %d", i, got, head)
@@ -130,11 +130,11 @@ func startGCLoop(t *testing.T, ctx context.Context, n *harness.Node) *gcLoop {
 				return
 			default:
 			}
-			if _, err := n.Client().Retention(ctx, control.RetentionRequest{Folder: folderName, Apply: true}, nil); err != nil {
+			if _, err := n.Client().Retention(ctx, api.RetentionRequest{Folder: folderName, Apply: true}, nil); err != nil {
 				t.Errorf("apply the policy on %s: %v", n.Name, err)
 				return
 			}
-			res, err := n.Client().GC(ctx, control.GCRequest{})
+			res, err := n.Client().GC(ctx, api.GCRequest{})
 			if err != nil {
 				t.Errorf("gc on %s: %v", n.Name, err)
 				return
@@ -233,7 +233,7 @@ func TestGCDuringPulls(t *testing.T) {
 // expected tree.
 func checkRetained(t *testing.T, ctx context.Context, n *harness.Node, trees map[uint64]harness.Tree) {
 	t.Helper()
-	var all []control.RevisionDecision
+	var all []api.RevisionDecision
 	must(t, harness.Until(ctx, n.Name+" to prune the other revisions", func() error {
 		all = decode[retentionOutput](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout).Revisions
 		if len(all) != len(trees) {
@@ -269,22 +269,22 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	old := randomBytes(1, 12<<20) // larger than the buffers between the daemon and its client
-	file := control.Target{Folder: folderName, Rel: "file"}
-	cat := func(ctx context.Context, c *control.Client, r control.CatRequest, hook func()) error {
+	file := api.Target{Folder: folderName, Rel: "file"}
+	cat := func(ctx context.Context, c *api.Client, r api.CatRequest, hook func()) error {
 		var got bytes.Buffer
-		err := c.Cat(ctx, r, func(control.CatInfo) io.Writer { return hookWriter{&got, hook} })
+		err := c.Cat(ctx, r, func(api.CatInfo) io.Writer { return hookWriter{&got, hook} })
 		if err == nil && !bytes.Equal(got.Bytes(), old) {
 			err = errors.New("read wrong content")
 		}
 		return err
 	}
-	for name, read := range map[string]func(context.Context, *control.Client, control.Rev, func()) error{
-		"cat": func(ctx context.Context, c *control.Client, rev control.Rev, hook func()) error {
-			return cat(ctx, c, control.CatRequest{Target: file, Rev: rev}, hook)
+	for name, read := range map[string]func(context.Context, *api.Client, api.Rev, func()) error{
+		"cat": func(ctx context.Context, c *api.Client, rev api.Rev, hook func()) error {
+			return cat(ctx, c, api.CatRequest{Target: file, Rev: rev}, hook)
 		},
-		"restore": func(ctx context.Context, c *control.Client, rev control.Rev, hook func()) error {
+		"restore": func(ctx context.Context, c *api.Client, rev api.Rev, hook func()) error {
 			hold := ""
-			return c.Tree(ctx, control.TreeRequest{Target: file, Rev: rev, Lease: true}, func(it control.TreeItem) error {
+			return c.Tree(ctx, api.TreeRequest{Target: file, Rev: rev, Lease: true}, func(it api.TreeItem) error {
 				if it.Info != nil {
 					hold = it.Info.Lease
 				}
@@ -292,11 +292,11 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 					return nil
 				}
 				hook()
-				return cat(ctx, c, control.CatRequest{Target: file, Rev: rev, Lease: hold}, func() {})
+				return cat(ctx, c, api.CatRequest{Target: file, Rev: rev, Lease: hold}, func() {})
 			})
 		},
-		"backup": func(ctx context.Context, c *control.Client, _ control.Rev, hook func()) error {
-			res, err := c.Backup(ctx, control.BackupRequest{}, func(control.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
+		"backup": func(ctx context.Context, c *api.Client, _ api.Rev, hook func()) error {
+			res, err := c.Backup(ctx, api.BackupRequest{}, func(api.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
 			if err == nil && res.Missing > 0 {
 				err = fmt.Errorf("the backup is missing %q", res.Names)
 			}
@@ -310,7 +310,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 			a := c.Nodes[0]
 			writeFile(t, a, "file", old)
 			lockstep(t, ctx, a, 0, "wait")
-			rev := control.Rev{Kind: control.RevNumber, Number: waitIdle(t, ctx, c).HeadRevision}
+			rev := api.Rev{Kind: api.RevNumber, Number: waitIdle(t, ctx, c).HeadRevision}
 			writeFile(t, a, "file", []byte("new"))
 			lockstep(t, ctx, a, 0, "wait")
 			b, err := c.Add(ctx, "b")

@@ -67,21 +67,21 @@ func addFolder(t *testing.T, ctx context.Context, n *harness.Node, wait ...strin
 	lockstep(t, ctx, n, 0, append([]string{"wait", folderName}, wait...)...)
 }
 
-func runGC(t *testing.T, ctx context.Context, n *harness.Node) control.GCResult {
+func runGC(t *testing.T, ctx context.Context, n *harness.Node) api.GCResult {
 	t.Helper()
-	return decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
+	return decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
 }
 
 // conflicts lists a node's conflicts.
-func conflicts(t *testing.T, ctx context.Context, n *harness.Node, args ...string) []control.Conflict {
+func conflicts(t *testing.T, ctx context.Context, n *harness.Node, args ...string) []api.Conflict {
 	t.Helper()
-	return decode[[]control.Conflict](t, lockstep(t, ctx, n, 0, append([]string{"conflicts", "ls", "--json"}, args...)...).Stdout)
+	return decode[[]api.Conflict](t, lockstep(t, ctx, n, 0, append([]string{"conflicts", "ls", "--json"}, args...)...).Stdout)
 }
 
 // versions lists a path's versions, newest first.
-func versions(t *testing.T, ctx context.Context, n *harness.Node, path string) []control.LogVersion {
+func versions(t *testing.T, ctx context.Context, n *harness.Node, path string) []api.LogVersion {
 	t.Helper()
-	return decode[[]control.LogVersion](t, lockstep(t, ctx, n, 0, "log", folderName+":"+path, "--json").Stdout)
+	return decode[[]api.LogVersion](t, lockstep(t, ctx, n, 0, "log", folderName+":"+path, "--json").Stdout)
 }
 
 // checkVersions checks that path has exactly the given versions on n, newest first.
@@ -113,7 +113,7 @@ func checkRestore(t *testing.T, ctx context.Context, n *harness.Node, tag string
 
 // notices returns the notices in n's status, one per line.
 func notices(ctx context.Context, n *harness.Node) (string, error) {
-	st, err := n.Client().Status(ctx, control.StatusRequest{})
+	st, err := n.Client().Status(ctx, api.StatusRequest{})
 	return strings.Join(append(st.Notices, st.Cluster.Notice), "\n"), err
 }
 
@@ -233,7 +233,7 @@ func waitSynced(t *testing.T, ctx context.Context, c *harness.Cluster, n *harnes
 
 // waitIdle waits until all nodes report the same head and no pending work, and returns the
 // first node's status. It does not compare the trees.
-func waitIdle(t *testing.T, ctx context.Context, c *harness.Cluster) (head control.FolderStatus) {
+func waitIdle(t *testing.T, ctx context.Context, c *harness.Cluster) (head api.FolderStatus) {
 	t.Helper()
 	must(t, harness.Until(ctx, "all nodes to be idle at the same head", func() (err error) {
 		head, err = commonHead(ctx, c)
@@ -244,7 +244,7 @@ func waitIdle(t *testing.T, ctx context.Context, c *harness.Cluster) (head contr
 
 // commonHead returns the first node's folder status, or an error unless all nodes are idle at
 // the same head.
-func commonHead(ctx context.Context, c *harness.Cluster) (head control.FolderStatus, err error) {
+func commonHead(ctx context.Context, c *harness.Cluster) (head api.FolderStatus, err error) {
 	for _, n := range c.Nodes {
 		f, err := n.Folder(ctx, folderName)
 		if err != nil {
@@ -281,7 +281,7 @@ func waitQueued(t *testing.T, n *harness.Node, path string, t0 time.Time) {
 	t.Helper()
 	ctx := testContext(t, time.Minute)
 	must(t, harness.Until(ctx, "the change to be queued", func() error {
-		steps, err := n.Client().Trace(ctx, control.TraceRequest{Target: control.Target{Folder: folderName, Rel: control.RawPath(path)}})
+		steps, err := n.Client().Trace(ctx, api.TraceRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(path)}})
 		if err != nil {
 			return err
 		}
@@ -298,7 +298,7 @@ func waitQueued(t *testing.T, n *harness.Node, path string, t0 time.Time) {
 func waitNotice(t *testing.T, ctx context.Context, n *harness.Node, what string) {
 	t.Helper()
 	must(t, harness.Until(ctx, n.Name+" to report "+what, func() error {
-		st, err := n.Client().Status(ctx, control.StatusRequest{})
+		st, err := n.Client().Status(ctx, api.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, what) {
 			err = fmt.Errorf("status is %q", st.Cluster.Notice)
 		}

@@ -29,7 +29,7 @@ func TestHistoryCommands(t *testing.T) {
 	must(t, os.Symlink("../notes.txt", treePath(a, "dir/link")))
 	waitSynced(t, ctx, c, a)
 	waitIdle(t, ctx, c)
-	tag := decode[control.Tag](t, lockstep(t, ctx, b, 0, "tag", "v1", folderName, "--json").Stdout)
+	tag := decode[api.Tag](t, lockstep(t, ctx, b, 0, "tag", "v1", folderName, "--json").Stdout)
 	then := snapshot(t, a)
 
 	writeFile(t, b, "notes.txt", []byte("one\n2\n"))
@@ -83,8 +83,8 @@ func TestHistoryCommands(t *testing.T) {
 	}
 
 	// Roll back a directory that no longer exists. The dry run must predict the result.
-	dry := decode[control.RollbackResult](t, lockstep(t, ctx, a, 0, "rollback", folderName+":dir@v1", "--dry-run", "--json").Stdout)
-	done := decode[control.RollbackResult](t, lockstep(t, ctx, a, 0, "rollback", folderName+":dir@v1", "--json").Stdout)
+	dry := decode[api.RollbackResult](t, lockstep(t, ctx, a, 0, "rollback", folderName+":dir@v1", "--dry-run", "--json").Stdout)
+	done := decode[api.RollbackResult](t, lockstep(t, ctx, a, 0, "rollback", folderName+":dir@v1", "--json").Stdout)
 	if dry.Changes != 5 || dry.Counts["create"] != 5 || done.Changes != dry.Changes {
 		t.Errorf("dry run %+v, done %+v", dry, done)
 	}

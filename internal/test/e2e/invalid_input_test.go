@@ -135,7 +135,7 @@ func TestInvalidHomesAndAddresses(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{a.Home}, "join", token)
 	lockstep(t, ctx, a, 0, "status") // The first daemon is unaffected.
 
-	st, err := a.Client().Status(ctx, control.StatusRequest{})
+	st, err := a.Client().Status(ctx, api.StatusRequest{})
 	must(t, err)
 	b, err := c.NewNode("b")
 	must(t, err)
@@ -148,7 +148,7 @@ func TestInvalidHomesAndAddresses(t *testing.T) {
 	// The port is free during init but in use when the daemon starts.
 	must(t, b.Init(ctx, "init"))
 	must(t, b.Start(ctx))
-	st, err = b.Client().Status(ctx, control.StatusRequest{})
+	st, err = b.Client().Status(ctx, api.StatusRequest{})
 	must(t, err)
 	must(t, b.Stop(ctx))
 	l, err := net.Listen("tcp", st.Node.Listen)

@@ -21,7 +21,7 @@ import (
 const failingKeeper = failpoint.Env + "=keeper/store=error,keeper/arrival=error"
 
 // waitReplication waits until n's status satisfies ok. Unlike `wait --copies`, it does not hurry the keepers.
-func waitReplication(t *testing.T, ctx context.Context, n *harness.Node, ok func(control.Replication) bool) {
+func waitReplication(t *testing.T, ctx context.Context, n *harness.Node, ok func(api.Replication) bool) {
 	t.Helper()
 	must(t, harness.Until(ctx, "the keepers", func() error {
 		st, err := n.Folder(ctx, folderName)
@@ -35,8 +35,8 @@ func waitReplication(t *testing.T, ctx context.Context, n *harness.Node, ok func
 // waitKeepers waits until exactly the named nodes are keepers, and they have caught up.
 func waitKeepers(t *testing.T, ctx context.Context, n *harness.Node, names ...string) {
 	t.Helper()
-	waitReplication(t, ctx, n, func(r control.Replication) bool {
-		return r.CompleteCopies == len(names) && slices.EqualFunc(r.Keepers, names, func(k control.Keeper, name string) bool { return k.Name == name })
+	waitReplication(t, ctx, n, func(r api.Replication) bool {
+		return r.CompleteCopies == len(names) && slices.EqualFunc(r.Keepers, names, func(k api.Keeper, name string) bool { return k.Name == name })
 	})
 }
 
@@ -139,7 +139,7 @@ func TestKeeperLosesPacksWhilePeerIsOffline(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "2")
 	must(t, b.Stop(ctx))
 	destroyPacks(t, ctx, a)
-	waitReplication(t, ctx, a, func(r control.Replication) bool { return r.CompleteCopies == 1 })
+	waitReplication(t, ctx, a, func(r api.Replication) bool { return r.CompleteCopies == 1 })
 	must(t, b.Start(ctx))
 	waitKeepers(t, ctx, a, "a", "b")
 	must(t, b.Kill())
@@ -159,7 +159,7 @@ func TestKeepersSkipVersionsThatNobodyHas(t *testing.T) {
 	must(t, err)
 	addFolder(t, ctx, b)
 	lockstep(t, ctx, b, 0, "wait", folderName, "--copies", "2")
-	waitReplication(t, ctx, b, func(r control.Replication) bool { return strings.Contains(r.Summary, "could not obtain") })
+	waitReplication(t, ctx, b, func(r api.Replication) bool { return strings.Contains(r.Summary, "could not obtain") })
 	oldest := versions(t, ctx, b, "x")[2].Revision
 	checkFails(t, ctx, b, 1, []string{"no member has the content"}, "rollback", fmt.Sprintf("%s:x@%d", folderName, oldest))
 	lockstep(t, ctx, b, 0, "node", "rm", "a")

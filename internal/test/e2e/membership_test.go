@@ -60,7 +60,7 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	waitRoles(t, ctx, b, map[string]string{"b": "voter"})
 
 	must(t, harness.Until(ctx, "a to report its removal", func() error {
-		st, err := a.Client().Status(ctx, control.StatusRequest{})
+		st, err := a.Client().Status(ctx, api.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, "removed from the cluster") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
 		}
@@ -108,7 +108,7 @@ func TestRemoveOfflineNode(t *testing.T) {
 	}))
 	must(t, gone.Start(ctx))
 	must(t, harness.Until(ctx, "the removed node to report its removal", func() error {
-		st, err := gone.Client().Status(ctx, control.StatusRequest{})
+		st, err := gone.Client().Status(ctx, api.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, "removed from the cluster") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
 		}
@@ -221,7 +221,7 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 		}
 		return errors.Join(err, errors.New("no refusal logged"))
 	}))
-	st, err := successor.Client().Status(ctx, control.StatusRequest{})
+	st, err := successor.Client().Status(ctx, api.StatusRequest{})
 	must(t, err)
 	if st.Cluster.Removed || st.Cluster.Notice != "" {
 		t.Errorf("removed %v, notice %q", st.Cluster.Removed, st.Cluster.Notice)
@@ -245,12 +245,12 @@ func TestRefusalWithoutLeaderIsNotRemoval(t *testing.T) {
 	var out string
 	must(t, harness.Until(ctx, "a refusal and no quorum", func() error {
 		r, err := c.Run(ctx, "status", "--json")
-		if out = r.Stdout; err == nil && (!strings.Contains(out, string(reason.NotRecognized)) || decode[control.Status](t, out).Cluster.HasQuorum) {
+		if out = r.Stdout; err == nil && (!strings.Contains(out, string(reason.NotRecognized)) || decode[api.Status](t, out).Cluster.HasQuorum) {
 			err = errors.New(out)
 		}
 		return err
 	}))
-	if st := decode[control.Status](t, out).Cluster; st.Removed || !strings.Contains(st.Notice, `"a"`) {
+	if st := decode[api.Status](t, out).Cluster; st.Removed || !strings.Contains(st.Notice, `"a"`) {
 		t.Errorf("removed %v, notice %q; want advice to switch on a", st.Removed, st.Notice)
 	}
 }

@@ -22,9 +22,9 @@ import (
 const noHeartbeats = "LOCKSTEP_FAILPOINTS=peers/heartbeat=error"
 
 // dryRunRemove runs `node rm --dry-run` on n to find the data that only other has.
-func dryRunRemove(t *testing.T, ctx context.Context, n *harness.Node, other string) control.NodeRemoveResult {
+func dryRunRemove(t *testing.T, ctx context.Context, n *harness.Node, other string) api.NodeRemoveResult {
 	t.Helper()
-	return decode[control.NodeRemoveResult](t, lockstep(t, ctx, n, 0, "node", "rm", other, "--dry-run", "--json").Stdout)
+	return decode[api.NodeRemoveResult](t, lockstep(t, ctx, n, 0, "node", "rm", other, "--dry-run", "--json").Stdout)
 }
 
 // `node rm` accounts for commits that the target made after its last heartbeat.
@@ -127,7 +127,7 @@ func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
 			}
 			must(t, errors.Join(b.Stop(ctx), b.Start(ctx)))
 			waitSynced(t, ctx, c, a)
-			got := decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
+			got := decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
 			if len(got.History)+len(got.Only) != 0 {
 				t.Errorf("node rm = %+v, want nothing lost", got)
 			}
@@ -151,7 +151,7 @@ func TestRemoveLastFullReplicaIsRefused(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	only := func() []string {
 		t.Helper()
-		return decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).Only
+		return decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).Only
 	}
 	if got := only(); len(got) != 0 {
 		t.Errorf("b has a full copy, but folders %v are reported as only on a\n%s\n%s", got, lockstep(t, ctx, b, 0, "status", "--json").Stdout, lockstep(t, ctx, a, 0, "status", "--json").Stdout)
@@ -199,7 +199,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 	}
 	must(t, waitExit(ctx, a))
 	must(t, a.Kill()) // Kill reaps the exited process.
-	st, err := b.Client().Status(ctx, control.StatusRequest{})
+	st, err := b.Client().Status(ctx, api.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 3 {
 		t.Errorf("members after the kill: %+v, %v", st.Cluster.Nodes, err)
 	}
@@ -209,7 +209,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 	waitSynced(t, ctx, c, gone)
 	lockstep(t, ctx, a, 0, "node", "rm", gone.Name)
 	must(t, gone.Kill())
-	st, err = a.Client().Status(ctx, control.StatusRequest{})
+	st, err = a.Client().Status(ctx, api.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 2 {
 		t.Errorf("members at the end: %+v, %v", st.Cluster.Nodes, err)
 	}
@@ -338,7 +338,7 @@ func TestRemoveNodeWithHaltedFolder(t *testing.T) {
 	must(t, os.Rename(remaining.Tree, remaining.Tree+".away"))
 	must(t, harness.Until(ctx, "the folder to halt", func() error {
 		st, err := remaining.Folder(ctx, folderName)
-		if err == nil && st.State != control.StateHalted {
+		if err == nil && st.State != api.StateHalted {
 			err = fmt.Errorf("state is %s", st.State)
 		}
 		return err

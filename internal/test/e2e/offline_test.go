@@ -13,11 +13,11 @@ import (
 )
 
 // waitSave waits until path's newest version is a queued save with the given action and content.
-func waitSave(t *testing.T, ctx context.Context, n *harness.Node, path, action, content string) (v control.LogVersion) {
+func waitSave(t *testing.T, ctx context.Context, n *harness.Node, path, action, content string) (v api.LogVersion) {
 	t.Helper()
 	must(t, harness.Until(ctx, "a queued save of "+path, func() error {
-		r := control.LogRequest{Target: control.Target{Folder: folderName, Rel: control.RawPath(path)}, Limit: 1}
-		_, err := n.Client().Log(ctx, r, func(e control.LogEntry) error { v = *e.Version; return nil })
+		r := api.LogRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(path)}, Limit: 1}
+		_, err := n.Client().Log(ctx, r, func(e api.LogEntry) error { v = *e.Version; return nil })
 		if err == nil && (v.Queued == "" || v.Action != action || content != "" && v.Content != hexSum([]byte(content))) {
 			err = fmt.Errorf("the newest version is %+v", v)
 		}
@@ -110,10 +110,10 @@ func TestOfflineRollback(t *testing.T) {
 	waitIdle(t, ctx, c)
 	must(t, desktop.Kill())
 
-	rollBack := func(path string, to uint64, args ...string) control.RollbackResult {
+	rollBack := func(path string, to uint64, args ...string) api.RollbackResult {
 		t.Helper()
-		args = append([]string{"rollback", folderName + ":" + path + "@" + control.FormatRevision(to), "--json"}, args...)
-		return decode[control.RollbackResult](t, lockstep(t, ctx, laptop, 0, args...).Stdout)
+		args = append([]string{"rollback", folderName + ":" + path + "@" + api.FormatRevision(to), "--json"}, args...)
+		return decode[api.RollbackResult](t, lockstep(t, ctx, laptop, 0, args...).Stdout)
 	}
 	checkTree := func(want harness.Tree) {
 		t.Helper()
@@ -122,7 +122,7 @@ func TestOfflineRollback(t *testing.T) {
 		}
 	}
 	writeFile(t, laptop, "file", []byte("just saved"))
-	if r := rollBack("file", rev); !r.Local || r.Changes != 1 || !control.IsQueued(r.Revision) {
+	if r := rollBack("file", rev); !r.Local || r.Changes != 1 || !api.IsQueued(r.Revision) {
 		t.Errorf("unexpected result %+v", r)
 	}
 	before := snapshot(t, laptop)

@@ -220,20 +220,20 @@ func TestReturnWithInvite(t *testing.T) {
 			all, a, b, c := sleepThroughJoin(t, ctx)
 			lockstep(t, ctx, c, 0, "node", "rm", "a", "--force")
 			must(t, a.Stop(ctx))
-			want := control.JoinReconnected
+			want := api.JoinReconnected
 			switch state {
 			case "rejoining":
 				_, err := home.Dir(b.Home).BeginRejoin("its Raft log was corrupt")
 				must(t, err)
 			case "removed":
 				lockstep(t, ctx, c, 0, "node", "rm", "b", "--force")
-				want = control.JoinNewMember
+				want = api.JoinNewMember
 			}
 			if state != "stopped" {
 				must(t, b.Start(ctx))
 			}
 			out := lockstep(t, ctx, b, 0, "join", newToken(t, ctx, c), "--json").Stdout
-			if got := decode[struct{ Join control.JoinResult }](t, out); got.Join.Outcome != want {
+			if got := decode[struct{ Join api.JoinResult }](t, out); got.Join.Outcome != want {
 				t.Errorf("join printed %s, want outcome %q", out, want)
 			}
 			if state == "stopped" {
@@ -273,7 +273,7 @@ func TestJoinPendingFolders(t *testing.T) {
 	for _, u := range []*user{m.desk, m.laptop} {
 		u.write(t, "notes/deleted", "deleted")
 		u.write(t, "notes/edited", "v1")
-		for i := range folders.PlanLimit + 1 {
+		for i := range manager.PlanLimit + 1 {
 			u.write(t, fmt.Sprint("work/", i), u.dir)
 		}
 		u.run(t, ctx, 0, "lockstep folder add work")

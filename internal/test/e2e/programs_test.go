@@ -144,7 +144,7 @@ func checkEditorSaves(t *testing.T, ctx context.Context, c *harness.Cluster, dir
 		}
 		list := versions(t, ctx, a, file)
 		// Some settings change the mode last, which can add a version on a busy machine.
-		list = slices.CompactFunc(list, func(x, y control.LogVersion) bool { return x.Content == y.Content })
+		list = slices.CompactFunc(list, func(x, y api.LogVersion) bool { return x.Content == y.Content })
 		if len(list) != times+1 || list[len(list)-1].Action != "create" {
 			t.Errorf("%s: %d versions after %d saves: %+v", setting, len(list), times, list)
 		}
@@ -381,7 +381,7 @@ func checkBothEdits(t *testing.T, ctx context.Context, c *harness.Cluster, files
 			if text != one {
 				one, other = other, one
 			}
-			if text == one && slices.ContainsFunc(versions(t, ctx, c.Nodes[2], p), func(v control.LogVersion) bool { return v.Content == hexSum([]byte(other)) }) {
+			if text == one && slices.ContainsFunc(versions(t, ctx, c.Nodes[2], p), func(v api.LogVersion) bool { return v.Content == hexSum([]byte(other)) }) {
 				overwritten++ // sed read the file before the other edit arrived and then overwrote it.
 				continue
 			}

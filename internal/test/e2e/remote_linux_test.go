@@ -60,16 +60,16 @@ func (r *remoteTest) add(n *harness.Node, want string, env ...string) (key strin
 	if err != nil {
 		return ""
 	}
-	return decode[control.RemoteAddResult](r.t, string(out)).Key
+	return decode[api.RemoteAddResult](r.t, string(out)).Key
 }
 
 // await waits until n reports that a remote has the given problem or, without one, is current.
 func (r *remoteTest) await(n *harness.Node, problem reason.Code) {
 	r.t.Helper()
 	must(r.t, harness.Until(r.ctx, fmt.Sprintf("%s to report the problem %q", n.Name, problem), func() error {
-		st, err := n.Client().Status(r.ctx, control.StatusRequest{})
+		st, err := n.Client().Status(r.ctx, api.StatusRequest{})
 		for _, x := range st.Remotes {
-			if x.Cause.Is(problem) || problem == "" && x.State == control.RemoteCurrent {
+			if x.Cause.Is(problem) || problem == "" && x.State == api.RemoteCurrent {
 				return nil
 			}
 			err = errors.Join(err, fmt.Errorf("%+v %+v", x, x.Cause))
@@ -195,7 +195,7 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	must(t, a.Stop(r.ctx))
 	writeFile(t, b, "queued", []byte("offline"))
 	must(t, harness.Until(r.ctx, "the remote to be behind", func() error {
-		if list := decode[[]control.Remote](t, r.run(b, "remote", "ls", "--json")); list[0].State != control.RemoteBehind {
+		if list := decode[[]api.Remote](t, r.run(b, "remote", "ls", "--json")); list[0].State != api.RemoteBehind {
 			return fmt.Errorf("%+v", list)
 		}
 		return nil
@@ -206,7 +206,7 @@ func TestRemoteSecretsAndTakeover(t *testing.T) {
 	if _, now := r.objects(); now < len(content) || now > size+1<<20 {
 		t.Errorf("the bucket had %d bytes, and has %d after the takeover and removal", size, now)
 	}
-	if list := decode[[]control.Remote](t, r.run(b, "remote", "ls", "--json")); len(list) != 0 {
+	if list := decode[[]api.Remote](t, r.run(b, "remote", "ls", "--json")); len(list) != 0 {
 		t.Errorf("remotes after the removal: %+v", list)
 	}
 }
@@ -335,7 +335,7 @@ func TestRemoteCorruptionAndCollection(t *testing.T) {
 	lockstep(t, r.ctx, a, 5, "verify")
 	r.await(a, reason.RemoteGone)
 	must(t, harness.Until(r.ctx, "the watermark to be reset", func() error {
-		if list := decode[[]control.Remote](t, r.run(a, "remote", "ls", "--json")); list[0].Behind == 0 {
+		if list := decode[[]api.Remote](t, r.run(a, "remote", "ls", "--json")); list[0].Behind == 0 {
 			return fmt.Errorf("%+v", list)
 		}
 		return nil
@@ -467,7 +467,7 @@ func TestRemoteSupersedesFormerMembers(t *testing.T) {
 		defer cancel()
 		for _, n := range nodes {
 			must(t, harness.Until(ctx, n.Name+" to report the recovery", func() error {
-				st, err := n.Client().Status(ctx, control.StatusRequest{})
+				st, err := n.Client().Status(ctx, api.StatusRequest{})
 				if err == nil && (len(st.Folders) != 1 || st.Folders[0].InSync || !strings.Contains(st.Cluster.Notice, "lockstep join TOKEN")) {
 					err = fmt.Errorf("notice %q, folders %+v", st.Cluster.Notice, st.Folders)
 				}
@@ -536,7 +536,7 @@ func TestRemoteSupersedesFormerMembers(t *testing.T) {
 	t.Log("the others remember it and pass it on after the writer has left")
 	rejoin := func(n *harness.Node) {
 		t.Helper()
-		r.run(n, "join", decode[control.Invite](t, r.run(recovered, "invite", "--json")).Token)
+		r.run(n, "join", decode[api.Invite](t, r.run(recovered, "invite", "--json")).Token)
 		awaitInSync(n)
 	}
 	rejoin(a)

@@ -18,8 +18,8 @@ import (
 
 // retentionOutput is the output of `folder retention --json`.
 type retentionOutput struct {
-	control.RetentionResult
-	Revisions []control.RevisionDecision `json:"revisions"`
+	api.RetentionResult
+	Revisions []api.RevisionDecision `json:"revisions"`
 }
 
 // A policy set on one node and applied on another prunes the same revisions on all nodes,
@@ -128,7 +128,7 @@ func TestPruneLargeRevisionInBatches(t *testing.T) {
 			t.Errorf("%s has versions %+v, want only the move", p, got)
 		}
 	}
-	if v := decode[control.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Problems != 0 {
+	if v := decode[api.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Problems != 0 {
 		t.Errorf("verify: %+v", v)
 	}
 }

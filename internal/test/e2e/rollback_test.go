@@ -53,9 +53,9 @@ func TestRollbackOfManyFiles(t *testing.T) {
 	secondRev := waitIdle(t, ctx, c).HeadRevision
 
 	dry := decode[struct {
-		Changes  uint64                   `json:"changes"`
-		Revision uint64                   `json:"revision"`
-		List     []control.RollbackChange `json:"list"`
+		Changes  uint64               `json:"changes"`
+		Revision uint64               `json:"revision"`
+		List     []api.RollbackChange `json:"list"`
 	}](t, lockstep(t, ctx, b, 0, "rollback", fmt.Sprintf("%s@%d", folderName, firstRev), "--dry-run", "--json").Stdout)
 	if dry.Revision != 0 || len(dry.List) < files || uint64(len(dry.List)) != dry.Changes {
 		t.Errorf("dry run: revision %d, %d changes, %d listed", dry.Revision, dry.Changes, len(dry.List))
@@ -67,7 +67,7 @@ func TestRollbackOfManyFiles(t *testing.T) {
 	rollBack := func(n *harness.Node, rev uint64, want harness.Tree, head uint64) {
 		t.Helper()
 		start := time.Now()
-		r := decode[control.RollbackResult](t, lockstep(t, ctx, n, 0, "rollback", fmt.Sprintf("%s@%d", folderName, rev), "--json").Stdout)
+		r := decode[api.RollbackResult](t, lockstep(t, ctx, n, 0, "rollback", fmt.Sprintf("%s@%d", folderName, rev), "--json").Stdout)
 		if r.Revision != head || r.Target != rev {
 			t.Errorf("rollback made revision %d of target %d, want %d of %d", r.Revision, r.Target, head, rev)
 		}
@@ -80,7 +80,7 @@ func TestRollbackOfManyFiles(t *testing.T) {
 	rollBack(c.Nodes[2], firstRev, first, secondRev+1)
 	rollBack(a, secondRev, second, secondRev+2)
 
-	log := decode[[]control.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "-n", "2", "--json").Stdout)
+	log := decode[[]api.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "-n", "2", "--json").Stdout)
 	if len(log) != 2 || log[0].Origin != "rollback" || log[1].Origin != "rollback" || log[1].Target != firstRev {
 		t.Errorf("unexpected log: %+v", log)
 	}

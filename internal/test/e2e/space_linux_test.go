@@ -61,7 +61,7 @@ func TestSmallSystemDisk(t *testing.T) {
 
 	must(t, harness.Until(ctx, "the disk to be idle", func() error { return syscall.Unmount(a.Tree, 0) }))
 	waitStorageNotice(t, ctx, a, "is not available")
-	waitReplication(t, ctx, b, func(r control.Replication) bool { return r.CompleteCopies == 1 })
+	waitReplication(t, ctx, b, func(r api.Replication) bool { return r.CompleteCopies == 1 })
 	must(t, errors.Join(a.Kill(), a.Start(ctx)))
 	data.mount(a.Tree)
 	twoCopies()

@@ -345,7 +345,7 @@ func TestSQLiteTransactions(t *testing.T) {
 	lockstep(t, ctx, a, 0, commitArgs(".", "create", script(walMode+";"+sqlitetest.Schema))...)
 	for i, n := range []*harness.Node{a, b, b, a} {
 		out := lockstep(t, ctx, n, 0, commitArgs([]string{".", "x.db"}[i%2], "transfer", transfer)...).Stdout
-		if got := decode[control.TransactionResult](t, out); got.Changes != 1 {
+		if got := decode[api.TransactionResult](t, out); got.Changes != 1 {
 			t.Fatalf("transfer %d: %+v, want one change", i, got)
 		}
 	}

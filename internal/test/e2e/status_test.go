@@ -28,11 +28,11 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	waitSummary(t, ctx, a, "in sync at revision 1 on 3 of 3 nodes")
 	lockstep(t, ctx, a, 0, "status", "--check")
-	var last control.Event
+	var last api.Event
 	must(t, harness.Until(ctx, "the commit event", func() error {
 		seen := eventsSince(t, ctx, a, "0")
 		last = seen[len(seen)-1]
-		if !slices.ContainsFunc(seen, func(e control.Event) bool { return e.Kind == "commit" && e.Folder == folderName && e.Revision == 1 }) {
+		if !slices.ContainsFunc(seen, func(e api.Event) bool { return e.Kind == "commit" && e.Folder == folderName && e.Revision == 1 }) {
 			return fmt.Errorf("only %+v", seen)
 		}
 		return nil
@@ -58,7 +58,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	lockstep(t, ctx, a, 4, "wait", folderName, "--timeout", "2s")
 	must(t, harness.Until(ctx, "the folder to go offline", func() error {
 		f, err := a.Folder(ctx, folderName)
-		if err == nil && f.State != control.StateOffline {
+		if err == nil && f.State != api.StateOffline {
 			err = fmt.Errorf("state %s", f.State)
 		}
 		return err
@@ -74,7 +74,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 			t.Errorf("%s does not say which machine to switch on: %s", command, out)
 		}
 	}
-	w := decode[control.WhyResult](t, lockstep(t, ctx, a, 0, "why", folderName+":x", "--json").Stdout)
+	w := decode[api.WhyResult](t, lockstep(t, ctx, a, 0, "why", folderName+":x", "--json").Stdout)
 	if w.Step != "queued" || w.Revision != 1 || !w.Cause.Is(reason.CannotCommit) || !strings.Contains(w.Reason, `"b" and "c" are offline`) {
 		t.Errorf("why: %+v", w)
 	}
@@ -111,7 +111,7 @@ func checkWhyDuringPull(t *testing.T, ctx context.Context, from, to *harness.Nod
 	const size = 24 << 20
 	must(t, writeRandom(treePath(from, "big"), nil, size))
 	must(t, harness.Until(ctx, "the transfer to be in progress", func() error {
-		w := decode[control.WhyResult](t, lockstep(t, ctx, to, 0, "why", folderName+":big", "--json").Stdout)
+		w := decode[api.WhyResult](t, lockstep(t, ctx, to, 0, "why", folderName+":big", "--json").Stdout)
 		if w.Step != "receiving" || w.SizeBytes != size || w.DoneBytes == 0 || w.DoneBytes >= size || !slices.Equal(w.Sources, []string{from.Name}) || w.Since == nil {
 			return fmt.Errorf("why: %+v", w.WhyPath)
 		}
@@ -146,10 +146,10 @@ func waitSummary(t *testing.T, ctx context.Context, n *harness.Node, want string
 }
 
 // eventsSince returns n's buffered events after the given cursor.
-func eventsSince(t *testing.T, ctx context.Context, n *harness.Node, since string) (out []control.Event) {
+func eventsSince(t *testing.T, ctx context.Context, n *harness.Node, since string) (out []api.Event) {
 	t.Helper()
 	for line := range strings.Lines(lockstep(t, ctx, n, 0, "events", "--since", since, "--no-follow").Stdout) {
-		var e control.Event
+		var e api.Event
 		must(t, json.Unmarshal([]byte(line), &e))
 		out = append(out, e)
 	}

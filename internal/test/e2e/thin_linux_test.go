@@ -159,7 +159,7 @@ func TestThinWithReflinks(t *testing.T) {
 		waitDisplacedPacked(t, ctx, n) // Displaced files use space for a few more seconds.
 		lockstep(t, ctx, n, 0, "gc")
 		r := lockstep(t, ctx, n, 0, "verify", "--json")
-		if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
+		if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 			t.Errorf("verify on %s: %+v", n.Name, v)
 		}
 	}
@@ -226,11 +226,11 @@ func TestThinCorruptClone(t *testing.T) {
 	_, err = clone.WriteAt([]byte("damaged"), 1<<20)
 	must(t, errors.Join(err, clone.Close()))
 	r := lockstep(t, ctx, a, 0, "verify", "--repair", "--json")
-	if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 1 || v.Unrepaired != 0 {
+	if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 1 || v.Unrepaired != 0 {
 		t.Errorf("verify --repair printed %s, want one repaired problem", r.Stdout)
 	}
 	r = lockstep(t, ctx, a, 0, "verify", "--json")
-	if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
+	if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 		t.Errorf("verify found problems after the repair: %s", r.Stdout)
 	}
 	second := bytes.Clone(first)
@@ -241,7 +241,7 @@ func TestThinCorruptClone(t *testing.T) {
 	lockstep(t, ctx, a, 0, "gc")
 
 	file := filepath.Join(filepath.Dir(a.Home), "backup")
-	res := decode[control.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
+	res := decode[api.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
 	if res.Missing != 0 {
 		t.Errorf("the backup is missing versions: %+v", res)
 	}
@@ -302,7 +302,7 @@ func TestThinKillDuringGC(t *testing.T) {
 		}
 	}
 	lockstep(t, ctx, n, 0, "gc")
-	res := decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
+	res := decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
 	if res.Needed+res.Kept > size {
 		t.Errorf("packs still hold %d bytes", res.Needed+res.Kept)
 	}

@@ -53,7 +53,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 		}))
 		checkHistory(n, "thin")
 		r := lockstep(t, ctx, n, 0, "verify", "--json")
-		if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
+		if v := decode[api.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 			t.Errorf("verify on %s: %+v", n.Name, v)
 		}
 	}

@@ -92,12 +92,12 @@ func TestTransactionCommits(t *testing.T) {
 		t.Errorf("status during the transaction: %s", before.Summary)
 	}
 
-	res := decode[control.TransactionResult](t, finish(0).Stdout)
+	res := decode[api.TransactionResult](t, finish(0).Stdout)
 	lockstep(t, ctx, a, 0, "wait", "--all")
 	waitSynced(t, ctx, c, a)
 	waitText(t, ctx, treePath(a, "p/z"), "b")
 	lockstep(t, ctx, b, 0, commitArgs(".", "nothing", "true")...)
-	last := decode[[]control.LogCommit](t, lockstep(t, ctx, b, 0, "log", folderName, "--json", "-n", "1").Stdout)[0]
+	last := decode[[]api.LogCommit](t, lockstep(t, ctx, b, 0, "log", folderName, "--json", "-n", "1").Stdout)[0]
 	if res.Revision != before.HeadRevision+1 || last.Revision != res.Revision || last.Message != "message" || last.Origin != "transaction" {
 		t.Errorf("after revision %d, the result is %+v and the last commit is %+v", before.HeadRevision, res, last)
 	}
@@ -109,7 +109,7 @@ func TestTransactionCommandFails(t *testing.T) {
 	writeFile(t, b, "p/ignored.o", []byte("stays"))
 	want := snapshot(t, b)
 	r := lockstep(t, ctx, b, 1, commitArgs(".", "fails", everyKindOfChange+"; (sleep 0.5; echo late > z) & exit 7")...)
-	res := decode[control.TransactionResult](t, r.Stdout)
+	res := decode[api.TransactionResult](t, r.Stdout)
 	if diff := harness.Diff(want, snapshot(t, b)); len(diff) > 0 || res.Committed || !strings.Contains(r.Stderr, ".lockstep/reverted/") {
 		t.Errorf("differences %q, output %s%s", diff, r.Stdout, r.Stderr)
 	}
@@ -150,7 +150,7 @@ func TestTransactionConflicts(t *testing.T) {
 		must(t, first.Run())
 		lockstep(t, ctx, b, 0, "wait")
 		want := snapshot(t, b)
-		if res := decode[control.TransactionResult](t, finish(1).Stdout); !res.Conflict {
+		if res := decode[api.TransactionResult](t, finish(1).Stdout); !res.Conflict {
 			t.Errorf("%q: %+v", race, res)
 		}
 		must(t, harness.WaitTree(ctx, want, c.Nodes...))
@@ -274,7 +274,7 @@ func TestTransactionAwaitsOpenFile(t *testing.T) {
 func TestTransactionDeletesExcludedFile(t *testing.T) {
 	ctx, _, _, b := transactionCluster(t)
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "only=*,!/p/d/1")
-	res := decode[control.TransactionResult](t, lockstep(t, ctx, b, 1, commitArgs("p", "delete", "rm -r p/d")...).Stdout)
+	res := decode[api.TransactionResult](t, lockstep(t, ctx, b, 1, commitArgs("p", "delete", "rm -r p/d")...).Stdout)
 	if res.Conflict || !strings.Contains(res.Error, "p/d/1") {
 		t.Errorf("the result is %+v, want an error that names the excluded file", res)
 	}
@@ -344,7 +344,7 @@ func TestTransactionBank(t *testing.T) {
 	waitIdle(t, ctx, c)
 	waitSynced(t, ctx, c, a)
 
-	log := decode[[]control.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "--json", "-n", "100000").Stdout)
+	log := decode[[]api.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "--json", "-n", "100000").Stdout)
 	moved, committed := 0, map[any]bool{}
 	for i := len(log) - 1; i >= 0; i-- {
 		balance := func(account string) int {

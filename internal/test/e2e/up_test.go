@@ -214,13 +214,13 @@ func freeAddress(t *testing.T) string {
 func checkDoctor(t *testing.T, ctx context.Context, u *user, other string) {
 	t.Helper()
 	text, _ := u.run(t, ctx, 0, "lockstep doctor --json")
-	var rep control.DoctorReport
+	var rep api.DoctorReport
 	if err := json.Unmarshal([]byte(text), &rep); err != nil {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
 	for _, f := range rep.Findings {
-		seen[f.Check+" "+f.Subject] = f.Level == control.LevelOK
+		seen[f.Check+" "+f.Subject] = f.Level == api.LevelOK
 	}
 	if !rep.Running || !seen["reachability "+other] || !seen["clock "] || !seen["watching "] {
 		t.Errorf("unexpected doctor report: %s", text)

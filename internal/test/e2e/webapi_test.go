@@ -25,12 +25,12 @@ import (
 // webAPI is an HTTP client of a node's web UI.
 type webAPI struct {
 	t *testing.T
-	control.UILogin
+	api.UILogin
 }
 
 func loginWebAPI(t *testing.T, ctx context.Context, n *harness.Node, args ...string) webAPI {
 	t.Helper()
-	return webAPI{t, decode[control.UILogin](t, lockstep(t, ctx, n, 0, append([]string{"ui", "--json"}, args...)...).Stdout)}
+	return webAPI{t, decode[api.UILogin](t, lockstep(t, ctx, n, 0, append([]string{"ui", "--json"}, args...)...).Stdout)}
 }
 
 // do sends a request without the token and checks the status. Each header is "Name: value".
@@ -48,7 +48,7 @@ func (w webAPI) do(status int, method, path, body string, headers ...string) (st
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
 	must(w.t, err)
-	if resp.StatusCode != status || status >= 400 && decode[control.Error](w.t, string(data)).Message == "" {
+	if resp.StatusCode != status || status >= 400 && decode[api.Error](w.t, string(data)).Message == "" {
 		w.t.Errorf("%s %s %.200s %q: want %d, got %s: %.500s", method, path, body, headers, status, resp.Status, data)
 	}
 	h := resp.Header
@@ -78,7 +78,7 @@ func (w webAPI) call(status int, name, body string, want ...string) string {
 // link returns the URL path of a file's current version.
 func (w webAPI) link(name string) string {
 	w.t.Helper()
-	target, err := json.Marshal(control.Target{Folder: "docs", Rel: control.RawPath(name)})
+	target, err := json.Marshal(api.Target{Folder: "docs", Rel: api.RawPath(name)})
 	must(w.t, err)
 	return "/" + decode[struct{ URL string }](w.t, w.call(200, "link", fmt.Sprintf(`{"target":%s}`, target))).URL
 }
@@ -157,7 +157,7 @@ func TestWebAPIContentIsInert(t *testing.T) {
 		body, h := w.do(200, "GET", w.link(name), "")
 		kind, params, err := mime.ParseMediaType(h.Get("Content-Disposition"))
 		must(t, err)
-		if text, _ := control.EncodePath(name); body != script || kind != "attachment" || params["filename"] != text ||
+		if text, _ := api.EncodePath(name); body != script || kind != "attachment" || params["filename"] != text ||
 			h.Get("Content-Type") != want || h.Get("Content-Length") != fmt.Sprint(len(script)) ||
 			!strings.HasSuffix(h.Get("Content-Security-Policy"), "; sandbox") {
 			t.Errorf("%q: got %d bytes with %v", name, len(body), h)
@@ -327,7 +327,7 @@ func TestWebAPIOperations(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait")
 	w.call(200, "undelete", "{"+file+"}", `"changes":1,`)
 	w.call(200, "activity", `{"folder":"docs","buckets":2}`, `"revisions":`)
-	rules := decode[control.IgnoreRules](t, w.call(200, "ignore/get", `{"folder":"docs"}`))
+	rules := decode[api.IgnoreRules](t, w.call(200, "ignore/get", `{"folder":"docs"}`))
 	w.call(200, "ignore/set", fmt.Sprintf(`{"folder":"docs","text":"*.log\n","version":%q}`, rules.Version), "*.log")
 	w.call(200, "folder/pause", `{"name":"docs","paused":true}`)
 	w.call(200, "status", "{}", `"quorum_advice":null`, `"folders":{"docs":[{"message":"`, "lockstep folder resume docs")

@@ -111,7 +111,7 @@ func (c *Cluster) Add(ctx context.Context, name string) (*Node, error) {
 	}
 	args := []string{"init"}
 	if via := c.firstRunning(); via != nil {
-		inv, err := via.Client().Invite(ctx, control.InviteRequest{Role: "auto", TTL: time.Hour})
+		inv, err := via.Client().Invite(ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
 		if err != nil {
 			return nil, fmt.Errorf("invite node %s: %w", name, err)
 		}
@@ -157,7 +157,7 @@ func (c *Cluster) firstRunning() *Node {
 // others join it.
 func (c *Cluster) Share(ctx context.Context, name string) error {
 	for _, n := range c.Nodes {
-		if _, err := n.Client().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(n.Tree), Name: name}); err != nil {
+		if _, err := n.Client().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(n.Tree), Name: name}); err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
 	}
@@ -179,7 +179,7 @@ func (c *Cluster) Leader(ctx context.Context) *Node {
 		if !n.Running() {
 			continue
 		}
-		st, err := n.Client().Status(ctx, control.StatusRequest{})
+		st, err := n.Client().Status(ctx, api.StatusRequest{})
 		if err != nil {
 			continue
 		}
@@ -199,7 +199,7 @@ func (c *Cluster) WaitVoters(ctx context.Context, n int) error {
 			if !node.Running() {
 				continue
 			}
-			st, err := node.Client().Status(ctx, control.StatusRequest{})
+			st, err := node.Client().Status(ctx, api.StatusRequest{})
 			if err != nil {
 				return err
 			}

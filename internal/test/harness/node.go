@@ -53,7 +53,7 @@ type process struct {
 }
 
 // Client returns a control API client for the node's daemon.
-func (n *Node) Client() *control.Client { return control.NewClient(n.Home) }
+func (n *Node) Client() *api.Client { return api.NewClient(n.Home) }
 
 // Run runs a lockstep command against this node. The working directory is n.Tree, if it exists.
 func (n *Node) Run(ctx context.Context, args ...string) (Result, error) {
@@ -139,7 +139,7 @@ func (n *Node) awaitReady(ctx context.Context, p *process) error {
 		}
 		attemptCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		st, err := n.Client().Status(attemptCtx, control.StatusRequest{})
+		st, err := n.Client().Status(attemptCtx, api.StatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -269,17 +269,17 @@ func (n *Node) Usage() (Usage, error) {
 func (n *Node) RunQueueDelay() time.Duration { return runQueueDelay(n.PID()) }
 
 // Folder returns one folder's status.
-func (n *Node) Folder(ctx context.Context, name string) (control.FolderStatus, error) {
-	st, err := n.Client().Status(ctx, control.StatusRequest{})
+func (n *Node) Folder(ctx context.Context, name string) (api.FolderStatus, error) {
+	st, err := n.Client().Status(ctx, api.StatusRequest{})
 	if err != nil {
-		return control.FolderStatus{}, err
+		return api.FolderStatus{}, err
 	}
 	for _, f := range st.Folders {
 		if f.Name == name {
 			return f, nil
 		}
 	}
-	return control.FolderStatus{}, fmt.Errorf("node %s does not sync folder %q", n.Name, name)
+	return api.FolderStatus{}, fmt.Errorf("node %s does not sync folder %q", n.Name, name)
 }
 
 // Partition isolates the node in both directions. It affects existing and future connections.

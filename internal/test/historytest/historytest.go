@@ -36,7 +36,7 @@ type Fixture struct {
 	Machine *meta.Machine
 	Local   *local.DB
 	Members *cluster.Members
-	Folders *folders.Manager // runs no engines
+	Folders *manager.Manager // runs no engines
 	Home    home.Dir         // set by OpenChunks
 	Chunks  *chunks.Store    // set by OpenChunks
 
@@ -81,7 +81,7 @@ func NewIn(t testing.TB, db meta.DBs) *Fixture {
 	if f.Members, err = cluster.NewMembers(f.Self, f.Machine, f.Local, []meta.NodeRecord{self}); err != nil {
 		t.Fatal(err)
 	}
-	f.Folders = folders.NewManager(folders.Options{Machine: f.Machine, Local: f.Local})
+	f.Folders = manager.NewManager(manager.Options{Machine: f.Machine, Local: f.Local})
 	env := meta.Envelope{Node: f.Self, Session: f.Session}
 	f.Apply(env, meta.ClusterCmd{ID: f.Cluster, First: self, Level: meta.FeatureLevel})
 	f.Apply(env, meta.Session{})
