@@ -135,7 +135,8 @@ func (a *appender) takeDirty(snapshot func()) (packs []dirtyPack, dirDirty bool)
 		}
 	}
 	a.sealed = nil
-	dirDirty, a.dirDirty = a.dirDirty, false
+	dirDirty = a.dirDirty
+	a.dirDirty = false
 	snapshot()
 	return packs, dirDirty
 }

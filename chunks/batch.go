@@ -42,7 +42,10 @@ func (b *batch) copy(r pack.Record, payload []byte) {
 	b.objs = append(b.objs, batchEntry{key{Kind(r.Kind), r.ID}, packEntry{off: uint32(start), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
 }
 
-func (b *batch) reset() { b.buf, b.objs = b.buf[:0], b.objs[:0] }
+func (b *batch) reset() {
+	b.buf = b.buf[:0]
+	b.objs = b.objs[:0]
+}
 
 // has reports whether the batch contains k. Batches are small enough for a linear search.
 func (b *batch) has(k key) bool {
@@ -71,7 +74,8 @@ func (b *batch) add(k key, data []byte, g *compressProbe) {
 		b.buf = append(b.buf, data...)
 	}
 	payload := b.buf[start+pack.RecordHeaderLen:]
-	rec.Stored, rec.Sum = uint32(len(payload)), pack.Checksum(payload)
+	rec.Stored = uint32(len(payload))
+	rec.Sum = pack.Checksum(payload)
 	rec.Put(b.buf[start:])
 	b.objs = append(b.objs, batchEntry{k, packEntry{off: uint32(start), stored: rec.Stored, raw: rec.Raw, flags: rec.Flags}})
 }

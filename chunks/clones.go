@@ -157,7 +157,8 @@ func (c *CloneBatch) Add(ctx context.Context, f File, from vfs.Handle) error {
 		return fmt.Errorf("clone file %s: %w", f.Content.Short(), err)
 	}
 	x.f = f
-	c.pending, c.bytes = append(c.pending, x), c.bytes+f.Size
+	c.pending = append(c.pending, x)
+	c.bytes = c.bytes + f.Size
 	return nil
 }
 
@@ -170,7 +171,9 @@ func (c *CloneBatch) Full() bool {
 // manifests have become unreadable. Canceling ctx does not interrupt it.
 func (c *CloneBatch) Flush(ctx context.Context) (bytes int64, err error) {
 	pending := c.pending
-	if c.pending, c.bytes = nil, 0; len(pending) == 0 {
+	c.pending = nil
+	c.bytes = 0
+	if len(pending) == 0 {
 		return 0, nil
 	}
 	for _, x := range pending {
@@ -260,14 +263,19 @@ func (d *dropBatch) add(ctx context.Context, n uint64, f File) error {
 	if err := errors.Join(d.pack(ctx, n, h, dropping), h.Close()); err != nil {
 		return err
 	}
-	d.numbers, d.names, d.bytes = dropping, append(d.names, cloneName(f)), d.bytes+f.Size
+	d.numbers = dropping
+	d.names = append(d.names, cloneName(f))
+	d.bytes = d.bytes + f.Size
 	return nil
 }
 
 // flush makes the packed chunks durable and then removes the clones.
 func (d *dropBatch) flush(ctx context.Context) error {
 	numbers, names := d.numbers, d.names
-	if d.numbers, d.names, d.bytes = nil, nil, 0; len(numbers) == 0 {
+	d.numbers = nil
+	d.names = nil
+	d.bytes = 0
+	if len(numbers) == 0 {
 		return nil
 	}
 	if err := d.clones.writer.sync(ctx); err != nil {

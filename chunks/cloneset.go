@@ -323,7 +323,8 @@ func (s *cloneSet) install(ctx context.Context, pending []pendingClone, rows row
 		n := cloneNumber(x.f)
 		_, taken, err := s.content(n) // by the same content or, rarely, a colliding one
 		if _, duplicate := named[n]; err == nil && !taken && !duplicate {
-			named[n], err = x.f, dir.Rename(x.temp, cloneName(x.f), vfs.Replace)
+			named[n] = x.f
+			err = dir.Rename(x.temp, cloneName(x.f), vfs.Replace)
 		}
 		if err != nil {
 			return 0, err

@@ -108,7 +108,8 @@ func (ix *index) addPending(objs []batchEntry, n uint32, off int64) int {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	for _, o := range objs {
-		o.pack, o.off = n, o.off+uint32(off)
+		o.pack = n
+		o.off = o.off + uint32(off)
 		ix.pending[o.key] = o.packEntry
 	}
 	return len(ix.pending)
@@ -138,8 +139,10 @@ func (ix *index) markLocationsDirty() {
 func (ix *index) startSync() (entries map[key]packEntry, locationsDirty bool) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	ix.syncing, ix.pending = ix.pending, make(map[key]packEntry)
-	locationsDirty, ix.locationsDirty = ix.locationsDirty, false
+	ix.syncing = ix.pending
+	ix.pending = make(map[key]packEntry)
+	locationsDirty = ix.locationsDirty
+	ix.locationsDirty = false
 	return ix.syncing, locationsDirty
 }
 

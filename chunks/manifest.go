@@ -121,7 +121,9 @@ func (t *treeBuilder) flush(level int) error {
 		return err
 	}
 	row := NodeRow{d, l.total}
-	l.buf, l.count, l.total = l.buf[:nodeHeader], 0, 0
+	l.buf = l.buf[:nodeHeader]
+	l.count = 0
+	l.total = 0
 	return t.push(level+1, row)
 }
 

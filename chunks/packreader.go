@@ -116,7 +116,8 @@ func (v *verifiedSet) add(k key) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.cur) >= maxVerified {
-		v.old, v.cur = v.cur, make(map[uint64]struct{})
+		v.old = v.cur
+		v.cur = make(map[uint64]struct{})
 	}
 	v.cur[h] = struct{}{}
 }

@@ -119,7 +119,9 @@ func (a *allocator) allocate(f id.Folder, n int64) (destination, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.used >= measureBytes || time.Since(g.measured) > measureAge {
-		g.to, g.used, g.measured = a.choose(f), 0, time.Now()
+		g.to = a.choose(f)
+		g.used = 0
+		g.measured = time.Now()
 	}
 	if g.used+n > g.to.room() {
 		return g.to, false

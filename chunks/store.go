@@ -71,7 +71,8 @@ func (o Options) withDefaults() Options {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.FS != nil {
-		o.Dir, o.fs = "", virtualFS{o.FS}
+		o.Dir = ""
+		o.fs = virtualFS{o.FS}
 	}
 	if o.fs == nil {
 		o.fs = osFS{}
@@ -213,7 +214,8 @@ func (s *Store) Close() error {
 func (s *Store) For(f id.Folder) *Store {
 	view, in, files := *s, *s.ingester, *s.files
 	in.folder, files.ingester = f, &in
-	view.ingester, view.files = &in, &files
+	view.ingester = &in
+	view.files = &files
 	return &view
 }
 

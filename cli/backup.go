@@ -224,7 +224,9 @@ To get a folder's files back, start the daemon and run
   ssh nas cat lockstep.backup | lockstep restore-backup -`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Name, o.Listen, o.Advertise = n.name, n.listen, n.advertise
+			o.Name = n.name
+			o.Listen = n.listen
+			o.Advertise = n.advertise
 			return runRestoreBackup(cmd.Context(), a, args[0], o)
 		},
 	}

@@ -53,7 +53,8 @@ The exit code is 1 if untestable revisions leave more than one candidate. See
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.folder, o.command = args[0], args[1:]
+			o.folder = args[0]
+			o.command = args[1:]
 			return runBisect(cmd.Context(), a, o)
 		},
 	}
@@ -249,7 +250,8 @@ func (b *bisector) search(s *bisect.Search) error {
 		b.printStep(s)
 	}
 	b.res.Good, b.res.Bad = s.Bounds()
-	b.res.Suspects, b.res.Dropped = s.Suspects(), s.Pruned()
+	b.res.Suspects = s.Suspects()
+	b.res.Dropped = s.Pruned()
 	return nil
 }
 
@@ -288,7 +290,10 @@ const killAfter = 5 * time.Second
 // run runs the command in the scratch directory and returns its exit code.
 func (b *bisector) run() (int, error) {
 	cmd := exec.CommandContext(b.ctx, b.command[0], b.command[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = b.scratch.Dir(), b.a.Err, b.a.Err, killAfter
+	cmd.Dir = b.scratch.Dir()
+	cmd.Stdout = b.a.Err
+	cmd.Stderr = b.a.Err
+	cmd.WaitDelay = killAfter
 	procgroup.Set(cmd)
 	if err := cmd.Start(); err != nil {
 		if b.ctx.Err() != nil {

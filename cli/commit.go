@@ -69,7 +69,10 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 		time.AfterFunc(cleanupTime, func() { _ = terminate(child.Process) }) // It may have exited by then.
 		return nil
 	}
-	if child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr; a.json {
+	child.Stdin = os.Stdin
+	child.Stdout = os.Stdout
+	child.Stderr = os.Stderr
+	if a.json {
 		child.Stdout = os.Stderr
 	}
 	lock, err := lockfile.Create(home, api.TransactionLockPattern, child)
@@ -79,7 +82,8 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 	defer lockfile.Abandon(lock.Name())
 	defer lock.Close()
 
-	r.Target, r.Lock = target, api.RawPath(lock.Name())
+	r.Target = target
+	r.Lock = api.RawPath(lock.Name())
 	res, err := svc.BeginTransaction(ctx, r)
 	if err != nil {
 		return err

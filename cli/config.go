@@ -82,7 +82,9 @@ func runConfig(a *app) error {
 	}
 	nodeExists := true
 	if doc.Name, doc.Listen, doc.AdvertiseAll, err = node.Addresses(home); errors.Is(err, node.ErrNoNode) {
-		nodeExists, doc.Name, doc.Listen = false, s.Name, s.Listen
+		nodeExists = false
+		doc.Name = s.Name
+		doc.Listen = s.Listen
 		doc.AdvertiseAll = strings.FieldsFunc(s.Advertise, func(r rune) bool { return r == ',' })
 	} else if err != nil {
 		return err

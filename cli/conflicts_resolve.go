@@ -74,7 +74,8 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 			return err
 		}
 		defer f.file.Close()
-		r.Keep, with = api.KeepWith, f
+		r.Keep = api.KeepWith
+		with = f
 		r.With = &api.WithFile{Size: f.stat.Size(), Mode: uint32(f.stat.Mode().Perm()), MTime: f.stat.ModTime().UnixNano()}
 	}
 	const label = "conflicts resolve"

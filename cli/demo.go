@@ -42,6 +42,8 @@ func runDemo(ctx context.Context, a *app, o demo.Options) error {
 		}
 		o.Dir = dir
 	}
-	o.Out, o.Colour, o.JSON = a.Out, a.colour(a.Out), a.json
+	o.Out = a.Out
+	o.Colour = a.colour(a.Out)
+	o.JSON = a.json
 	return demo.Run(ctx, o)
 }

@@ -65,7 +65,8 @@ func runDetached(ctx context.Context, a *app, home string, o logOptions, ready f
 		cmd.Args = append(cmd.Args, "--log-format", o.format)
 	}
 	cmd.Dir = home // so that the working directory can be unmounted
-	cmd.Stderr, cmd.SysProcAttr = stderr, detachedProcess()
+	cmd.Stderr = stderr
+	cmd.SysProcAttr = detachedProcess()
 	closeInheritedOnExec()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the daemon: %w", err)

@@ -58,7 +58,8 @@ func (a *app) diffRequest(args []string) (r api.DiffRequest, err error) {
 	if r.Old, r.OldRev, err = a.targetRev(args[0]); err != nil {
 		return r, err
 	}
-	r.New, r.NewRev = r.Old, api.Rev{Kind: api.RevHead, Text: "head"}
+	r.New = r.Old
+	r.NewRev = api.Rev{Kind: api.RevHead, Text: "head"}
 	if len(args) == 1 {
 		return r, nil
 	}
@@ -164,7 +165,8 @@ func (d *differ) addStat(x api.PathChange) error {
 	lines := p.reason
 	if p.text {
 		add, del := p.lines()
-		d.added, d.removed = d.added+add, d.removed+del
+		d.added = d.added + add
+		d.removed = d.removed + del
 		lines = fmt.Sprintf("+%d -%d", add, del)
 	}
 	return d.stat.addTo(d.a.Out, changePath(x), lines, changeSize(x))

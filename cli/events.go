@@ -38,7 +38,8 @@ func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
 	if since != "" {
 		number := since
 		if epoch, n, ok := strings.Cut(since, ":"); ok {
-			r.Epoch, number = epoch, n
+			r.Epoch = epoch
+			number = n
 		}
 		n, err := strconv.ParseUint(number, 10, 64)
 		if err != nil {

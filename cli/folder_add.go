@@ -56,7 +56,8 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 	if err != nil {
 		return err
 	}
-	r.DryRun, r.Only = dryRun, only
+	r.DryRun = dryRun
+	r.Only = only
 	if err := a.confirmMerge(ctx, svc, r); err != nil {
 		return err
 	}

@@ -81,7 +81,8 @@ func (a *app) sendJoin(ctx context.Context, home string, running bool, r api.Joi
 func (a *app) warnIgnoredOptions(home string, o nodeOptions, res api.JoinResult) {
 	ignored := "its name, --listen and --advertise"
 	if res.Outcome == api.JoinNewMember {
-		o.name, ignored = "", "--listen and --advertise"
+		o.name = ""
+		ignored = "--listen and --advertise"
 	}
 	if o != (nodeOptions{}) {
 		fmt.Fprintf(a.Err, "the node already exists, so new values for %s are ignored; edit %s and restart the daemon instead\n",

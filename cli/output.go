@@ -120,7 +120,8 @@ func (t *table) print(w io.Writer) error {
 		}
 		sb.WriteByte('\n')
 	}
-	t.width, t.rows = width, nil
+	t.width = width
+	t.rows = nil
 	_, err := io.WriteString(w, sb.String())
 	return err
 }

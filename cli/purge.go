@@ -68,7 +68,8 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 		return err
 	}
 	ask := !a.yes && !r.DryRun
-	r.Target, r.DryRun = target, r.DryRun || ask
+	r.Target = target
+	r.DryRun = r.DryRun || ask
 	res, err := svc.Purge(ctx, r)
 	if err == nil && ask && res.Versions > 0 {
 		if err := printPurge(a, a.Err, res); err != nil {
@@ -79,7 +80,8 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 		}
 	}
 	if err == nil && ask {
-		r.DryRun, r.Plan = false, res.Plan
+		r.DryRun = false
+		r.Plan = res.Plan
 		res, err = svc.Purge(ctx, r)
 	}
 	if err != nil {

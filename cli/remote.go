@@ -50,7 +50,8 @@ writer. That needs the recovery key, which is read from --key-file,
 $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r.Name, r.URL = args[0], args[1]
+			r.Name = args[0]
+			r.URL = args[1]
 			return runRemoteAdd(cmd.Context(), a, r, keyFile)
 		},
 	}
@@ -64,8 +65,11 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 // readAWSEnvironment sets the credentials in r, and the settings that no flag has given.
 func (a *app) readAWSEnvironment(r *api.RemoteAddRequest) {
 	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
-	r.Region, r.Profile = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION")), a.Getenv("AWS_PROFILE")
-	r.AccessKey, r.SecretKey, r.SessionToken = a.Getenv("AWS_ACCESS_KEY_ID"), a.Getenv("AWS_SECRET_ACCESS_KEY"), a.Getenv("AWS_SESSION_TOKEN")
+	r.Region = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION"))
+	r.Profile = a.Getenv("AWS_PROFILE")
+	r.AccessKey = a.Getenv("AWS_ACCESS_KEY_ID")
+	r.SecretKey = a.Getenv("AWS_SECRET_ACCESS_KEY")
+	r.SessionToken = a.Getenv("AWS_SESSION_TOKEN")
 }
 
 func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile string) error {

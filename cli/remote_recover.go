@@ -41,7 +41,10 @@ To test a recovery while the cluster still exists, use --read-only.`,
 		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Remote.URL, o.Name, o.Listen, o.Advertise = args[0], n.name, n.listen, n.advertise
+			o.Remote.URL = args[0]
+			o.Name = n.name
+			o.Listen = n.listen
+			o.Advertise = n.advertise
 			return runRemoteRecover(cmd.Context(), a, o, keyFile)
 		},
 	}

@@ -111,7 +111,8 @@ func (l *retentionList) add(x api.RevisionDecision) error {
 		return nil
 	}
 	err := l.flushRow()
-	l.first, l.last = x, x
+	l.first = x
+	l.last = x
 	return err
 }
 

@@ -60,7 +60,8 @@ func newServiceStatusCommand(a *app) *cobra.Command {
 // withNodeService makes cmd call run with the service that its flags select.
 func withNodeService(a *app, run func(context.Context, *app, *nodeService) error, cmd *cobra.Command) *cobra.Command {
 	var o serviceOptions
-	cmd.Args, cmd.ValidArgsFunction = cobra.NoArgs, cobra.NoFileCompletions
+	cmd.Args = cobra.NoArgs
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.Flags().BoolVar(&o.user, "user", false, "use a user service (the default)")
 	cmd.Flags().BoolVar(&o.system, "system", false, "use a system service (the default for root)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -128,7 +129,8 @@ func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the service definition: %w", err)
 	}
-	s.installed, s.content = err == nil, string(content)
+	s.installed = err == nil
+	s.content = string(content)
 	runsNode := strings.Contains(s.content, m.quote(home))
 	// A generated user unit has the same name as the packaged one, and hides it.
 	if !s.installed || s.system && !runsNode {

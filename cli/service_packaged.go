@@ -34,7 +34,9 @@ func (a *app) packagedService(ctx context.Context, home string, system bool) *no
 		if err != nil {
 			return nil
 		}
-		s.name, s.file, dir = "lockstep@"+owner.Username, packagedSystemUnit, owner.HomeDir
+		s.name = "lockstep@" + owner.Username
+		s.file = packagedSystemUnit
+		dir = owner.HomeDir
 	}
 	if _, err := os.Stat(s.file); err != nil {
 		return nil

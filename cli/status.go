@@ -117,7 +117,8 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	if i < 0 {
 		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
-	st.Folders, st.Elsewhere = st.Folders[i:i+1], nil
+	st.Folders = st.Folders[i : i+1]
+	st.Elsewhere = nil
 	return st, nil
 }
 

@@ -77,14 +77,16 @@ func ParseRev(s string, now time.Time) (api.Rev, error) {
 		if err != nil || n > math.MaxInt64 {
 			return r, badUsage("revision number %q is too large", s)
 		}
-		r.Kind, r.Number = api.RevNumber, n
+		r.Kind = api.RevNumber
+		r.Number = n
 		return r, nil
 	case s == "head":
 		r.Kind = api.RevHead
 		return r, nil
 	}
 	if n, ok := api.ParseQueued(s); ok {
-		r.Kind, r.Number = api.RevNumber, n
+		r.Kind = api.RevNumber
+		r.Number = n
 		return r, nil
 	}
 	if back, ok := strings.CutPrefix(s, "head~"); ok {
@@ -92,11 +94,13 @@ func ParseRev(s string, now time.Time) (api.Rev, error) {
 		if err != nil || !isDigits(back) {
 			return r, badUsage("invalid revision %q: the N in head~N must be a number", s)
 		}
-		r.Kind, r.Back = api.RevHead, n
+		r.Kind = api.RevHead
+		r.Back = n
 		return r, nil
 	}
 	if t, ok := timespec.Parse(s, now); ok {
-		r.Kind, r.Time = api.RevTime, t
+		r.Kind = api.RevTime
+		r.Time = t
 		return r, nil
 	}
 	if isName(s) {

@@ -86,7 +86,8 @@ func (a *app) hasDisplay() bool {
 }
 
 func openBrowser(url string) error {
-	browser.Stdout, browser.Stderr = nil, nil
+	browser.Stdout = nil
+	browser.Stderr = nil
 	done := make(chan error, 1)
 	go func() { done <- browser.OpenURL(url) }()
 	select {

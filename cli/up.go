@@ -430,7 +430,8 @@ func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 		fmt.Fprintf(a.Err, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
 		return
 	}
-	u.Line, u.Expires = "lockstep up --join "+inv.Token, inv.Expires
+	u.Line = "lockstep up --join " + inv.Token
+	u.Expires = inv.Expires
 	if u.Name != "" {
 		// Without --name, changing the path would create a separate folder.
 		u.Line += " --name " + u.Name + " " + a.portablePath(u.Path)

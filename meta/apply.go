@@ -27,7 +27,8 @@ func (m *Machine) Reload() error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.applied, m.broken = n, nil
+	m.applied = n
+	m.broken = nil
 	m.results = [maxResults]result{}
 	m.notify(true)
 	return nil
@@ -142,8 +143,10 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	if err != nil {
 		return o, false, err
 	}
-	out.Sequence, out.Entry = e.env.Sequence, e.hash
-	lane.Last, lane.AllowGap = uint64(e.env.Sequence), false
+	out.Sequence = e.env.Sequence
+	out.Entry = e.hash
+	lane.Last = uint64(e.env.Sequence)
+	lane.AllowGap = false
 	t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(&lane))
 	t.set(outcomeKey(e.env.Node, e.env.Lane, e.env.Sequence), packRow(out.row()))
 	return out, true, nil
@@ -205,7 +208,9 @@ func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, complete bool, e
 	switch {
 	case e.part == 0 && !same:
 		t.dropParts(e, lane)
-		lane.PartSeq, lane.PartHash, lane.PartCount = uint64(e.env.Sequence), putFixed(e.hash), e.parts
+		lane.PartSeq = uint64(e.env.Sequence)
+		lane.PartHash = putFixed(e.hash)
+		lane.PartCount = e.parts
 		lane.PartSession = putFixed(e.env.Session)
 	case !same || e.part != lane.PartNext:
 		return nil, false, nil // a duplicate, or part of a proposal that will be resent
@@ -235,5 +240,9 @@ func (t *txn) dropParts(e logEntry, lane *rowLane) {
 	for i := range lane.PartNext {
 		t.delete(partKey(e.env.Node, e.env.Lane, i))
 	}
-	lane.PartSeq, lane.PartHash, lane.PartNext, lane.PartCount, lane.PartSession = 0, nil, 0, 0, nil
+	lane.PartSeq = 0
+	lane.PartHash = nil
+	lane.PartNext = 0
+	lane.PartCount = 0
+	lane.PartSession = nil
 }

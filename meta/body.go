@@ -54,7 +54,8 @@ func EncodeCommand(c Command) (Body, error) {
 func newBody(all []byte) Body {
 	b := Body{Hash: id.Sum(all)}
 	for len(all) > MaxPart {
-		b.Parts, all = append(b.Parts, all[:MaxPart:MaxPart]), all[MaxPart:]
+		b.Parts = append(b.Parts, all[:MaxPart:MaxPart])
+		all = all[MaxPart:]
 	}
 	b.Parts = append(b.Parts, all)
 	return b
@@ -251,7 +252,8 @@ func LogEntries(env Envelope, body Body, now time.Time) ([][]byte, error) {
 	e := logEntry{env: env, time: now.UnixNano(), hash: body.Hash, parts: len(body.Parts)}
 	out := make([][]byte, len(body.Parts))
 	for i, p := range body.Parts {
-		e.part, e.data = i, p
+		e.part = i
+		e.data = p
 		out[i] = e.encode()
 	}
 	return out, nil

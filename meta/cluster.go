@@ -121,7 +121,8 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
 		return refused("%s", reason), nil
 	}
 	first := c.First
-	first.Added, first.AdmittedBy = e.timestamp(), first.ID
+	first.Added = e.timestamp()
+	first.AdmittedBy = first.ID
 	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Level: level, Created: e.time, Recoveries: prev.Recoveries}))
 	t.putNode(first)
 	out := acceptedOutcome
@@ -279,7 +280,8 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 		return refused("the node is already a member"), nil
 	}
 	r := c.Record
-	r.Role, r.Added = inv.Role, e.timestamp()
+	r.Role = inv.Role
+	r.Added = e.timestamp()
 	if reason := r.check(); reason != "" {
 		return refused("%s", reason), nil
 	}
@@ -393,7 +395,9 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
 		return refused(ReasonNotMember), nil
 	}
 	r := c.Record
-	r.Name, r.Role, r.Added = old.Name, old.Role, e.timestamp()
+	r.Name = old.Name
+	r.Role = old.Role
+	r.Added = e.timestamp()
 	if r.Address == "" {
 		r.Address = old.Address
 	}

@@ -62,7 +62,10 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 		return Outcome{}, err
 	}
 	head := id.Revision(s.Revision)
-	header.Revision, header.Time, header.Node, header.Sequence = head+1, e.timestamp(), e.env.Node, e.env.Sequence
+	header.Revision = head + 1
+	header.Time = e.timestamp()
+	header.Node = e.env.Node
+	header.Sequence = e.env.Sequence
 	c := &commit{t: t, header: header, folder: f, state: s, head: head, base: history.Open(t.db, f.ID, head)}
 	c.tree, c.conflicts.c = c.base, c
 
@@ -107,7 +110,8 @@ func (c *commit) merge(changes []entry.Change) error {
 	if err != nil {
 		return err
 	}
-	c.conflicts.reported, c.conflicts.changes = result.Conflicts, changes
+	c.conflicts.reported = result.Conflicts
+	c.conflicts.changes = changes
 	return c.write(result)
 }
 
@@ -143,7 +147,8 @@ func (c *commit) spill() error {
 	if err := c.base.Err(); err != nil {
 		return err
 	}
-	c.tree, c.records = history.Open(c.t.db, c.folder.ID, c.header.Revision), nil
+	c.tree = history.Open(c.t.db, c.folder.ID, c.header.Revision)
+	c.records = nil
 	return c.t.flush()
 }
 

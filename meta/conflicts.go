@@ -143,10 +143,14 @@ func (k *conflictTracker) finish() error {
 			stillOpen[x.CopyID] = true
 			continue
 		}
-		x.State, x.Resolution, x.ResolvedBy = ConflictResolved, keep.String(), c.header.Node
-		x.ResolvedAt, x.frozenAt = id.Revision(c.state.Revision), c.head
+		x.State = ConflictResolved
+		x.Resolution = keep.String()
+		x.ResolvedBy = c.header.Node
+		x.ResolvedAt = id.Revision(c.state.Revision)
+		x.frozenAt = c.head
 		if x.Hidden && keep == KeepBoth {
-			x.Hidden, x.frozenAt = false, x.ResolvedAt
+			x.Hidden = false
+			x.frozenAt = x.ResolvedAt
 		}
 		k.write(x)
 	}
@@ -156,7 +160,8 @@ func (k *conflictTracker) finish() error {
 	byID, byBase := map[entry.ID]*entry.Change{}, map[entry.VersionID]*entry.Change{}
 	for i := range k.changes {
 		if change := &k.changes[i]; change.Old.Exists() {
-			byID[change.ID], byBase[change.Base] = change, change
+			byID[change.ID] = change
+			byBase[change.Base] = change
 		}
 	}
 	for _, found := range k.reported {
@@ -204,8 +209,11 @@ func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
 	before, loser := c.base.At(found.ID, c.head), c.after(found.Copy)
 	earlier, ok, err := reader{c.t}.commit(x.Folder, before.Revision)
 	c.base.Fail(err)
-	if x.Winner, x.WinnerNode = earlier.Revision, earlier.Node; !ok {
-		x.Winner, x.WinnerNode = x.Loser, x.LoserNode
+	x.Winner = earlier.Revision
+	x.WinnerNode = earlier.Node
+	if !ok {
+		x.Winner = x.Loser
+		x.WinnerNode = x.LoserNode
 	}
 	switch found.Kind {
 	case rules.NameConflict:
@@ -220,7 +228,8 @@ func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
 		}
 	}
 	if x.Hidden = loser.State == entry.Hidden; !loser.Exists() || found.Automatic {
-		x.State, x.frozenAt = ConflictAutomatic, id.Revision(c.state.Revision)
+		x.State = ConflictAutomatic
+		x.frozenAt = id.Revision(c.state.Revision)
 	}
 	return x
 }

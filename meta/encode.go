@@ -256,7 +256,9 @@ func fromWirePrune(w *wirePrune) (c PruneCmd, err error) {
 	for _, r := range w.Drop {
 		c.Drop = append(c.Drop, RevisionRange{id.Revision(r.First), id.Revision(r.Last)})
 	}
-	c.Policy, c.DeferSweep, c.SweepUntil.Revision = w.Policy, w.Later, id.Revision(w.Until)
+	c.Policy = w.Policy
+	c.DeferSweep = w.Later
+	c.SweepUntil.Revision = id.Revision(w.Until)
 	c.SweepUntil.ID, err = getFixed[entry.ID](w.UntilID)
 	return c, err
 }

@@ -32,9 +32,15 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 		}
 		n = Folder{ID: c.ID, Name: c.Name, Created: e.timestamp(), CreatedBy: e.env.Node}
 	case FolderRemove:
-		n.Removed, n.Restorable, n.RemovedAt, n.RemovedBy = true, true, e.timestamp(), e.env.Node
+		n.Removed = true
+		n.Restorable = true
+		n.RemovedAt = e.timestamp()
+		n.RemovedBy = e.env.Node
 	case FolderRestore:
-		n.Removed, n.Restorable, n.RemovedAt, n.RemovedBy = false, false, time.Time{}, id.Node{}
+		n.Removed = false
+		n.Restorable = false
+		n.RemovedAt = time.Time{}
+		n.RemovedBy = id.Node{}
 		n.Name = cmp.Or(c.Name, n.Name)
 	case FolderDestroy:
 		if !c.RemovedAt.Equal(old.RemovedAt) {

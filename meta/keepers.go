@@ -81,7 +81,11 @@ func (k Keeper) includes(other Keeper) bool {
 }
 
 // void resets the watermark. Using the time keeps a recreated record from repeating an epoch.
-func (k *Keeper) void(now int64) { k.Watermark, k.Missing, k.Epoch = 0, nil, max(k.Epoch+1, now) }
+func (k *Keeper) void(now int64) {
+	k.Watermark = 0
+	k.Missing = nil
+	k.Epoch = max(k.Epoch+1, now)
+}
 
 // KeeperOp is the operation of a KeeperCmd. The values are part of the stored format.
 type KeeperOp uint8
@@ -154,7 +158,8 @@ func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
 	case c.Op.writerOnly() && (k.Writer != e.env.Node || member && k.IsBucket()):
 		return refused("the keeper belongs to another node"), nil
 	case c.Op == KeeperClaim && k.IsBucket() && !member:
-		k.Writer, c.Op = e.env.Node, KeeperVoid
+		k.Writer = e.env.Node
+		c.Op = KeeperVoid
 	case c.Op == KeeperDrop:
 		t.delete(keeperKey(c.Folder, k.ID))
 		return acceptedOutcome, nil
@@ -173,13 +178,17 @@ func (k *Keeper) apply(op KeeperOp, arg Keeper, r Replication, now int64) string
 		if arg.Offer > OfferFull || (k.IsBucket() || arg.Name != "") && id.CheckName(arg.Name) != nil {
 			return "invalid offer or bucket name"
 		}
-		k.Name, k.Offer, k.NoRoom, k.Leaving = arg.Name, arg.Offer, arg.NoRoom, false
+		k.Name = arg.Name
+		k.Offer = arg.Offer
+		k.NoRoom = arg.NoRoom
+		k.Leaving = false
 		k.Active = k.Active || k.Offer == OfferFull
 	case KeeperAdvance:
 		if !k.Active || arg.Epoch != k.Epoch || arg.Watermark > r.Head || !arg.validMissing() {
 			return "the watermark is outdated or invalid"
 		}
-		k.Watermark, k.Missing = arg.Watermark, arg.Missing
+		k.Watermark = arg.Watermark
+		k.Missing = arg.Missing
 	case KeeperVoid:
 		k.void(now)
 	case KeeperAssign:

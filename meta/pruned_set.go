@@ -71,7 +71,8 @@ func (d prunedSet) clip(first, last id.Revision, except []id.Revision) prunedSet
 	slices.Sort(except)
 	var out prunedSet
 	for _, x := range d {
-		x.First, x.Last = max(x.First, first), min(x.Last, last)
+		x.First = max(x.First, first)
+		x.Last = min(x.Last, last)
 		i, _ := slices.BinarySearch(except, x.First)
 		for ; i < len(except) && except[i] <= x.Last && x.First <= x.Last; i++ {
 			if except[i] > x.First {

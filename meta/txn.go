@@ -98,7 +98,8 @@ func (t *txn) flush() error {
 		t.batch.Set([]byte{keyApplied}, binary.BigEndian.AppendUint64(nil, t.applied))
 	}
 	b := t.batch
-	t.batch, t.applied = t.db.NewBatch(), 0
+	t.batch = t.db.NewBatch()
+	t.applied = 0
 	clear(t.rows)
 	return b.Commit(false)
 }

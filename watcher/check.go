@@ -188,7 +188,8 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 		res.err = indexError(p, res.err)
 		return res
 	}
-	res.Stat, res.Tracked = st, indexed && res.recorded.Kind == vfs.File
+	res.Stat = st
+	res.Tracked = indexed && res.recorded.Kind == vfs.File
 	res.same = indexed && !reread && w.unchanged(res.recorded, st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
 	if !res.same && !indexed {
 		if res.same, res.err = w.skips(f, p, st); res.err != nil {
@@ -272,7 +273,8 @@ func (w *Watcher) probe(n vfs.DirCache, p id.Path, res *checkResult) {
 	defer h.Close()
 	_, err = h.Lease() // Closing the file releases the lease.
 	if err != nil && w.opts.Databases != nil && w.opts.Databases.Recognize(res.Stat.Size, h) {
-		res.Tracked, res.Database = true, true
+		res.Tracked = true
+		res.Database = true
 	}
 	if errors.Is(err, vfs.ErrBusy) {
 		res.Probe = settle.Busy
@@ -287,5 +289,6 @@ func (w *Watcher) probe(n vfs.DirCache, p id.Path, res *checkResult) {
 		res.Probe = settle.Unknown
 		return
 	}
-	res.Stat, res.Probe = st, settle.Closed
+	res.Stat = st
+	res.Probe = settle.Closed
 }

@@ -94,7 +94,9 @@ func (in *inbox) drain() (events []event, calls []func(*loop), lost bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	events, calls, lost = in.events, in.calls, in.lost
-	in.events, in.calls, in.lost = nil, nil, false
+	in.events = nil
+	in.calls = nil
+	in.lost = false
 	if len(in.wrote) > 0 {
 		clear(in.wrote)
 	}

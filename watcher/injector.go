@@ -61,7 +61,8 @@ func (s *Injector) open() (notifier, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.close()
-	s.watched, s.end = make(map[string]bool), make(chan struct{})
+	s.watched = make(map[string]bool)
+	s.end = make(chan struct{})
 	return &injectedNotifier{s, s.end}, nil
 }
 
@@ -69,7 +70,10 @@ func (s *Injector) close() {
 	if s.end != nil {
 		close(s.end)
 	}
-	s.to, s.queue, s.end, s.watched = nil, nil, nil, nil
+	s.to = nil
+	s.queue = nil
+	s.end = nil
+	s.watched = nil
 }
 
 // injectedNotifier is the notifier returned by Injector.open.

@@ -142,8 +142,11 @@ func (l *loop) run(ctx context.Context) error {
 			l.gather(ctx)
 		case <-timer.C:
 		case send <- b:
-			l.inFlight, l.offered, l.offerTTL = l.offered, nil, time.Second
-			l.inFlight.seq, l.inFlight.receivedAt = l.machine.NextSeq(), time.Now()
+			l.inFlight = l.offered
+			l.offered = nil
+			l.offerTTL = time.Second
+			l.inFlight.seq = l.machine.NextSeq()
+			l.inFlight.receivedAt = time.Now()
 		}
 	}
 }
@@ -294,7 +297,8 @@ func (l *loop) resetNotifier() {
 // handleOverflow records an event queue overflow and schedules recovery.
 func (l *loop) handleOverflow() {
 	l.w.mu.Lock()
-	l.w.status.LastOverflow, l.w.status.RescanPending = time.Now(), true
+	l.w.status.LastOverflow = time.Now()
+	l.w.status.RescanPending = true
 	l.w.mu.Unlock()
 	l.scheduleRebuild()
 }
@@ -391,7 +395,9 @@ func (l *loop) publishStatus() {
 	defer w.mu.Unlock()
 	w.busy = busy
 	s := &w.status
-	s.Watches, s.Unwatched, s.Why = watches, unwatched, why
+	s.Watches = watches
+	s.Unwatched = unwatched
+	s.Why = why
 	s.Backlog = l.machine.Len()
 	s.Dirty = s.Backlog + l.inFlight.size() + l.offered.size()
 	s.Scanning = l.fullScan != nil || len(l.moveScans) > 0 || len(l.imports) > 0 || l.machine.Imports() > 0

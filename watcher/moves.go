@@ -86,7 +86,8 @@ func (l *loop) addMove(m *move) {
 			l.scanMove(old, old.from)
 		}
 	}
-	l.moves[m.to], l.renamed[m.from] = m, m.to
+	l.moves[m.to] = m
+	l.renamed[m.from] = m.to
 	moved := make(map[id.Path]writer)
 	for p, w := range l.writers {
 		if p.Within(m.from) {

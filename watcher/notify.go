@@ -71,7 +71,8 @@ func (n *fsNotify) Add(dir string) error {
 		if _, ok := n.inodes[dir]; ok {
 			_ = n.remove(dir)
 		}
-		n.paths[i], n.inodes[dir] = dir, i
+		n.paths[i] = dir
+		n.inodes[dir] = i
 	}
 	err := n.w.Add(dir)
 	if errors.Is(err, syscall.ENOSPC) {

@@ -89,7 +89,8 @@ func (r *rules) put(dir id.Path, rs *ignore.Rules, st vfs.Stat, retry bool) {
 		delete(r.stats, dir)
 	} else {
 		if r.stats == nil {
-			r.stats, r.retry = make(map[id.Path]vfs.Stat), make(map[id.Path]struct{})
+			r.stats = make(map[id.Path]vfs.Stat)
+			r.retry = make(map[id.Path]struct{})
 		}
 		r.stats[dir] = st
 		if retry {

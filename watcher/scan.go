@@ -165,7 +165,8 @@ func (p *pool) setTracked(tracked, taken int, importsWait bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sent -= taken
-	p.tracked, p.importsWait = tracked, importsWait
+	p.tracked = tracked
+	p.importsWait = importsWait
 	if !p.isPaused() {
 		p.more.Broadcast()
 	}
@@ -266,7 +267,8 @@ func (p *pool) finish(j job, r dirResult, dirs []id.Path, took time.Duration, er
 		}
 		if s.remaining == 1 {
 			p.push(s.newDirs...)
-			s.newDirs, s.inNewDirs = nil, true
+			s.newDirs = nil
+			s.inNewDirs = true
 		}
 	}
 	if s.move != nil {
@@ -364,7 +366,8 @@ func (p *pool) compareNames(f vfs.FS, j job, names []string, r *dirResult) (dirs
 			}
 			for _, c := range found {
 				if _, indexed := known[c.path.Base()]; !indexed && c.st.Kind != vfs.Dir && p.w.isAtRest(f, probeWith, c) {
-					r.atRest, r.entries = append(r.atRest, c), r.entries+1
+					r.atRest = append(r.atRest, c)
+					r.entries = r.entries + 1
 				} else if p.compareEntry(c, known, r) {
 					dirs = append(dirs, c.path)
 				}

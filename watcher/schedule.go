@@ -51,7 +51,8 @@ func (l *loop) startFullScan() {
 		return
 	}
 	waiting := l.fullScanWaiters
-	l.fullScanWaiters, l.hardLinkChanged = nil, false
+	l.fullScanWaiters = nil
+	l.hardLinkChanged = false
 	if err := l.checkMarker(); err != nil {
 		l.nextFullScan = time.Now().Add(l.w.opts.UnwatchedEvery)
 		for _, f := range waiting {
@@ -85,7 +86,9 @@ func (l *loop) finishFullScan(r scanResult) {
 		l.nextFullScan = now.Add(max(pollIntervalFactor*r.took, l.w.opts.UnwatchedEvery))
 	}
 	l.w.mu.Lock()
-	l.w.status.LastScan, l.w.status.ScanTook, l.w.status.Entries = now, r.took, r.scan.entries
+	l.w.status.LastScan = now
+	l.w.status.ScanTook = r.took
+	l.w.status.Entries = r.scan.entries
 	l.w.status.RescanPending = l.w.status.RescanPending && l.rebuild // The recovery scan may still be pending.
 	l.w.mu.Unlock()
 	if l.hardLinkChanged {
@@ -192,7 +195,9 @@ func (l *loop) runTimers(now time.Time) {
 		return
 	}
 	if l.rebuild && l.fullScan == nil && due(l.rebuildAt) {
-		l.rebuild, l.rebuildAt, l.rebuilt = false, time.Time{}, now
+		l.rebuild = false
+		l.rebuildAt = time.Time{}
+		l.rebuilt = now
 		l.w.log.Warn("file events were lost; rescanning the folder")
 		l.resetNotifier()
 		l.requestFullScan(nil)
@@ -347,7 +352,8 @@ func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 	}
 	if db := l.eventOwner(f, p); db != "" {
 		if _, indexed, _ := l.w.opts.Index.Lookup(p); !indexed {
-			p, e.op = db, opWrite
+			p = db
+			e.op = opWrite
 		}
 	}
 	if l.skipsEvent(f, e, p) {

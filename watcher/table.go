@@ -64,7 +64,10 @@ func (t *table) swap(n notifier) notifier {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.n
-	t.n, t.tree, t.watches, t.former = n, node{}, 0, nil
+	t.n = n
+	t.tree = node{}
+	t.watches = 0
+	t.former = nil
 	clear(t.unwatched)
 	return old
 }

@@ -230,7 +230,8 @@ func (w *Watcher) Requeue(paths ...id.Path) {
 func (w *Watcher) Changed(paths ...id.Path) {
 	w.inbox.call(func(l *loop) {
 		l.requeue(paths, func(s settle.Settled, now time.Time) {
-			s.Seq, s.First = l.inFlight.seq, l.inFlight.receivedAt
+			s.Seq = l.inFlight.seq
+			s.First = l.inFlight.receivedAt
 			l.machine.Requeue(s, now)
 		}, l.machine.Touch)
 	})

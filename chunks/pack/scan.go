@@ -52,7 +52,8 @@ func Scan(r io.ReaderAt, from, size int64, maxLen func(kind uint8) int, fn func(
 			}
 			res.Damaged++
 		}
-		res.End, at = next, next
+		res.End = next
+		at = next
 	}
 	return res, nil
 }

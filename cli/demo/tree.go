@@ -118,7 +118,9 @@ func choosePaths(root string, t harness.Tree) (stepPaths, bool, error) {
 		}
 		outside = append(outside, p)
 	}
-	pl.edited, pl.removed, pl.conflicted = outside[0], outside[1], outside[2]
+	pl.edited = outside[0]
+	pl.removed = outside[1]
+	pl.conflicted = outside[2]
 	return pl, created, nil
 }
 

@@ -32,7 +32,8 @@ const (
 // flush writes the batch to temporary files, syncs them and renames them into place.
 func (w *restorer) flush() (err error) {
 	batch := w.batch
-	w.batch, w.batchBytes = nil, 0
+	w.batch = nil
+	w.batchBytes = 0
 	defer func() {
 		for _, x := range batch {
 			if x.h != nil {

@@ -96,7 +96,8 @@ func (w *restorer) addProgress(bytes int64, files uint64) {
 	p := &w.progress
 	p.Bytes += bytes
 	p.Files += files
-	p.TotalBytes, p.TotalFiles = w.info.Bytes, w.info.Files+w.info.Symlinks
+	p.TotalBytes = w.info.Bytes
+	p.TotalFiles = w.info.Files + w.info.Symlinks
 	if !w.opts.DryRun {
 		w.opts.Progress(*p)
 	}

@@ -132,7 +132,8 @@ func (s *Scratch) Checkout(ctx context.Context, folder string, rev uint64, progr
 			return s.write(ctx, info, items, want, progress)
 		}
 		raw, err := api.DecodePath(it.Path, it.PathB64)
-		items, want[id.Path(raw)] = append(items, it), it.State.Kind
+		items = append(items, it)
+		want[id.Path(raw)] = it.State.Kind
 		return err
 	})
 }
@@ -156,7 +157,11 @@ func (s *Scratch) write(ctx context.Context, info api.TreeInfo, items []api.Tree
 		return fmt.Errorf("clean scratch directory: %w", err)
 	}
 	w := newRestorer(ctx, s.svc, Options{Dest: s.tree, Force: true, Progress: progress})
-	w.fs, w.root, w.info, w.res.To, w.scratch = root, s.tree, info, s.tree, s
+	w.fs = root
+	w.root = s.tree
+	w.info = info
+	w.res.To = s.tree
+	w.scratch = s
 	for _, it := range items {
 		if err = w.handleItem(it); err != nil {
 			break

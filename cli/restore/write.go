@@ -100,7 +100,10 @@ func (w *restorer) handleItem(it api.TreeItem) error {
 			return err
 		}
 		w.source = id.Path(raw)
-		w.res.Folder, w.res.Path, w.res.PathB64, w.res.Revision = it.Info.Folder, it.Info.Path, it.Info.PathB64, it.Info.Revision
+		w.res.Folder = it.Info.Folder
+		w.res.Path = it.Info.Path
+		w.res.PathB64 = it.Info.PathB64
+		w.res.Revision = it.Info.Revision
 		if err := w.open(*it.Info); err != nil {
 			return err
 		}
@@ -331,7 +334,8 @@ func (w *restorer) restoreFile(x *staged, existing vfs.Stat) error {
 		w.recordWrite(x, x.replace)
 		return nil
 	}
-	w.batch, w.batchBytes = append(w.batch, x), w.batchBytes+x.state.Size
+	w.batch = append(w.batch, x)
+	w.batchBytes = w.batchBytes + x.state.Size
 	return nil
 }
 

@@ -98,7 +98,9 @@ func asError(err error) *Error {
 			return e
 		}
 		c := *e // keep the class, but include the wrapping context in the message
-		c.Message, c.Hint, c.Cause = err.Error(), "", nil
+		c.Message = err.Error()
+		c.Hint = ""
+		c.Cause = nil
 		return &c
 	}
 	return &Error{Code: CodeFailed, Message: err.Error(), wrapped: err}

@@ -33,7 +33,9 @@ func StableSummary(f FolderStatus, c ClusterStatus) []*reason.Reason {
 	for i := range f.Nodes {
 		f.Nodes[i].BehindSince = nil
 	}
-	f.PendingBytes, f.ReceiveRate, f.Sources = 0, 0, nil
+	f.PendingBytes = 0
+	f.ReceiveRate = 0
+	f.Sources = nil
 	return Summarize(f, c, time.Time{})
 }
 

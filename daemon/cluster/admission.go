@@ -199,7 +199,8 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	if err != nil {
 		return st, err
 	}
-	st.Recoveries, st.Online = c.Recoveries, a.opts.Peers.Online(from)
+	st.Recoveries = c.Recoveries
+	st.Online = a.opts.Peers.Online(from)
 	if _, st.Member, err = v.Node(from); err != nil || st.Member {
 		st.Applied = a.opts.Machine.AppliedIndex()
 		return st, err
@@ -215,7 +216,8 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	}
 	for _, r := range lost {
 		if r.ID == from {
-			st.Lost, st.Applied = true, a.opts.Machine.AppliedIndex()
+			st.Lost = true
+			st.Applied = a.opts.Machine.AppliedIndex()
 		}
 	}
 	all, err := v.Nodes()

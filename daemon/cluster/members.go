@@ -165,7 +165,9 @@ func (m *Members) Refresh() error {
 			removed = append(removed, n)
 		}
 	}
-	m.nodes, m.names, m.index = next, names, index
+	m.nodes = next
+	m.names = names
+	m.index = index
 	lapsed := m.dropIntroduced(func(in introduction) bool {
 		_, trusted := next[in.by]
 		return !trusted || in.index <= index

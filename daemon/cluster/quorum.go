@@ -170,7 +170,8 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	}
 	cause := &reason.Reason{Code: reason.CommitTimedOut, Detail: action}
 	if missing := q.MissingVoters(); len(missing) > 0 {
-		cause.Code, cause.Nodes = reason.CommitNoQuorum, missing
+		cause.Code = reason.CommitNoQuorum
+		cause.Nodes = missing
 	}
 	return api.NewError(api.CodeNoQuorum, cause).WithHint("%s", hint)
 }

@@ -216,7 +216,10 @@ func (e *Engine) Run(ctx context.Context) error {
 		return nil
 	}
 	err = explain(e.ws.Root, e.ws.ID, err)
-	e.board.update(func(s *snapshot) { s.phase, s.err = StateHalted, err })
+	e.board.update(func(s *snapshot) {
+		s.phase = StateHalted
+		s.err = err
+	})
 	e.ws.Log.Error("folder halted", "root", e.ws.Root, "error", err)
 	return err
 }
@@ -275,7 +278,10 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := cmp.Or(e.outbox.Load(), e.git.Load()); err != nil {
 		return err
 	}
-	e.board.update(func(s *snapshot) { s.phase, s.queued = StateWaitingForLog, e.outbox.Len() })
+	e.board.update(func(s *snapshot) {
+		s.phase = StateWaitingForLog
+		s.queued = e.outbox.Len()
+	})
 	if err := e.opts.Caught(ctx); err != nil {
 		return err
 	}

@@ -289,7 +289,8 @@ func (l *loop) startCommit(ctx context.Context, t trees) error {
 	if err := t.err(); err != nil {
 		return err
 	}
-	l.staged, l.installing = slices.Delete(l.staged, 0, 1), make(map[id.Path]bool, len(j.Ops))
+	l.staged = slices.Delete(l.staged, 0, 1)
+	l.installing = make(map[id.Path]bool, len(j.Ops))
 	for _, op := range j.Ops {
 		l.installing[op.Path], l.installing[cmp.Or(op.From, op.Path)] = true, true
 	}
@@ -333,7 +334,9 @@ func (l *loop) advance(j *job) error {
 		}
 		return j.err
 	}
-	if l.installing, l.ingestWaits = nil, false; j.err != nil {
+	l.installing = nil
+	l.ingestWaits = false
+	if j.err != nil {
 		return j.err
 	}
 	l.ingester.Installed()
@@ -414,8 +417,14 @@ func (l *loop) publish() {
 		}
 	}
 	l.board.update(func(s *snapshot) {
-		s.phase, s.applied, s.local, s.pulls = StateScanning, applied, local, pulls
-		s.queued, s.rejected, s.authors, s.reserved = l.outbox.Len(), rejected, l.authors, l.reserved
+		s.phase = StateScanning
+		s.applied = applied
+		s.local = local
+		s.pulls = pulls
+		s.queued = l.outbox.Len()
+		s.rejected = rejected
+		s.authors = l.authors
+		s.reserved = l.reserved
 		s.proposals = l.outbox.Proposals()
 	})
 	for p, wasNew := range before.pulls.NewIgnoreFiles {

@@ -37,7 +37,8 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 	remote, purged := v.Entries(e.ws.ID), contentSet{map[int64]bool{}, map[id.Digest]bool{}}
 	for x := range remote.All() {
 		if x.Purged {
-			purged.sizes[x.Size], purged.hashes[x.Hash] = true, true
+			purged.sizes[x.Size] = true
+			purged.hashes[x.Hash] = true
 		}
 	}
 	// Rows come first, because a file is displaced before its row changes.

@@ -92,7 +92,9 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[i
 			return fmt.Errorf("revert %q: %w", string(p), err)
 		}
 	}
-	if r.Restored, r.SetAside = len(paths)-len(aside), len(aside); dryRun {
+	r.Restored = len(paths) - len(aside)
+	r.SetAside = len(aside)
+	if dryRun {
 		return nil
 	}
 	if err := r.chooseDir(f, aside); err != nil {

@@ -60,7 +60,8 @@ type board struct {
 func newBoard(o Options) *board {
 	s := snapshot{phase: StateStarting, changed: make(chan struct{})}
 	if o.Paused {
-		s.phase, s.applied = StatePaused, o.OnDisk
+		s.phase = StatePaused
+		s.applied = o.OnDisk
 	}
 	return &board{stopped: make(chan struct{}), current: s}
 }
@@ -210,7 +211,8 @@ func (e *Engine) Info() (Info, error) {
 			info.Waiting = append(info.Waiting, Blocked{p.Path, p.Reason})
 		}
 	}
-	info.Transactions, info.LocalChanges = s.reserved, info.LocalChanges+len(s.reserved)
+	info.Transactions = s.reserved
+	info.LocalChanges = info.LocalChanges + len(s.reserved)
 	for _, p := range s.reserved {
 		info.Waiting = append(info.Waiting, Blocked{p, reason.New(reason.InTransaction)})
 	}

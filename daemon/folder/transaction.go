@@ -371,7 +371,8 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 			ended, err = true, ts.propose(ctx, tx, message)
 		case <-time.After(pollInterval):
 			if lockfile.RemoveIfUnlocked(tx.lock) {
-				ended, tx.result.Failure = true, ErrAbandoned
+				ended = true
+				tx.result.Failure = ErrAbandoned
 			} else if !reported && lockfile.IsAbandoned(tx.lock) {
 				reported = true
 				ts.e.board.setUndiscarded(tx.Path, tx.failedReason(tx.lock))
@@ -434,7 +435,8 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 			tx.result.Failure = fmt.Errorf("the cluster refused the commit: %s", out.Reason)
 			return nil
 		}
-		tx.result.Revision, tx.result.Changes = out.Revision, countChanges(plan.Changes)
+		tx.result.Revision = out.Revision
+		tx.result.Changes = countChanges(plan.Changes)
 	}
 	if err := failpoint.Hit("folder/transaction-accepted"); err != nil {
 		return err

@@ -104,7 +104,8 @@ func (e *Engine) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, bac
 			case p.Class == schedule.Missing:
 				x.Step = Missing
 			case p.Class > schedule.Missing:
-				x.Step, x.Reason = Stuck, p.Reason
+				x.Step = Stuck
+				x.Reason = p.Reason
 			case !p.Reason.Is(reason.AwaitingPull):
 				x.Reason = p.Reason
 			}

@@ -52,7 +52,8 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 		if err := cmp.Or(ignoreStop(err), ctx.Err()); err != nil {
 			return res, err
 		}
-		b.Revisions, newest = countRetained(pruned, before+1, newest), before
+		b.Revisions = countRetained(pruned, before+1, newest)
+		newest = before
 	}
 	return res, nil
 }

@@ -192,7 +192,8 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 	switch y.Entry.Kind {
 	case meta.File:
 		t := y.Entry.MTime.Time()
-		out.MTime, out.Content = &t, y.Entry.Content.String()
+		out.MTime = &t
+		out.Content = y.Entry.Content.String()
 	case meta.Symlink:
 		out.Size = int64(len(y.Entry.Target))
 	}

@@ -83,7 +83,8 @@ func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Vers
 	out := api.PathChange{Old: pathState(v, oldFolder, old), New: pathState(v, newFolder, cur)}
 	if moved {
 		from = old.Path
-		out.Action, out.Edited = "rename", !old.Entry.SameContent(cur.Entry)
+		out.Action = "rename"
+		out.Edited = !old.Entry.SameContent(cur.Entry)
 	} else {
 		out.Action = action(old.Entry, cur.Entry, "")
 	}
@@ -105,13 +106,16 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 		return nil
 	}
 	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
-	out.User, out.Group, out.Xattrs = e.User, e.Group, []byte(e.Xattrs)
+	out.User = e.User
+	out.Group = e.Group
+	out.Xattrs = []byte(e.Xattrs)
 	if e.Kind == meta.File || !e.MTime.IsZero() {
 		out.MTime = new(e.MTime.Time())
 	}
 	switch e.Kind {
 	case meta.File:
-		out.Content, out.Purged = e.Content.String(), x.Purged
+		out.Content = e.Content.String()
+		out.Purged = x.Purged
 	case meta.Symlink:
 		out.Target, out.TargetB64 = api.EncodePath(e.Target)
 	}
@@ -154,8 +158,10 @@ func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.Dif
 	if err != nil {
 		return err
 	}
-	info.Folder, info.OldRevision = old.folder.Name, publicNumber(v, old.folder.ID, old.rev)
-	info.NewFolder, info.NewRevision = cur.folder.Name, publicNumber(v, cur.folder.ID, cur.rev)
+	info.Folder = old.folder.Name
+	info.OldRevision = publicNumber(v, old.folder.ID, old.rev)
+	info.NewFolder = cur.folder.Name
+	info.NewRevision = publicNumber(v, cur.folder.ID, cur.rev)
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
 	info.OldPath, info.OldPathB64 = api.EncodePath(string(old.path))
 	info.NewPath, info.NewPathB64 = api.EncodePath(string(cur.path))

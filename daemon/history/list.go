@@ -101,7 +101,10 @@ func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.Li
 		return e, false, err
 	}
 	e.Path, e.PathB64 = api.EncodePath(string(x.Path))
-	e.PathState, e.Time, e.Node, e.Save = *pathState(v, f, x), c.Time, s.members.Name(c.Node), saveOf(v, c)
+	e.PathState = *pathState(v, f, x)
+	e.Time = c.Time
+	e.Node = s.members.Name(c.Node)
+	e.Save = saveOf(v, c)
 	return e, true, nil
 }
 

@@ -133,7 +133,8 @@ func (s *Service) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: saveOf(v, c),
 	}
 	if out.Queued != "" {
-		out.Hash, out.Previous = "", publicNumber(v, c.Folder, c.Revision-1)
+		out.Hash = ""
+		out.Previous = publicNumber(v, c.Folder, c.Revision-1)
 	}
 	return out
 }
@@ -267,7 +268,9 @@ func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version
 	out.To, out.ToB64 = api.EncodePath(string(x.To))
 	if x.Entry.Kind == meta.File {
 		t := x.Entry.MTime.Time()
-		out.MTime, out.Content, out.Purged = &t, x.Entry.Content.String(), x.Purged
+		out.MTime = &t
+		out.Content = x.Entry.Content.String()
+		out.Purged = x.Purged
 	}
 	return out
 }

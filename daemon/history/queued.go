@@ -118,7 +118,8 @@ func (c *viewCache) drop() {
 	if c.view != nil {
 		c.expiry.Stop()
 		_ = c.view.Close() // Its readers have seen any error.
-		c.key, c.view = "", nil
+		c.key = ""
+		c.view = nil
 	}
 }
 

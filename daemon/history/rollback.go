@@ -23,7 +23,8 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	res.Folder, res.DryRun = f.Name, r.DryRun
+	res.Folder = f.Name
+	res.DryRun = r.DryRun
 	res.Path, res.PathB64 = api.EncodePath(string(p))
 	offline := false
 	if e != nil && !r.DryRun {
@@ -44,7 +45,9 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	res.Target, res.Previous, res.Notice = publicNumber(v, f.ID, c.Revision), publicNumber(v, f.ID, head.Revision), c.notice
+	res.Target = publicNumber(v, f.ID, c.Revision)
+	res.Previous = publicNumber(v, f.ID, head.Revision)
+	res.Notice = c.notice
 	if err := checkKnown(v, f, p); err != nil {
 		return res, err
 	}
@@ -86,7 +89,8 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, err
 	}
 	// Other revisions may have been committed since head was read. An undo must keep them.
-	res.Previous, res.Revision = uint64(commit.Revision-1), uint64(commit.Revision)
+	res.Previous = uint64(commit.Revision - 1)
+	res.Revision = uint64(commit.Revision)
 	after := s.machine.View()
 	defer after.Close()
 	// Count paths, as the dry run does, rather than entries.
@@ -128,7 +132,9 @@ func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.
 	if err != nil || len(edits) == 0 {
 		return err
 	}
-	res.Local, res.OnDisk, res.Changes = true, true, uint64(len(edits))
+	res.Local = true
+	res.OnDisk = true
+	res.Changes = uint64(len(edits))
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 	if e.HeldDeletes() > 0 {
 		res.Notice = joinNotices(res.Notice, fmt.Sprintf("deletions are held for approval; run `lockstep folder allow %s` to sync them", f.Name))
@@ -225,7 +231,8 @@ func previewRollback(ctx context.Context, changes editList, res *api.RollbackRes
 		res.Changes++
 		c := api.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
 		if cur.Kind == meta.Absent {
-			c.Kind, c.Size = prev.Kind.String(), prev.Size
+			c.Kind = prev.Kind.String()
+			c.Size = prev.Size
 		}
 		res.Counts[c.Action]++
 		c.Path, c.PathB64 = api.EncodePath(string(path))

@@ -47,7 +47,8 @@ func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool,
 	if err != nil || c.Origin == meta.OriginForget {
 		return d, false, err
 	}
-	d.commit, d.discarded = c, c.Origin == meta.OriginResolve
+	d.commit = c
+	d.discarded = c.Origin == meta.OriginResolve
 	if d.until, err = retainedBefore(v, f, x.Revision); err != nil {
 		return d, false, err
 	}
@@ -78,7 +79,8 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		}
 	}
 	if e != nil {
-		plan.root, plan.res.Held = e.Root(), uint64(e.HeldDeletes())
+		plan.root = e.Root()
+		plan.res.Held = uint64(e.HeldDeletes())
 	}
 	v, err := s.planningView(f.ID, api.Rev{}, r.DryRun, offline)
 	if err != nil {
@@ -90,7 +92,9 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		return plan.res, err
 	}
 	plan.offline = offline
-	plan.view, plan.head, plan.res.Previous = v, head.Revision, publicNumber(v, f.ID, head.Revision)
+	plan.view = v
+	plan.head = head.Revision
+	plan.res.Previous = publicNumber(v, f.ID, head.Revision)
 	self, _, err := v.At(f.ID, p, head.Revision)
 	if err != nil {
 		return plan.res, err
@@ -116,7 +120,8 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	if offline {
 		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Includes(x) })
 		if plan.res.Changes = uint64(len(edits)); len(edits) > 0 {
-			plan.res.Local, plan.res.OnDisk = true, true
+			plan.res.Local = true
+			plan.res.OnDisk = true
 			plan.res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 		}
 		return plan.res, err
@@ -144,12 +149,15 @@ func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *un
 		if err != nil {
 			return res, err
 		}
-		cmd.Folder, cmd.TargetHash, cmd.Message = plan.folder, target.Hash.Prefix(), "(undelete)"
+		cmd.Folder = plan.folder
+		cmd.TargetHash = target.Hash.Prefix()
+		cmd.Message = "(undelete)"
 		c, err := s.submitRollback(ctx, e, op, plan.req.Target, cmd)
 		if err != nil {
 			return res, err
 		}
-		res.Revision, res.Changes = max(res.Revision, uint64(c.Revision)), res.Changes+c.Changes
+		res.Revision = max(res.Revision, uint64(c.Revision))
+		res.Changes = res.Changes + c.Changes
 	}
 	res.OnDisk = res.Revision != 0 && manager.WaitApplied(ctx, e, id.Revision(res.Revision))
 	return res, nil

@@ -45,7 +45,8 @@ func (h Dir) Listen(c *Config, log *slog.Logger) (net.Listener, error) {
 	c.Advertise = DetectAddress(host, port, c.Advertise)
 	saved, err := h.LoadConfig()
 	if err == nil {
-		saved.Listen, saved.Advertise = c.Listen, c.Advertise
+		saved.Listen = c.Listen
+		saved.Advertise = c.Advertise
 		err = h.SaveConfig(saved)
 	}
 	if err != nil {

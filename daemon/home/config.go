@@ -99,7 +99,8 @@ func (h Dir) Finalize(c Config) error {
 // and an advertised address that the user did not choose is detected again.
 func (c Config) WithSettings(s config.Config) Config {
 	if s.Listen != "" {
-		c.Listen, c.AutoPort = s.Listen, false
+		c.Listen = s.Listen
+		c.AutoPort = false
 	}
 	if s.Name != "" {
 		c.Name = s.Name
@@ -108,9 +109,12 @@ func (c Config) WithSettings(s config.Config) Config {
 	switch {
 	case s.Advertise != "":
 		addrs := strings.Split(s.Advertise, ",")
-		c.Advertise, c.AlsoAdvertise, c.Follow = addrs[0], addrs[1:], false
+		c.Advertise = addrs[0]
+		c.AlsoAdvertise = addrs[1:]
+		c.Follow = false
 	case c.Follow && err == nil:
-		c.Advertise, c.AlsoAdvertise = DetectAddress(host, port, c.Advertise), nil
+		c.Advertise = DetectAddress(host, port, c.Advertise)
+		c.AlsoAdvertise = nil
 	}
 	return c
 }
@@ -151,7 +155,8 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 		return c, fmt.Errorf("%w: --advertise: %w", ErrUsage, err)
 	}
 	if listen == "" {
-		listen, c.AutoPort = ":"+defaultPort, true
+		listen = ":" + defaultPort
+		c.AutoPort = true
 	}
 	host, port, err := net.SplitHostPort(listen)
 	if err == nil {
@@ -165,11 +170,13 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 		return c, fmt.Errorf("listen on %q: %w; choose another address with --listen", listen, err)
 	}
 	defer l.Close()
-	c.Name, c.Listen = name, net.JoinHostPort(host, bound)
+	c.Name = name
+	c.Listen = net.JoinHostPort(host, bound)
 	if len(advertised) == 0 {
 		c.Advertise = DetectAddress(host, bound, "")
 	} else {
-		c.Advertise, c.AlsoAdvertise = advertised[0], advertised[1:]
+		c.Advertise = advertised[0]
+		c.AlsoAdvertise = advertised[1:]
 	}
 	return c, nil
 }

@@ -55,7 +55,8 @@ func Init(o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	c.Cluster, c.First = id.NewCluster(), true
+	c.Cluster = id.NewCluster()
+	c.First = true
 	return h.Finalize(c)
 }
 
@@ -93,7 +94,9 @@ func Join(ctx context.Context, o JoinOptions) error {
 	if err != nil {
 		return cluster.JoinError(o.Home, err)
 	}
-	c.Cluster, c.Name, c.Members = r.Cluster, r.Name, r.Nodes
+	c.Cluster = r.Cluster
+	c.Name = r.Name
+	c.Members = r.Nodes
 	if err := h.Finalize(c); err != nil || o.Starting {
 		return err
 	}

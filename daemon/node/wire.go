@@ -41,7 +41,9 @@ func (n *node) openStores() (err error) {
 	if err != nil {
 		return err
 	}
-	n.machine, n.local, n.chunks = n.stores.Machine, n.stores.Local, n.stores.Chunks
+	n.machine = n.stores.Machine
+	n.local = n.stores.Local
+	n.chunks = n.stores.Chunks
 	n.machine.AfterPruneBatch = n.pruneFailpoints
 	return nil
 }

@@ -112,12 +112,15 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 
 func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
 	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
-	m.Address, m.Addresses = c.Addresses.Best(rec.ID), c.Addresses.Lookup(rec.ID)
+	m.Address = c.Addresses.Best(rec.ID)
+	m.Addresses = c.Addresses.Lookup(rec.ID)
 	if rec.ID == c.Members.Self() {
-		m.Online, m.Version = true, version.Version
+		m.Online = true
+		m.Version = version.Version
 		return m
 	}
-	m.Online, m.LastSeen = c.Peers.Online(rec.ID), optionalTime(c.Peers.LastSeen(rec.ID))
+	m.Online = c.Peers.Online(rec.ID)
+	m.LastSeen = optionalTime(c.Peers.LastSeen(rec.ID))
 	if h, ok := c.Peers.Last(rec.ID); ok {
 		m.Version = h.Version
 	}

@@ -127,7 +127,8 @@ type debounced struct {
 // update records the current value and reports whether it has just become the stable one.
 func (d *debounced) update(value string, now time.Time) bool {
 	if value != d.latest {
-		d.latest, d.since = value, now
+		d.latest = value
+		d.since = now
 	}
 	if value == d.stable || now.Sub(d.since) < logDelay {
 		return false

@@ -162,7 +162,9 @@ func (d *Diagnostics) memberFacts(ctx context.Context) (out []doctor.Member) {
 			Answered: slices.Contains(answered, rec.ID), LastSeen: c.Peers.LastSeen(rec.ID),
 		}
 		if clock, ok := c.Peers.Clock(rec.ID); ok && st.Online {
-			m.ClockKnown, m.Ahead, m.Within = true, clock.Ahead, clock.Within
+			m.ClockKnown = true
+			m.Ahead = clock.Ahead
+			m.Within = clock.Within
 		}
 		out = append(out, m)
 	}

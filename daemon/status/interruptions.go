@@ -140,7 +140,9 @@ func (in *Interruptions) observeCluster(leaderOnline bool, voters []api.ClusterM
 		if now := in.now(); !in.isolatedSince.IsZero() && now.Sub(in.isolatedSince) >= minDisconnection {
 			in.disconnection = interruption{from: in.isolatedSince, to: now, code: reason.Disconnected, nodes: in.unreachable}
 		}
-		in.hadLeader, in.isolatedSince, in.unreachable = true, time.Time{}, nil
+		in.hadLeader = true
+		in.isolatedSince = time.Time{}
+		in.unreachable = nil
 	case in.hadLeader && 2*len(offline) >= len(voters) && !lastSeen.IsZero():
 		if in.isolatedSince.IsZero() {
 			in.isolatedSince = lastSeen

@@ -101,7 +101,8 @@ func (o *Observer) Run(ctx context.Context) error {
 		if err != nil { // the next snapshot will include these changes
 			o.log.Warn("failed to collect events", "error", err)
 		} else {
-			o.last, first = cur, false
+			o.last = cur
+			first = false
 		}
 		o.watchEngines(ctx)
 		// Deleting an uncommitted file signals no change, but taking a snapshot notices it. Peers

@@ -65,7 +65,8 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 		}
 	}
 	slices.SortFunc(out.Keepers, func(a, b api.Keeper) int { return strings.Compare(a.Name, b.Name) })
-	out.CompleteCopies, out.UnderReplicated = len(complete), len(complete) < r.Copies
+	out.CompleteCopies = len(complete)
+	out.UnderReplicated = len(complete) < r.Copies
 	if !out.UnderReplicated {
 		slices.Sort(complete)
 		out.Reasons = []*reason.Reason{{Code: reason.Replicated, Nodes: complete}}
@@ -118,7 +119,8 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 			return nil, err
 		}
 		configured := r.Copies
-		r.Copies, r.Head = n, rev
+		r.Copies = n
+		r.Head = rev
 		for i, k := range r.Keepers {
 			if k.IsBucket() && rev > 0 && w.reporter.LacksRecords(k) { // A recovery must find the latest tags too.
 				r.Keepers[i].Watermark = min(k.Watermark, rev-1)

@@ -177,7 +177,8 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
 	}
 	if time.Since(watch.LastOverflow) < noticePeriod {
-		st.EventsLost, st.Rescanning = watch.LastOverflow, watch.RescanPending
+		st.EventsLost = watch.LastOverflow
+		st.Rescanning = watch.RescanPending
 	}
 	for _, p := range info.Transactions {
 		st.Transactions = append(st.Transactions, path.Clean(string(p)))
@@ -239,10 +240,13 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	if err != nil {
 		return res, err
 	}
-	res.Folder, res.State, res.Reasons = rec.Name, st.State, api.Summarize(st, c, time.Now())
+	res.Folder = rec.Name
+	res.State = st.State
+	res.Reasons = api.Summarize(st, c, time.Now())
 	if st.State == api.StateHalted || st.State == api.StatePaused {
 		res.Path, res.PathB64 = api.EncodePath(string(path))
-		res.Step, res.Cause = string(folder.Stuck), res.Reasons[0]
+		res.Step = string(folder.Stuck)
+		res.Cause = res.Reasons[0]
 		return res, nil
 	}
 	target, below, waiting, err := e.Why(path)
@@ -280,7 +284,8 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, x
 	}
 	w.Path, w.PathB64 = api.EncodePath(string(x.Path))
 	if x.Head.Revision != 0 {
-		w.Kind, w.Revision = x.Head.Entry.Kind.String(), uint64(x.Head.Revision)
+		w.Kind = x.Head.Entry.Kind.String()
+		w.Revision = uint64(x.Head.Revision)
 		commit, ok, err := v.Commit(rec.ID, x.Head.Revision)
 		if err != nil {
 			return w, err

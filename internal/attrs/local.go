@@ -152,7 +152,8 @@ func DefaultsOf(f vfs.FS, dir id.Path) (Defaults, error) {
 	d := Defaults{gid: os.Getegid()}
 	err := With(f, dir, func(n vfs.Inode) error {
 		st, xattrs, err := read(n)
-		d.DirMode, d.acl = st.Mode&Setgid, xattrs[vfs.DefaultACL]
+		d.DirMode = st.Mode & Setgid
+		d.acl = xattrs[vfs.DefaultACL]
 		if d.DirMode != 0 || runtime.GOOS != "linux" { // BSD systems always pass on the group.
 			d.gid = int(st.GID)
 		}

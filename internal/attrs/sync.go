@@ -92,7 +92,8 @@ func (v Values) Scope() (s Scope) {
 // Without returns v without the given classes.
 func (v Values) Without(s Scope) Values {
 	if s&Owners != 0 {
-		v.User, v.Group = "", ""
+		v.User = ""
+		v.Group = ""
 	}
 	all := decodeXattrs(v.Xattrs)
 	maps.DeleteFunc(all, func(name, _ string) bool { return scopeOf(name)&s != 0 })
@@ -221,7 +222,8 @@ func (s *Syncer) lookup(q query) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now := time.Now(); now.After(s.expires) {
-		s.cache, s.expires = map[query]string{}, now.Add(5*time.Second)
+		s.cache = map[query]string{}
+		s.expires = now.Add(5 * time.Second)
 	}
 	if _, ok := s.cache[q]; !ok {
 		s.cache[q] = q.run()

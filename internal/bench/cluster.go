@@ -187,8 +187,10 @@ func (r *runner) measureLoad(ctx context.Context, leader *harness.Node, f func()
 	socketsAfter, socketErr := readSockets(ctx, leader.PID())
 	last, statusErr := leader.Folder(ctx, folderName)
 	l.commits = float64(last.HeadRevision - first.HeadRevision)
-	l.leaderCPU, l.loopback = (after.cpu - before.cpu).Seconds(), float64(loAfter-lo)
+	l.leaderCPU = (after.cpu - before.cpu).Seconds()
+	l.loopback = float64(loAfter - lo)
 	sent, sentErr := socketsAfter.sentSince(sockets)
-	l.leaderSent, l.sentErr = float64(sent), sentErr
+	l.leaderSent = float64(sent)
+	l.sentErr = sentErr
 	return l, errors.Join(usageErr, socketErr, statusErr)
 }

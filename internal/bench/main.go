@@ -130,7 +130,8 @@ func reexecIsolated(ctx context.Context, dir string) error {
 	runtime.LockOSThread() // Pdeathsig fires when the thread that started the child exits
 	cmd := isolate(os.Args[1:])
 	cmd.Env = append(os.Environ(), insideEnv+"="+dir)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return err
 	}

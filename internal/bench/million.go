@@ -286,7 +286,8 @@ func (t *largeTree) restart(ctx context.Context) (p phaseResult, err error) {
 
 // renameTop renames the directory on the first node and returns its old name.
 func (t *largeTree) renameTop() (old string, err error) {
-	old, t.top = t.top, t.top+"x"
+	old = t.top
+	t.top = t.top + "x"
 	return old, os.Rename(t.r.path(0, old), t.r.path(0, t.top))
 }
 

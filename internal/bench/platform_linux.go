@@ -135,7 +135,8 @@ func canIsolate() error {
 		return fmt.Errorf("mkfs.ext4 is unavailable: %w", err)
 	}
 	probe := isolate(nil)
-	probe.Path, probe.Args = "/bin/true", []string{"true"}
+	probe.Path = "/bin/true"
+	probe.Args = []string{"true"}
 	if err := probe.Run(); err != nil {
 		return fmt.Errorf("cannot create namespaces: %w", err)
 	}

@@ -51,7 +51,8 @@ func (b *bench) finish(t completedRun, results []result) {
 		b.writeJSON(f)
 	}
 	b.writeJSON(t)
-	b.results, b.completed = append(b.results, results...), append(b.completed, t)
+	b.results = append(b.results, results...)
+	b.completed = append(b.completed, t)
 }
 
 // resume loads the completed runs from a -json file.
@@ -60,7 +61,8 @@ func (b *bench) resume(file string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	b.results, b.completed = saved.results, saved.completed
+	b.results = saved.results
+	b.completed = saved.completed
 	return err
 }
 

@@ -113,9 +113,13 @@ func summarize(results []result) []summary {
 				continue
 			}
 			if v := values[l][t]; len(v) > 0 {
-				s.Runs, s.Median, s.Min, s.Max = len(v), median(v), slices.Min(v), slices.Max(v)
+				s.Runs = len(v)
+				s.Median = median(v)
+				s.Min = slices.Min(v)
+				s.Max = slices.Max(v)
 				if base > 0 {
-					s.Ratio, s.Baseline = s.Median/base, baseline
+					s.Ratio = s.Median / base
+					s.Baseline = baseline
 				}
 			}
 			out = append(out, *s)

@@ -96,12 +96,14 @@ type commands struct {
 
 func (c *commands) run(ctx context.Context, dir string, env []string, args ...string) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), env...)
 	newProcessGroup(cmd)
 	cmd.Cancel = func() error { killGroup(cmd); return nil }
 	cmd.WaitDelay = 5 * time.Second // a child outside the group may keep the output open
 	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -218,7 +220,10 @@ func startDaemon(dir, log string, env []string, args ...string) (*daemon, error)
 		return nil, err
 	}
 	d := &daemon{cmd: exec.Command(args[0], args[1:]...), done: make(chan struct{})}
-	d.cmd.Dir, d.cmd.Env, d.cmd.Stdout, d.cmd.Stderr = dir, append(os.Environ(), env...), f, f
+	d.cmd.Dir = dir
+	d.cmd.Env = append(os.Environ(), env...)
+	d.cmd.Stdout = f
+	d.cmd.Stderr = f
 	newProcessGroup(d.cmd)
 	if err := d.cmd.Start(); err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -42,7 +42,9 @@ func statEntry(p string) (entry, fs.FileInfo, error) {
 	e := entry{kind: st.Mode().Type()}
 	switch e.kind {
 	case 0:
-		e.mode, e.size, e.mtime = st.Mode().Perm(), st.Size(), st.ModTime().UnixNano()
+		e.mode = st.Mode().Perm()
+		e.size = st.Size()
+		e.mtime = st.ModTime().UnixNano()
 	case fs.ModeDir:
 		e.mode = st.Mode().Perm()
 	case fs.ModeSymlink:

@@ -648,7 +648,9 @@ func (b *bench) enterImage(kind string, size int64, mkfsArgs ...string) error {
 	fs, datasets := b.fs, b.data
 	b.fs, b.data = dir, map[string]*data{}
 	b.restoreFS = func() error {
-		b.fs, b.data, b.restoreFS = fs, datasets, nil
+		b.fs = fs
+		b.data = datasets
+		b.restoreFS = nil
 		return undo()
 	}
 	return nil

@@ -70,7 +70,8 @@ func split(b []byte, names map[string]int32) (t text, ok bool) {
 			n = int32(len(names))
 			names[string(b[at:end])] = n
 		}
-		t.ids, t.ends = append(t.ids, n), append(t.ends, end)
+		t.ids = append(t.ids, n)
+		t.ends = append(t.ends, end)
 		at = end
 	}
 	return t, true
@@ -104,7 +105,8 @@ func (s *side) consume(to int) (end int, took bool) {
 	for len(s.next) > 0 && s.next[0].from <= to {
 		c := s.next[0]
 		to, took = max(to, c.to), true
-		s.next, s.shift = s.next[1:], c.end-c.to
+		s.next = s.next[1:]
+		s.shift = c.end - c.to
 	}
 	return to, took
 }

@@ -27,7 +27,10 @@ func (r *Reader) Done() bool { return !r.bad && len(r.rest) == 0 }
 func (r *Reader) Bad() bool { return r.bad }
 
 // Fail marks the input as malformed. Call it when a decoded value is invalid.
-func (r *Reader) Fail() { r.bad, r.rest = true, nil }
+func (r *Reader) Fail() {
+	r.bad = true
+	r.rest = nil
+}
 
 // Len returns the number of unread bytes.
 func (r *Reader) Len() int { return len(r.rest) }

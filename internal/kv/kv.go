@@ -126,7 +126,9 @@ func Open(dir string, o Options) (*DB, error) {
 	po.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 1 } // see openOnce
 	// A compaction of keys that are hashes rewrites all such keys in the next level. Merge four flushes at
 	// a time, into a small level.
-	po.L0CompactionThreshold, po.L0StopWritesThreshold, po.LBaseMaxBytes = 8, 24, 16<<20
+	po.L0CompactionThreshold = 8
+	po.L0StopWritesThreshold = 24
+	po.LBaseMaxBytes = 16 << 20
 	po.Experimental.SpanPolicyFunc = splitByKind
 	po.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	po.Levels[0].BlockSize = 16 << 10
@@ -143,7 +145,8 @@ func Open(dir string, o Options) (*DB, error) {
 		po.FS = o.FS
 	}
 	under := &disk{FS: po.FS, fatal: o.Fatal}
-	po.FS, po.EventListener.FlushBegin = under, under.onFlushBegin
+	po.FS = under
+	po.EventListener.FlushBegin = under.onFlushBegin
 	d := &DB{dir: dir, disk: under, noWAL: o.NoWAL, cacheBytes: o.CacheBytes, options: po, log: logger{o.Log, o.Fatal}, reportCorruption: o.reportCorruption}
 	if err := d.open(); err != nil {
 		return nil, err
@@ -283,13 +286,15 @@ func (i *Iter) Seek(key []byte) {
 	if i.Err() != nil {
 		return
 	}
-	i.started, i.seeked = true, true
+	i.started = true
+	i.seeked = true
 	reached := func() bool { return !i.it.Valid() || bytes.Compare(key, i.it.Key()) <= 0 }
 	forward := i.atSeek && bytes.Compare(i.seekKey, key) <= 0
 	if forward && reached() {
 		return
 	}
-	i.seekKey, i.atSeek = append(i.seekKey[:0], key...), true
+	i.seekKey = append(i.seekKey[:0], key...)
+	i.atSeek = true
 	for n := 0; forward && n < maxSeekSteps; n++ {
 		if i.it.Next(); reached() {
 			return

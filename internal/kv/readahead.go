@@ -77,7 +77,8 @@ func (r *ReadAhead) window(key []byte) (*window, error) {
 			next.end = row[:len(it.Key())]
 			break
 		}
-		next.keys, next.values = append(next.keys, row[:len(it.Key())]), append(next.values, row[len(it.Key()):])
+		next.keys = append(next.keys, row[:len(it.Key())])
+		next.values = append(next.values, row[len(it.Key()):])
 	}
 	if err := it.Close(); err != nil {
 		return nil, err

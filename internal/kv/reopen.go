@@ -119,6 +119,7 @@ func (d *DB) openOnce() error {
 	if err != nil {
 		return err
 	}
-	d.p, d.cache = p, cache
+	d.p = p
+	d.cache = cache
 	return nil
 }

@@ -210,7 +210,10 @@ func (r *walReader) follow() error {
 		if next.generation() != r.header.generation()+1 || next.pageSize() != r.pageSize || !r.endIsIntact() {
 			return ErrBusy
 		}
-		r.header, r.base, r.end, r.sum = next, r.base+r.end, walHeaderSize, next.checksum()
+		r.header = next
+		r.base = r.base + r.end
+		r.end = walHeaderSize
+		r.sum = next.checksum()
 	}
 }
 

@@ -47,7 +47,8 @@ func (n *realDirCache) parent(p id.Path) (fd int, ok bool, err error) {
 	if fd, err = openat2(n.r.fd, string(d), unix.O_PATH|unix.O_DIRECTORY); err != nil {
 		return -1, false, err
 	}
-	n.dir, n.fd = d, fd
+	n.dir = d
+	n.fd = fd
 	return fd, true, nil
 }
 

@@ -89,7 +89,8 @@ func (p *prober) content() {
 		for i, last := 0, int64(0); i < 8 && p.FineClock; i++ {
 			_, writeErr := h.WriteAt([]byte{1}, 0)
 			st, err := h.Stat()
-			p.FineClock, last = p.check(cmp.Or(writeErr, err)) && st.CTime != last, st.CTime
+			p.FineClock = p.check(cmp.Or(writeErr, err)) && st.CTime != last
+			last = st.CTime
 		}
 		p.check(p.create(other, func(to Handle) { p.Reflinks = Clone(to, h) == nil }))
 	}))
@@ -104,7 +105,8 @@ func (p *prober) content() {
 func (p *prober) metadata() {
 	n, err := p.fs.OpenInode(p.file)
 	if p.refused(err) {
-		p.NoOwners, p.NoXattrs = true, true
+		p.NoOwners = true
+		p.NoXattrs = true
 		return
 	}
 	defer n.Close()
@@ -120,7 +122,8 @@ func (p *prober) metadata() {
 func (p *prober) attributes() {
 	for _, mode := range []uint32{0o755, 0o600} {
 		if p.refused(p.fs.Chmod(p.file, mode)) || p.stat(p.file).Mode != mode {
-			p.NoPermissions, p.NoOwners = true, true
+			p.NoPermissions = true
+			p.NoOwners = true
 		}
 	}
 	const past int64 = 1_000_000_001_123_456_789 // No precision divides it.
@@ -154,11 +157,13 @@ func (p *prober) links() {
 
 func (p *prober) names() {
 	exists := func(name string) bool { return p.stat(p.dir.Join(name)).Kind != Absent }
-	p.IgnoresCase, p.IgnoresNormalization = exists("name-\u00c9") || exists("Name-\u00e9"), exists("Name-E\u0301")
+	p.IgnoresCase = exists("name-\u00c9") || exists("Name-\u00e9")
+	p.IgnoresNormalization = exists("Name-E\u0301")
 	p.refused(p.create(p.dir.Join("what?"), nil))
 	p.refused(p.create(p.dir.Join("dot."), nil))
 	names, err := p.fs.ReadDir(p.dir)
 	p.check(err)
 	p.RewritesNames = !slices.Contains(names, p.file.Base())
-	p.RestrictsCharacters, p.RestrictsEndings = !slices.Contains(names, "what?"), !slices.Contains(names, "dot.")
+	p.RestrictsCharacters = !slices.Contains(names, "what?")
+	p.RestrictsEndings = !slices.Contains(names, "dot.")
 }

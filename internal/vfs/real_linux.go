@@ -354,7 +354,8 @@ func (r *realFS) isAt(p id.Path, d openDir) bool {
 		if err != nil {
 			return false
 		}
-		d.ino, d.dev = s.Ino, s.Dev
+		d.ino = s.Ino
+		d.dev = s.Dev
 	}
 	s, err := fstat(now)
 	return err == nil && s.Ino == d.ino && s.Dev == d.dev

@@ -22,8 +22,13 @@ const openFlags = syscall.O_NONBLOCK
 func statOf(fi fs.FileInfo) Stat {
 	s := basicStat(fi)
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
-		s.CTime, s.Ino, s.Dev = ctimeOf(st), uint64(st.Ino), uint64(st.Dev)
-		s.Nlink, s.UID, s.GID, s.Allocated = uint32(st.Nlink), st.Uid, st.Gid, uint64(max(0, st.Blocks))*512
+		s.CTime = ctimeOf(st)
+		s.Ino = uint64(st.Ino)
+		s.Dev = uint64(st.Dev)
+		s.Nlink = uint32(st.Nlink)
+		s.UID = st.Uid
+		s.GID = st.Gid
+		s.Allocated = uint64(max(0, st.Blocks)) * 512
 	}
 	return s
 }

@@ -94,7 +94,8 @@ func (h ntHandle) stat() (Stat, error) {
 		s.CTime = fromTicks(basic.Changed).UnixNano()
 	}
 	if basic.Attributes&windows.FILE_ATTRIBUTE_DIRECTORY != 0 {
-		s.Kind, s.Mode = Dir, 0o755
+		s.Kind = Dir
+		s.Mode = 0o755
 	}
 	if basic.Attributes&windows.FILE_ATTRIBUTE_REPARSE_POINT != 0 {
 		reparse, err := getInfo[struct{ Attributes, Tag uint32 }](h, windows.FileAttributeTagInfo)

@@ -100,7 +100,8 @@ func (a Attributes) With(fields Fields, b Attributes) Attributes {
 		a.ModTime = b.ModTime
 	}
 	if fields&Owner != 0 {
-		a.User, a.Group = b.User, b.Group
+		a.User = b.User
+		a.Group = b.Group
 	}
 	if fields&Xattrs != 0 {
 		a.Xattrs = b.Xattrs

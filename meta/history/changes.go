@@ -86,7 +86,8 @@ func (t Paths) versionsBelow(root id.Path, newest, oldest id.Revision, limit int
 	seen := map[entry.ID]bool{}
 	add := func(s span) bool {
 		if !seen[s.id] {
-			seen[s.id], queue = true, append(queue, s.id)
+			seen[s.id] = true
+			queue = append(queue, s.id)
 		}
 		limit--
 		return limit > 0

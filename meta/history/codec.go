@@ -56,7 +56,9 @@ func readEntryOf(r *fields.Reader, kind byte) (e entry.Entry) {
 		return e
 	}
 	e.Location = readLocation(r)
-	e.Size, e.Mode, e.ModTime = int64(r.Uvarint()), readUint32(r), r.Time()
+	e.Size = int64(r.Uvarint())
+	e.Mode = readUint32(r)
+	e.ModTime = r.Time()
 	flags := r.Byte()
 	if flags > allFlags {
 		r.Fail()
@@ -73,7 +75,10 @@ func readEntryOf(r *fields.Reader, kind byte) (e entry.Entry) {
 		}
 		return r.Text(r.Len())
 	}
-	e.Target, e.User, e.Group, e.Xattrs = text(hasTarget), text(hasUser), text(hasGroup), text(hasXattrs)
+	e.Target = text(hasTarget)
+	e.User = text(hasUser)
+	e.Group = text(hasGroup)
+	e.Xattrs = text(hasXattrs)
 	return e
 }
 
@@ -113,9 +118,11 @@ func ReadChange(r *fields.Reader) (c entry.Change) {
 	r.Copy(c.ID[:])
 	r.Copy(c.Version[:])
 	r.Copy(c.Base[:])
-	c.Saved, c.Old = r.Time(), readEntry(r)
+	c.Saved = r.Time()
+	c.Old = readEntry(r)
 	kind := r.Byte()
-	c.New, c.HideCopy = readEntryOf(r, kind&^hidesCopy), kind&hidesCopy != 0
+	c.New = readEntryOf(r, kind&^hidesCopy)
+	c.HideCopy = kind&hidesCopy != 0
 	return c
 }
 
@@ -172,6 +179,7 @@ func (x *Record) decodeRow(b []byte) bool {
 		r.Copy(x.Redirect[:])
 	}
 	r.Copy(x.Version.Version[:])
-	x.Saved, x.Entry = r.Time(), readEntry(r)
+	x.Saved = r.Time()
+	x.Entry = readEntry(r)
 	return r.Done() && x.State != 0 && x.State <= entry.Redirected && x.Exists() && x.Kind <= entry.Symlink
 }

@@ -120,7 +120,9 @@ func (t Paths) item(p id.Path, s span, r id.Revision) Item {
 	case s.last >= r:
 		x.Record = t.exact(s.id, r)
 	default:
-		x.ID, x.State, x.Revision = s.id, entry.Deleted, s.last+1
+		x.ID = s.id
+		x.State = entry.Deleted
+		x.Revision = s.last + 1
 		if moved := t.Locate(s.id, t.retainedFrom(x.Revision)); moved.IsLive() && moved.Path != p {
 			x.To = moved.Path
 		}

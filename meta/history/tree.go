@@ -131,7 +131,9 @@ func (t *Tree) record(key []byte, n int) (x Record) {
 	}
 	k := t.versions.it.Key()[prefixLen:]
 	if len(k) == idLen+revisionLen && x.decodeRow(t.versions.it.Value()) {
-		if x.ID, x.Revision = entry.ID(k), readInverted(k[idLen:]); x.Revision != 0 {
+		x.ID = entry.ID(k)
+		x.Revision = readInverted(k[idLen:])
+		if x.Revision != 0 {
 			return x
 		}
 	}
@@ -200,7 +202,8 @@ func (t *Tree) binding(l entry.Location, r id.Revision) (b binding) {
 		return b
 	}
 	if b.revision = readInverted(rest); len(value) != 0 {
-		b.state, b.id = entry.State(value[0]), entry.ID(value[1:])
+		b.state = entry.State(value[0])
+		b.id = entry.ID(value[1:])
 	}
 	return b
 }
@@ -252,7 +255,9 @@ func (t *Tree) Alias(v entry.VersionID) (rules.Alias, bool) {
 	}
 	a, r := rules.Alias{Version: v}, fields.NewReader(t.aliases.it.Value())
 	r.Copy(a.ID[:])
-	if a.Proposed, a.Actual = readLocation(r), readLocation(r); !r.Done() {
+	a.Proposed = readLocation(r)
+	a.Actual = readLocation(r)
+	if !r.Done() {
 		t.corrupt(&t.aliases)
 		return rules.Alias{}, false
 	}

@@ -44,7 +44,8 @@ func (n *Node) setIdle(idle bool) {
 		d = time.Duration(idleHeartbeatFactor * float64(d))
 	}
 	rc := n.raft.ReloadableConfig()
-	rc.HeartbeatTimeout, rc.ElectionTimeout = d, d
+	rc.HeartbeatTimeout = d
+	rc.ElectionTimeout = d
 	if err := n.raft.ReloadConfig(rc); err != nil {
 		n.log.Error("failed to change the heartbeat interval", "error", err)
 		return

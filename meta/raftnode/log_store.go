@@ -115,7 +115,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	defer s.mu.Unlock()
 	if logs[0].Index != s.hi {
 		s.clearCache()
-		s.lo, s.hi = logs[0].Index, logs[0].Index
+		s.lo = logs[0].Index
+		s.hi = logs[0].Index
 	}
 	for _, l := range logs {
 		s.bytes += int64(entrySize(l))
@@ -135,7 +136,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 func (s *logStore) put(l *raft.Log) {
 	if l.Index != s.hi {
 		s.clearCache()
-		s.lo, s.hi = l.Index, l.Index
+		s.lo = l.Index
+		s.hi = l.Index
 	}
 	if s.hi-s.lo == cacheEntries {
 		s.dropOldest()

@@ -148,7 +148,10 @@ func (b *boltFile) meta(size int64) (root uint64, err error) {
 			return 0, fmt.Errorf("meta page %d does not match its checksum", i)
 		}
 		if tx := order.Uint64(m[48:]); i == 0 || tx > newest {
-			newest, root, b.pageSize, b.pages = tx, order.Uint64(m[16:]), page, order.Uint64(m[40:])
+			newest = tx
+			root = order.Uint64(m[16:])
+			b.pageSize = page
+			b.pages = order.Uint64(m[40:])
 		}
 		at = int64(page)
 	}

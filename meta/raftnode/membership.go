@@ -172,7 +172,8 @@ func (m *membership) observe(online func(id.Node) bool) ([]voters.Node, error) {
 		if !known || p.online != x.Online {
 			p = presence{x.Online, now}
 		}
-		m.presence[node], x.For = p, now.Sub(p.since)
+		m.presence[node] = p
+		x.For = now.Sub(p.since)
 		nodes = append(nodes, x)
 	}
 	return nodes, nil

@@ -268,7 +268,8 @@ func newNode(o Options) (*Node, error) {
 		m: n.m, store: o.Store, fs: n.opts.FS, scratch: n.snaps.dir, log: n.log,
 		fail: n.fail, applied: n.onApplied,
 	}
-	n.logs.durable, n.logs.restored = n.fsm.durable.Load, n.fsm.restored.Load
+	n.logs.durable = n.fsm.durable.Load
+	n.logs.restored = n.fsm.restored.Load
 	t := o.Transport
 	if t == nil {
 		t = newNetworkTransport(o.Stream, newRaftLogger(n.log))

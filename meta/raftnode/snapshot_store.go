@@ -122,7 +122,8 @@ func (s *snapshotStore) load(name string) (*snapshot, error) {
 			err = s.verifyFile(snap, f)
 		}
 		if err != nil {
-			snap.corrupt, s.corruptAt = true, time.Now()
+			snap.corrupt = true
+			s.corruptAt = time.Now()
 			s.log.Error("snapshot is corrupt", "snapshot", name, "error", err)
 			s.requestSnapshot()
 			break
@@ -222,7 +223,8 @@ func (s *snapshotStore) verified(name string) (*snapshot, error) {
 	if err := s.verify(snap); err != nil {
 		if errors.Is(err, ErrSnapshotCorrupt) {
 			s.mu.Lock()
-			snap.corrupt, s.corruptAt = true, time.Now()
+			snap.corrupt = true
+			s.corruptAt = time.Now()
 			s.mu.Unlock()
 			s.log.Error("snapshot is corrupt", "snapshot", name, "error", err)
 			s.requestSnapshot()
@@ -355,7 +357,8 @@ func (k *sink) Write(p []byte) (int, error) {
 	}
 	if k.pipe == nil {
 		r, w := io.Pipe()
-		k.pipe, k.result = w, make(chan unpacked, 1)
+		k.pipe = w
+		k.result = make(chan unpacked, 1)
 		go func() {
 			m, err := unpack(k.s.fs, k.temp, r)
 			if err == nil {

@@ -209,21 +209,24 @@ func skipCompacted(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raf
 		return req
 	}
 	out := *req
-	out.PrevLogEntry, out.PrevLogTerm = list[0].Index, list[0].Term
+	out.PrevLogEntry = list[0].Index
+	out.PrevLogTerm = list[0].Term
 	for len(out.Entries) > 0 {
 		e := out.Entries[0]
 		if e.Index > list[0].Index {
 			if logs.GetLog(e.Index, &local) != nil || local.Term != e.Term {
 				break
 			}
-			out.PrevLogEntry, out.PrevLogTerm = e.Index, e.Term
+			out.PrevLogEntry = e.Index
+			out.PrevLogTerm = e.Term
 		}
 		out.Entries = out.Entries[1:]
 	}
 	if out.PrevLogEntry == list[0].Index {
 		// The preceding entry is committed, so skip the consistency check. The library would
 		// compare against its cached last entry, which the snapshot may have superseded.
-		out.PrevLogEntry, out.PrevLogTerm = 0, 0
+		out.PrevLogEntry = 0
+		out.PrevLogTerm = 0
 	}
 	return &out
 }

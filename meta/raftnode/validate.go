@@ -82,7 +82,9 @@ func newStreamValidator(responses bool) *streamValidator {
 
 // next resets the limits for a new message.
 func (b *streamValidator) next() {
-	b.values, b.bytes, b.started = maxValues, maxRequest, b.responses
+	b.values = maxValues
+	b.bytes = maxRequest
+	b.started = b.responses
 	if b.responses {
 		b.bytes = maxResponse
 	}
@@ -123,7 +125,9 @@ func (b *streamValidator) step(c byte) error {
 		if c > maxRequestType {
 			return fmt.Errorf("bad message: unknown request %d", c)
 		}
-		b.request, b.started, b.snapshot = c, true, 0
+		b.request = c
+		b.started = true
+		b.snapshot = 0
 		return nil
 	case b.numberLeft > 0:
 		b.number = b.number<<8 | uint64(c)
@@ -132,7 +136,8 @@ func (b *streamValidator) step(c byte) error {
 		}
 		return b.endNumber()
 	}
-	b.head, b.number = c, 0
+	b.head = c
+	b.number = 0
 	if b.atKey() && (c <= 0xa0 || c > 0xbf) { // an empty key would panic the decoder
 		return fmt.Errorf("bad message: invalid key type %#x", c)
 	}

@@ -123,7 +123,8 @@ func newPlanner(p Policy, now int64, h History) *planner {
 	latest := epoch
 	for i, t := range h.Times {
 		if t >= latest && t <= now {
-			w.inOrder[i], latest = true, t
+			w.inOrder[i] = true
+			latest = t
 		}
 	}
 	w.pins = slices.Clone(h.Pins)

@@ -104,7 +104,8 @@ func (d *draft) edit(n *node, c entry.Change) {
 		n.isEdited = true
 		d.edited = append(d.edited, n)
 	}
-	n.Version.Version, n.Saved = c.Version, c.Saved
+	n.Version.Version = c.Version
+	n.Saved = c.Saved
 }
 
 // editIndirectly is like edit for a version that no change names.

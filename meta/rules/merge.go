@@ -66,7 +66,9 @@ func checkKind(n *node, c entry.Change) error {
 
 func (d *draft) put(n *node, c entry.Change) {
 	d.edit(n, c)
-	n.State, n.Entry, n.hideCopy = entry.Live, c.New, c.HideCopy
+	n.State = entry.Live
+	n.Entry = c.New
+	n.hideCopy = c.HideCopy
 }
 
 // fork puts the new value of c in an entry of its own.
@@ -139,11 +141,13 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 	if edits && n.Content != c.Old.Content {
 		d.editIndirectly(n, c.Saved) // The change's name goes to the copy.
 		loser := d.fork(c)
-		loser.original, loser.base = n, c.Base
+		loser.original = n
+		loser.base = c.Base
 		return loser
 	}
 	if edits {
-		n.Content, n.ModTime = c.New.Content, c.New.ModTime
+		n.Content = c.New.Content
+		n.ModTime = c.New.ModTime
 	}
 	ours, theirs := c.Old.Diff(c.New.Attributes), c.Old.Diff(n.Attributes)
 	n.Attributes = n.With(ours&^theirs, c.New.Attributes)

@@ -120,7 +120,8 @@ func (d *draft) assignNames() {
 		case occupant == nil:
 			names.assigned[n.Location] = n
 		case n.isNew() && d.duplicates(n, occupant):
-			n.State, n.Redirect = entry.Redirected, occupant.ID
+			n.State = entry.Redirected
+			n.Redirect = occupant.ID
 		default:
 			losers = append(losers, Conflict{Kind: NameConflict, ID: occupant.ID, Copy: n.ID})
 		}
@@ -129,7 +130,8 @@ func (d *draft) assignNames() {
 		n := d.node(conflict.Copy)
 		names.rename(n)
 		if (d.commit.HideCopies || n.hideCopy) && n.Kind != entry.Dir && !n.before.IsLive() {
-			n.State, losers[i].Automatic = entry.Hidden, n.hideCopy
+			n.State = entry.Hidden
+			losers[i].Automatic = n.hideCopy
 		}
 	}
 	d.conflicts = append(d.conflicts, losers...)

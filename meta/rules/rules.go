@@ -143,7 +143,8 @@ func Transact(t Tree, c Commit) (Result, error) {
 			return Result{}, err
 		}
 		if d.edit(n, change); change.New.Exists() {
-			n.State, n.Entry = entry.Live, change.New
+			n.State = entry.Live
+			n.Entry = change.New
 		} else {
 			n.State = d.deletedState()
 		}

@@ -96,7 +96,8 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open metadata store %q: %w", dir, err)
 	}
-	s.cur, s.last = g, number
+	s.cur = g
+	s.last = number
 	return s, nil
 }
 
@@ -149,7 +150,8 @@ func (s *Store) release(g *generation) {
 // retire marks g as no longer current and closes it if it is unused.
 func (s *Store) retire(g *generation, drop bool) error {
 	s.mu.Lock()
-	g.retired, g.drop = true, drop
+	g.retired = true
+	g.drop = drop
 	last := g.refs == 0
 	s.mu.Unlock()
 	if last {

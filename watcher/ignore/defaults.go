@@ -48,7 +48,8 @@ var gitFiles = builtIn(`
 func builtIn(text string) *Rules {
 	out := Parse([]byte(text))
 	for i := range out.rules {
-		out.rules[i].Line, out.rules[i].builtIn = 0, true
+		out.rules[i].Line = 0
+		out.rules[i].builtIn = true
 	}
 	return out
 }

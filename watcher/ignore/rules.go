@@ -130,7 +130,8 @@ func Parse(text []byte) *Rules {
 		line, _, _ = bytes.Cut(line, []byte{0})
 		if r, ok := parseRule(trimSpaces(string(line))); ok {
 			r.Line = n
-			out.rules, out.weight = append(out.rules, r), out.weight+64+len(line)
+			out.rules = append(out.rules, r)
+			out.weight = out.weight + 64 + len(line)
 		}
 	}
 	return out

@@ -35,7 +35,8 @@ func (s *Set) Put(dir id.Path, r *Rules) {
 	if s.weight+r.weight > maxWeight {
 		r = Unusable(reasonMany)
 	}
-	s.files[dir], s.weight = r, s.weight+r.weight
+	s.files[dir] = r
+	s.weight = s.weight + r.weight
 }
 
 // CanRetry reports whether the file in dir exceeded the memory limit and would now fit.

@@ -34,7 +34,8 @@ func (m *Machine) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Ti
 		m.settle(e, now)
 		return
 	}
-	e.phase, e.Unprobed = imported, st.Kind == vfs.File
+	e.phase = imported
+	e.Unprobed = st.Kind == vfs.File
 	m.imports.queue = append(m.imports.queue, e)
 	m.imports.count++
 }

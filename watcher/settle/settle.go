@@ -120,7 +120,8 @@ func (m *Machine) Found(p id.Path, now time.Time) {
 		return
 	}
 	e := m.newEntry(p, now)
-	e.found, e.event = true, now
+	e.found = true
+	e.event = now
 	e.since = m.oldestHold(now)
 	m.wait(e, now)
 }
@@ -156,7 +157,8 @@ func (m *Machine) Recheck(s Settled, now time.Time) { m.touch(m.restore(s, now),
 // Pause is like Recheck but delays the check by d unless the path is touched.
 func (m *Machine) Pause(s Settled, d time.Duration, now time.Time) {
 	if e := m.entries[s.Path]; e != nil { // already touched
-		e.Seq, e.First = min(e.Seq, s.Seq), s.First
+		e.Seq = min(e.Seq, s.Seq)
+		e.First = s.First
 		return
 	}
 	e := m.restore(s, now)
@@ -186,7 +188,8 @@ func (m *Machine) restore(s Settled, now time.Time) *entry {
 func (m *Machine) Return(batch []Settled, now time.Time) {
 	for _, s := range batch {
 		if e := m.entries[s.Path]; e != nil {
-			e.Seq, e.First = min(e.Seq, s.Seq), s.First
+			e.Seq = min(e.Seq, s.Seq)
+			e.First = s.First
 			continue
 		}
 		e := &entry{Settled: s, since: s.First, seen: true, checked: s.At, event: s.At, phase: checking, index: -1}
@@ -204,7 +207,8 @@ func (m *Machine) add(e *entry, now time.Time) {
 }
 
 func (m *Machine) touch(e *entry, now time.Time) {
-	e.event, e.found = now, false
+	e.event = now
+	e.found = false
 	m.setBusy(e, false)
 	switch e.phase {
 	case checking:
@@ -307,7 +311,8 @@ func (m *Machine) Due(now time.Time, limit int) []id.Path {
 			}
 		}
 		heap.Pop(&m.queue)
-		e.phase, e.touched = checking, false
+		e.phase = checking
+		e.touched = false
 		out = append(out, e.Path)
 	}
 	return out
@@ -321,13 +326,17 @@ func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 	}
 	changed := e.seen && !e.Stat.Same(obs.Stat)
 	previous := e.checked
-	e.Stat, e.Blocked, e.seen, e.checked = obs.Stat, obs.Blocked, true, now
+	e.Stat = obs.Stat
+	e.Blocked = obs.Blocked
+	e.seen = true
+	e.checked = now
 	if obs.Stat.Kind != vfs.Absent || obs.Blocked != "" {
 		e.MissingSince = time.Time{}
 	} else if e.MissingSince.IsZero() {
 		e.MissingSince = now
 	}
-	e.Open, e.Unprobed = obs.Probe == Busy, false
+	e.Open = obs.Probe == Busy
+	e.Unprobed = false
 	m.setOverdue(e, obs, now)
 	e.immutable = obs.Stat.Kind == vfs.File && obs.Stat.Mode&0o222 == 0 && !obs.Tracked
 	if e.touched && m.cfg.MaxWait > now.Sub(e.First) {
@@ -407,7 +416,8 @@ func (m *Machine) settle(e *entry, now time.Time) {
 		}
 		return
 	}
-	e.phase, e.At = settled, now
+	e.phase = settled
+	e.At = now
 	m.setBusy(e, false)
 	if m.settled == 0 || now.Before(m.firstSettled) {
 		m.firstSettled = now

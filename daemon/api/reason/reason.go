@@ -49,6 +49,7 @@ func (r *Reason) InFolder(name string) *Reason {
 		return nil
 	}
 	c := *r
-	c.Folder, c.Cause = name, r.Cause.InFolder(name)
+	c.Folder = name
+	c.Cause = r.Cause.InFolder(name)
 	return &c
 }

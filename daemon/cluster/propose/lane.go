@@ -77,7 +77,8 @@ func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 	if err := b.Commit(false); err != nil {
 		return err
 	}
-	t.l.last, t.hash = t.seq, body.Hash
+	t.l.last = t.seq
+	t.hash = body.Hash
 	select {
 	case t.l.unsynced <- struct{}{}:
 	default:
@@ -302,7 +303,8 @@ func (l *Lane) noteRefusal(s id.Sequence, body meta.Body, reason string) {
 func (l *Lane) InvalidateQueued() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.invalidUpTo, l.refused = l.last, false
+	l.invalidUpTo = l.last
+	l.refused = false
 }
 
 func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {

@@ -103,8 +103,10 @@ func NewDetector(opts DetectorOptions) (*Detector, error) {
 // Start activates the Detector once Raft is open. Until then it reports nothing, ignores
 // heartbeats and keeps the gate closed.
 func (d *Detector) Start(r *raftnode.Node, q *cluster.Quorum, p *propose.Proposer) {
-	d.quorum, d.proposer = q, p
-	d.raft, d.startMark = r, r.LogEnd()
+	d.quorum = q
+	d.proposer = p
+	d.raft = r
+	d.startMark = r.LogEnd()
 	close(d.started)
 }
 
@@ -132,10 +134,12 @@ func (d *Detector) recordRun(node id.Node, h *peers.Lineage) *peerRun {
 		next.Old = h.StartMark.Less(next.Before)
 		all := append(d.seen[node], next)
 		d.seen[node] = all[max(0, len(all)-maxRuns):]
-		r, d.dirty = &d.seen[node][len(d.seen[node])-1], true
+		r = &d.seen[node][len(d.seen[node])-1]
+		d.dirty = true
 	}
 	if !r.Old && r.Now.Less(h.Mark) {
-		r.Now, d.dirty = h.Mark, true
+		r.Now = h.Mark
+		d.dirty = true
 	}
 	return r
 }
@@ -153,7 +157,8 @@ func (d *Detector) Report(to id.Node) *peers.Lineage {
 	defer d.mu.Unlock()
 	if all := d.seen[to]; len(all) > 0 {
 		r := all[len(all)-1]
-		out.Of, out.Old = r.Session, r.Old
+		out.Of = r.Session
+		out.Old = r.Old
 	}
 	out.Forked = d.forked[to]
 	return out
@@ -167,7 +172,8 @@ func (d *Detector) Reply(to id.Node, h *peers.Lineage) *peers.Lineage {
 	}
 	d.mu.Lock()
 	if r := d.findRun(to, h.Session); r != nil {
-		out.Of, out.Old = r.Session, r.Old
+		out.Of = r.Session
+		out.Old = r.Old
 	}
 	d.mu.Unlock()
 	v := d.opts.Machine.View()

@@ -213,7 +213,8 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 	if r.DryRun {
 		res.Paths = make(map[string]string)
 		for _, p := range pending {
-			res.Folders, res.Paths[p.Name] = append(res.Folders, p.Name), p.Root
+			res.Folders = append(res.Folders, p.Name)
+			res.Paths[p.Name] = p.Root
 		}
 		return res, nil
 	}
@@ -237,7 +238,10 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 	if err := staged.Addresses().Set(next.ID(), addrbook.Manual, j.addresses.Get(a.ident.ID(), addrbook.Manual)...); err != nil {
 		return res, err
 	}
-	cfg.Cluster, cfg.Name, cfg.Members, cfg.First = resp.Cluster, resp.Name, resp.Nodes, false
+	cfg.Cluster = resp.Cluster
+	cfg.Name = resp.Name
+	cfg.Members = resp.Nodes
+	cfg.First = false
 	if err := staged.SaveConfig(cfg); err != nil {
 		return res, err
 	}

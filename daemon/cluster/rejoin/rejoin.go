@@ -145,7 +145,9 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	if err != nil {
 		return err
 	}
-	cfg.Name, cfg.Members, cfg.First = r.Name, r.Nodes, false
+	cfg.Name = r.Name
+	cfg.Members = r.Nodes
+	cfg.First = false
 	if err := n.home.SaveConfig(cfg); err != nil {
 		return err
 	}

@@ -82,7 +82,8 @@ func (d *DB) addDirty(all dirtyFolders) {
 	defer d.dirtyMu.Unlock()
 	for f, more := range all {
 		dirty := d.dirty.of(f)
-		dirty.All, dirty.last = dirty.All || more.All, time.Now()
+		dirty.All = dirty.All || more.All
+		dirty.last = time.Now()
 		for e := range more.Entries {
 			dirty.add(e)
 		}

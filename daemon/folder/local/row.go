@@ -68,7 +68,9 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 		return r, fmt.Errorf("%w: version %d", errRow, v)
 	}
 	flags := d.Byte()
-	r.Location, r.Fsynced, r.Unpacked = l, flags&rowFsynced != 0, flags&rowUnpacked != 0
+	r.Location = l
+	r.Fsynced = flags&rowFsynced != 0
+	r.Unpacked = flags&rowUnpacked != 0
 	r.Kind, r.Stat.Kind = entry.Kind(d.Byte()), vfs.Kind(d.Byte())
 	d.Copy(r.ID[:])
 	d.Copy(r.Version[:])
@@ -76,13 +78,20 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	if flags&rowManifest != 0 {
 		d.Copy(r.Manifest[:])
 	}
-	r.ModTime, r.Stat.MTime = d.Time(), d.Time()
+	r.ModTime = d.Time()
+	r.Stat.MTime = d.Time()
 	r.Size, r.Stat.Size, r.Stat.CTime = d.Varint(), d.Varint(), d.Varint()
 	r.Mode, r.Stat.Mode = uint32(d.Uvarint()), uint32(d.Uvarint())
-	r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch = d.Uvarint(), d.Uvarint(), d.Uvarint(), d.Uvarint()
+	r.Stat.Ino = d.Uvarint()
+	r.Stat.Dev = d.Uvarint()
+	r.File = d.Uvarint()
+	r.Epoch = d.Uvarint()
 	r.Unapplied = attrs.Scope(d.Uvarint())
-	r.Target, r.User, r.Group = d.Text(id.MaxPath), d.Text(entry.MaxOwner), d.Text(entry.MaxOwner)
-	r.Xattrs, r.RealName = d.Text(entry.MaxXattrs), d.Text(id.MaxComponent)
+	r.Target = d.Text(id.MaxPath)
+	r.User = d.Text(entry.MaxOwner)
+	r.Group = d.Text(entry.MaxOwner)
+	r.Xattrs = d.Text(entry.MaxXattrs)
+	r.RealName = d.Text(id.MaxComponent)
 	if flags&rowOverlay != 0 {
 		r.Overlay = reconcile.Overlay{Size: d.Varint(), MTime: d.Time()}
 	}

@@ -65,7 +65,9 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if e := s.manager.Engine(f); e != nil {
 		return res, alreadyAddedError(name, e.Root())
 	}
-	res.Name, res.Path, res.Joined = name, root, joined
+	res.Name = name
+	res.Path = root
+	res.Joined = joined
 	if !f.IsZero() {
 		res.ID = f.String()
 	}

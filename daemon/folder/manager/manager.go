@@ -349,8 +349,11 @@ func (m *Manager) States() []peers.FolderState {
 		}
 		st := peers.FolderState{Folder: f, Revision: head.Revision, Hash: head.Hash, Applied: onDisk}
 		st.Blocked, st.NoSpace = e.Lacking()
-		st.Halted, st.Paused, st.Partial = e.Halted(), e.Paused(), e.Part()
-		st.Subset, st.Problems = !e.Whole(), reportProblems(e.Problems(peers.SampleSize))
+		st.Halted = e.Halted()
+		st.Paused = e.Paused()
+		st.Partial = e.Part()
+		st.Subset = !e.Whole()
+		st.Problems = reportProblems(e.Problems(peers.SampleSize))
 		out = append(out, st)
 	}
 	return out

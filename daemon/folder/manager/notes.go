@@ -89,7 +89,8 @@ func (m *Manager) saveRemoved(all map[id.Folder]RemovedFolder) error {
 }
 
 func (m *Manager) recordRemoved(f id.Folder, root string, set local.Settings) error {
-	set.Paused, set.OnDisk = false, 0
+	set.Paused = false
+	set.OnDisk = 0
 	all := m.Removed()
 	all[f] = RemovedFolder{Root: root, At: time.Now(), Settings: set}
 	return m.saveRemoved(all)

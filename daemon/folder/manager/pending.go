@@ -72,7 +72,8 @@ func (s *Service) AddPending(ctx context.Context) error {
 				case res.Plan != nil && res.Plan.Stops: // a retry would read every file again
 					p.Error = fmt.Sprintf("%v; if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; otherwise give it another --name", err)
 				default:
-					p.Error, retry = err.Error(), append(retry, next)
+					p.Error = err.Error()
+					retry = append(retry, next)
 				}
 				return err == nil, nil
 			}); err != nil || ctx.Err() != nil {
@@ -120,7 +121,9 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 	}
 	complete := func(entry *home.PendingFolder) (done bool, err error) {
 		p := *entry
-		p.Root, p.Name, p.Prefer = root, cmp.Or(r.Name, p.Name), r.Prefer
+		p.Root = root
+		p.Name = cmp.Or(r.Name, p.Name)
+		p.Prefer = r.Prefer
 		if r.Only != "" {
 			p.Settings.Only = only
 		}

@@ -180,7 +180,9 @@ func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
 		if err != nil {
 			return err
 		}
-		mapping.ID, mapping.Root, mapping.Moved = f, root, true
+		mapping.ID = f
+		mapping.Root = root
+		mapping.Moved = true
 		mapping.Applied = 0 // A copy may lack owners and extended attributes.
 		b := m.opts.Local.NewBatch()
 		b.SetFolder(mapping)

@@ -84,7 +84,9 @@ func (s *Service) Folders(ctx context.Context) ([]api.Folder, error) {
 			if err != nil {
 				return nil, err
 			}
-			f.Path, f.Subscribed, f.State = in.Root, true, State(in, quorum)
+			f.Path = in.Root
+			f.Subscribed = true
+			f.State = State(in, quorum)
 		}
 		set, err := s.settingsOf(r.ID)
 		if err != nil {
@@ -104,7 +106,8 @@ func (s *Service) Folders(ctx context.Context) ([]api.Folder, error) {
 func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
 	res := api.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
 	pending, err := s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == r.Name }, func(p *home.PendingFolder) (bool, error) {
-		res.ID, res.Path = p.ID.String(), p.Root
+		res.ID = p.ID.String()
+		res.Path = p.Root
 		if r.DryRun {
 			return false, nil
 		}
@@ -200,7 +203,8 @@ func (s *Service) FolderPause(ctx context.Context, r api.FolderPauseRequest) (ap
 		if st.Paused == r.Paused {
 			return
 		}
-		st.Paused, st.OnDisk = r.Paused, 0
+		st.Paused = r.Paused
+		st.OnDisk = 0
 		if r.Paused {
 			st.OnDisk = onDisk
 		}
@@ -219,7 +223,8 @@ func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.
 	if err != nil {
 		return res, err
 	}
-	res.ID, res.Previous = rec.ID.String(), e.Root()
+	res.ID = rec.ID.String()
+	res.Previous = e.Root()
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
 		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err).
@@ -255,7 +260,9 @@ func (s *Service) FolderAllow(ctx context.Context, r api.FolderAllowRequest) (ap
 		by = "the user"
 	}
 	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
-	res.Deletes, res.Stay, res.Sent = out.Deletes, out.Stay, out.Sent
+	res.Deletes = out.Deletes
+	res.Stay = out.Stay
+	res.Sent = out.Sent
 	res.Missing = planPaths(adopt.Paths{Count: len(out.Missing), First: out.Missing[:min(len(out.Missing), maxListed)]})
 	return res, heldError(action, r.Name, err)
 }
@@ -270,7 +277,8 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 	}
 	res.ID = rec.ID.String()
 	out, err := e.Revert(ctx, r.DryRun)
-	res.Restored, res.SetAside = out.Restored, out.SetAside
+	res.Restored = out.Restored
+	res.SetAside = out.SetAside
 	if out.Where != "" {
 		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
 	}
@@ -326,7 +334,8 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()
 	rev, n, err := e.Forget(ctx, p, r.DryRun)
-	res.Revision, res.Paths = uint64(rev), n
+	res.Revision = uint64(rev)
+	res.Paths = n
 	var refused *folder.NotForgettableError
 	var blocked *folder.BlockedError
 	var queued *folder.QueuedError

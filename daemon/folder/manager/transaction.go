@@ -54,9 +54,12 @@ func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) 
 	} else if err != nil {
 		return res, err
 	}
-	res.Committed, res.Revision, res.Changes = out.Failure == nil, uint64(out.Revision), out.Changes
+	res.Committed = out.Failure == nil
+	res.Revision = uint64(out.Revision)
+	res.Changes = out.Changes
 	if out.Failure != nil {
-		res.Error, res.Conflict = out.Failure.Error(), errors.Is(out.Failure, folder.ErrStale)
+		res.Error = out.Failure.Error()
+		res.Conflict = errors.Is(out.Failure, folder.ErrStale)
 	}
 	if out.Where != "" {
 		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))

@@ -31,7 +31,8 @@ func (r *Rate) Add(now time.Time, n int64) {
 	r.last = second
 	b := &r.buckets[uint64(second)%uint64(len(r.buckets))]
 	if b.second != second {
-		b.second, b.bytes = second, 0
+		b.second = second
+		b.bytes = 0
 	}
 	b.bytes += n
 }
@@ -85,7 +86,9 @@ func (f *Files) Get(p id.Path) (Work, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	w := m.work
-	w.Done, w.Rate, w.Pulling = min(w.Done, w.Size), m.rate.PerSecond(time.Now()), m.wanted > w.Pulled
+	w.Done = min(w.Done, w.Size)
+	w.Rate = m.rate.PerSecond(time.Now())
+	w.Pulling = m.wanted > w.Pulled
 	return w, true
 }
 

@@ -109,7 +109,9 @@ func (t *task) accept(r materialize.Result) {
 	t.previous().displaced = r.Displaced
 	switch r.State {
 	case materialize.Done:
-		t.State, t.Rescan, t.New.Stat = Done, r.Dirty, r.Stat
+		t.State = Done
+		t.Rescan = r.Dirty
+		t.New.Stat = r.Stat
 	case materialize.Raced:
 		t.fail(raced)
 	case materialize.Busy:
@@ -137,7 +139,8 @@ func (j *Job) move(tasks []*task) error {
 	for _, t := range tasks {
 		if alias, _ := vfs.AliasOf(f, t.Path); alias == t.From { // The rename reports any error.
 			d := &task{Op: t.Op, partner: t, database: t.database}
-			d.New.Name, d.New.RealName = reconcile.TemporaryPrefix+t.Old.ID.String(), t.Old.Name
+			d.New.Name = reconcile.TemporaryPrefix + t.Old.ID.String()
+			d.New.RealName = t.Old.Name
 			d.Path = t.Path.Dir().Join(d.New.Name)
 			detours = append(detours, d)
 		}
@@ -184,7 +187,8 @@ func (p *Puller) record(tasks []*task) error {
 	for _, t := range tasks {
 		if t.State == Done {
 			if p.ws.IsRacy(t.New.Stat) || t.mayHaveExtraXattrs() && !p.opts.ReceiveOnly {
-				t.New.Stat.CTime, t.Rescan = 0, true
+				t.New.Stat.CTime = 0
+				t.Rescan = true
 			}
 			b.Update(p.ws.ID, t.Update)
 		}
@@ -194,7 +198,8 @@ func (p *Puller) record(tasks []*task) error {
 			b.SetDisplaced(p.ws.ID, t.displaced, file)
 			if t.State != Done { // The row remains as the base of whatever the user has put there.
 				row := t.Old
-				row.File, row.Unpacked = 0, false
+				row.File = 0
+				row.Unpacked = false
 				b.Update(p.ws.ID, reconcile.Update{Path: t.Path, Old: t.Old, New: row})
 			}
 		case t.State == Done && file != t.New.File:
@@ -225,7 +230,8 @@ func (p *Puller) indexChunks(tasks []*task) error {
 		switch {
 		case t.State != Done || t.New.File == 0 || !t.writes():
 		case t.packed: // New.File was only for the journal, in case the pack did not survive a crash.
-			t.New.File, anyPacked = 0, true
+			t.New.File = 0
+			anyPacked = true
 		default:
 			files[t.New.File] = workspace.FileOf(t.New.Content)
 		}
@@ -241,7 +247,9 @@ func (p *Puller) indexChunks(tasks []*task) error {
 	incomplete, err := p.ws.Chunks.Files().AddAll(context.Background(), files)
 	for _, t := range tasks {
 		if slices.Contains(incomplete, t.New.File) {
-			t.New.File, t.New.Stat.CTime, t.Rescan = 0, 0, true
+			t.New.File = 0
+			t.New.Stat.CTime = 0
+			t.Rescan = true
 		}
 	}
 	return err

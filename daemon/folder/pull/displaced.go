@@ -106,13 +106,17 @@ func (s sweeper) change(d materialize.DisplacedFile, value entry.Entry) (entry.C
 	defer view.Close()
 	remote, synced := view.Entries(s.ws.ID), s.ws.Local.Tree(s.ws.ID)
 	if head := remote.Head(d.WasVersion.ID); head.Kind == value.Kind {
-		c.ID, c.Base, c.Old, c.New.Location = head.ID, d.WasVersion.Version, d.Was.At(head.Location), head.Location
+		c.ID = head.ID
+		c.Base = d.WasVersion.Version
+		c.Old = d.Was.At(head.Location)
+		c.New.Location = head.Location
 		c.New.Attributes = reconcile.KeepUnstorable(s.ws.Capabilities(), c.New, c.Old)
 		shared := workspace.ValuesOf(head.Entry)
 		c.Old.Attributes, c.New.Attributes = workspace.WithValues(c.Old.Attributes, shared), workspace.WithValues(c.New.Attributes, shared)
 		return c, nil
 	}
-	c.ID, c.New.Name = newID(), d.Path.Base()
+	c.ID = newID()
+	c.New.Name = d.Path.Base()
 	for dir := d.Path.Dir(); dir != "" && c.New.Parent == entry.Root; dir = dir.Dir() {
 		if e, ok := synced.Dir(dir); ok && remote.Head(e).IsLive() {
 			c.New.Parent = e

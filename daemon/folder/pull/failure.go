@@ -88,9 +88,11 @@ func (j *Job) resolveFailures() error {
 func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 	if p.opts.HasOnlyIgnored(f, t.Path) && !removeCaches(f, t.Path) {
 		if install := t.partner; install != nil {
-			install.Result, install.partner = failure(Blocked, reason.IgnoredFilesInWay), nil
+			install.Result = failure(Blocked, reason.IgnoredFilesInWay)
+			install.partner = nil
 		}
-		t.Result, t.partner = Result{State: Done}, nil
+		t.Result = Result{State: Done}
+		t.partner = nil
 		return
 	}
 	if p.opts.ReceiveOnly {

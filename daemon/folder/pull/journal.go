@@ -56,7 +56,8 @@ func decodeJournal(record []byte, tree *local.Tree) (tasks []*task, err error) {
 		var e entry.ID
 		t := &task{Op: reconcile.Op{Kind: reconcile.OpKind(r.Byte())}, Result: stale}
 		r.Copy(e[:])
-		t.Path, t.From = id.Path(r.Text(r.Len())), id.Path(r.Text(r.Len()))
+		t.Path = id.Path(r.Text(r.Len()))
+		t.From = id.Path(r.Text(r.Len()))
 		r.Copy(t.New.Parent[:])
 		t.New.Name = r.Text(id.MaxComponent)
 		if t.New, err = local.DecodeRow(t.New.Location, []byte(r.Text(r.Len()))); err != nil {
@@ -171,7 +172,8 @@ func (t *task) recover(st vfs.Stat) bool {
 		t.New.Mode, t.New.Stat.Mode = want.Mode, st.Mode
 	}
 	if have.ModTime == want.ModTime {
-		t.New.ModTime, t.New.Stat.MTime = want.ModTime, st.MTime
+		t.New.ModTime = want.ModTime
+		t.New.Stat.MTime = st.MTime
 	}
 	return sameInode(st, t.Old.Stat)
 }

@@ -19,7 +19,8 @@ func (t *task) want() meta.Entry {
 	e.Mode = vfs.WithoutSetID(e.Mode)
 	switch {
 	case e.Kind == entry.Dir && old.Stat.Kind == vfs.Dir:
-		e.Mode, e.MTime = e.Mode|old.Stat.Mode&attrs.Setgid, entry.Time{}
+		e.Mode = e.Mode | old.Stat.Mode&attrs.Setgid
+		e.MTime = entry.Time{}
 	case e.Kind == entry.File && (old.Stat.Kind == vfs.File || old.Aside.Path != ""):
 		onDisk := cmp.Or(old.Stat.Mode, old.Aside.Mode)
 		withheld := (old.Mode &^ onDisk) & 0o77 // See attrs.Preserve.

@@ -148,7 +148,8 @@ func (d *dependencies) add(t *task) {
 		return
 	}
 	if d.absent == nil {
-		d.absent, d.notEmpty = map[entry.ID]bool{}, map[entry.ID]bool{}
+		d.absent = map[entry.ID]bool{}
+		d.notEmpty = map[entry.ID]bool{}
 	}
 	if !t.New.Exists() {
 		d.notEmpty[t.Old.Parent] = true

@@ -16,7 +16,8 @@ func Check(synced Synced, queued func(entry.ID) Queued, ops []Op) []bool {
 		case !op.New.Exists():
 			c.removed[op.ID()] = true
 		case !op.Old.Exists() && op.New.Kind == entry.Dir:
-			c.created[op.ID()], c.paths.dirs[op.ID()] = true, op.Path
+			c.created[op.ID()] = true
+			c.paths.dirs[op.ID()] = op.Path
 		}
 	}
 	return fits

@@ -58,7 +58,8 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 	}
 	p.spreadWaits()
 	p.planDirTimes(paths)
-	p.plan.Changes, p.plan.Updates = make([]entry.Change, 0, p.size), make([]Update, 0, p.size)
+	p.plan.Changes = make([]entry.Change, 0, p.size)
+	p.plan.Updates = make([]Update, 0, p.size)
 	for _, at := range p.sites {
 		p.emit(at)
 	}
@@ -128,13 +129,16 @@ func (p *localPlanner) examine(path id.Path) *site {
 		return nil
 	}
 	at := &site{path: path, parent: parent}
-	p.byPath[path], p.sites = at, append(p.sites, at)
+	p.byPath[path] = at
+	p.sites = append(p.sites, at)
 	location := entry.Location{Parent: parent.new.ID, Name: path.Base()}
 	if parent.old.Exists() {
 		at.occupant = p.Synced.At(location)
 	}
 	if p.isOffLimits(path) { // It counts as unchanged.
-		at.old, at.new, at.occupant = at.occupant, at.occupant, Record{}
+		at.old = at.occupant
+		at.new = at.occupant
+		at.occupant = Record{}
 		return at
 	}
 	if st.Kind == vfs.Absent || !p.includes(path, KindOf(st)) {
@@ -198,7 +202,10 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 	r := &at.new
 	*r = at.old
 	if r.Location != l {
-		r.Kind, r.Location, r.RealName, r.Fsynced = KindOf(st), l, "", false
+		r.Kind = KindOf(st)
+		r.Location = l
+		r.RealName = ""
+		r.Fsynced = false
 		if p.Capabilities.NoInodes {
 			r.Stat.Invalidate() // The move is only a guess, so the content must be read.
 		}
@@ -213,7 +220,8 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 			p.plan.Waiting[at.path] = Unread // A move need not wait for the content.
 			return
 		case ok && (content != r.Content || r.File == 0):
-			r.Content, r.Storage = content, storage
+			r.Content = content
+			r.Storage = storage
 		case ok:
 			r.Overlay = storage.Overlay
 		}
@@ -225,7 +233,8 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 		// Comparing stats ignores what the filesystem could not store exactly.
 		attributes := AttributesOf(st)
 		r.Attributes = r.With(attributes.Diff(AttributesOf(r.Stat)), attributes)
-		r.Stat, r.Fsynced = st, false
+		r.Stat = st
+		r.Fsynced = false
 	}
 	// A write to an overlay modifies the file, and merging an overlay into the file does not.
 	if r.Content == at.old.Content && (r.HasOverlay() || at.old.HasOverlay()) {
@@ -255,7 +264,9 @@ func (p *localPlanner) assignID(at *site) {
 		at.new.Attributes = KeepUnstorable(p.Capabilities, at.new.Entry, v.Entry)
 	}
 	if v.Kind == at.new.Kind && v.Content == at.new.Content && !p.Synced.Get(v.ID).Exists() && p.Queued(v.ID) == QueuedNothing {
-		at.new.ID, at.new.Version, at.silent = v.ID, v.Version, true
+		at.new.ID = v.ID
+		at.new.Version = v.Version
+		at.silent = true
 	} else {
 		at.new.ID = p.NewID()
 	}
@@ -376,7 +387,8 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 			if at.silent {
 				p.size += weight(at.old.Entry, at.new.Entry)
 			}
-			at.new.ModTime, at.new.Stat = st.MTime, st
+			at.new.ModTime = st.MTime
+			at.new.Stat = st
 			at.silent = p.ReceiveOnly || at.new.shared() == at.old.shared()
 		}
 	}

@@ -119,7 +119,8 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	wanted := want.IsLive() && (p.Includes == nil || p.includes(p.remotePaths.Of(want.Location), want.Kind))
 	misplaced := wanted && have.Exists() && have.Location != want.Location
 	if wanted && want.Kind == entry.Dir && want.ModTime != have.ModTime {
-		p.plan.DirTimes, want.ModTime = append(p.plan.DirTimes, e), have.ModTime
+		p.plan.DirTimes = append(p.plan.DirTimes, e)
+		want.ModTime = have.ModTime
 	} else if want.Kind == entry.Symlink && want.ModTime.IsZero() { // It was not recorded.
 		want.ModTime = have.ModTime
 	}
@@ -229,7 +230,8 @@ func (p *remotePlanner) install(have Record, want entry.Version) outcome {
 	// A mode that locks the owner out of a directory is set after its contents have arrived.
 	if want.Kind == entry.Dir && want.Mode&0o100 == 0 {
 		if !have.Exists() || have.Lost() {
-			op.New.Mode, op.Partial = want.Mode|0o700, true
+			op.New.Mode = want.Mode | 0o700
+			op.Partial = true
 		} else if on, found := p.unfinishedBelow(want.ID); found {
 			return p.waitFor(want.ID, on, waiting)
 		}
@@ -298,7 +300,8 @@ func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o o
 
 func (p *remotePlanner) rename(have Record, to entry.Location, realName string) outcome {
 	next := have
-	next.Location, next.RealName = to, realName
+	next.Location = to
+	next.RealName = realName
 	return p.add(Op{Kind: Move, From: p.syncedPaths.Of(have.Location), Update: Update{p.syncedPaths.Of(to), have, next}, Partial: true})
 }
 
@@ -323,7 +326,8 @@ func (p *remotePlanner) add(op Op) outcome {
 		return p.waitFor(op.ID(), dir, waiting)
 	}
 	if op.Kind == Move {
-		p.moving[op.ID()], p.plan.Moves = true, append(p.plan.Moves, op)
+		p.moving[op.ID()] = true
+		p.plan.Moves = append(p.plan.Moves, op)
 		return waiting
 	}
 	p.plan.Ops = append(p.plan.Ops, op)

@@ -18,7 +18,9 @@ func ValuesOf(e entry.Entry) attrs.Values {
 
 // WithValues returns a with other optional attributes.
 func WithValues(a entry.Attributes, v attrs.Values) entry.Attributes {
-	a.User, a.Group, a.Xattrs = v.User, v.Group, v.Xattrs
+	a.User = v.User
+	a.Group = v.Group
+	a.Xattrs = v.Xattrs
 	return a
 }
 

@@ -49,7 +49,8 @@ type scalar struct {
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *scalar) UnmarshalText(b []byte) error {
-	s.text, s.set = string(b), true
+	s.text = string(b)
+	s.set = true
 	return nil
 }
 

@@ -45,6 +45,7 @@ func (s *schedule) due(now time.Time, routes map[id.Node]transport.Route, asked 
 	if !missing || now.Sub(s.last) < wait {
 		return false
 	}
-	s.last, s.interval = now, min(max(2*s.interval, firstQueryInterval), maxQueryInterval)
+	s.last = now
+	s.interval = min(max(2*s.interval, firstQueryInterval), maxQueryInterval)
 	return true
 }

@@ -55,7 +55,8 @@ func (f *rateMeter) finishRead(now time.Time, n int) {
 	f.bytes += int64(n)
 	if f.bytes >= rateWindowBytes || f.bytes > 0 && f.busy >= rateWindowTime {
 		f.rate.Store(max(int64(float64(f.bytes)/max(f.busy, time.Microsecond).Seconds()), 1))
-		f.busy, f.bytes = 0, 0
+		f.busy = 0
+		f.bytes = 0
 	}
 }
 
@@ -119,6 +120,8 @@ func (s *compressor) addSample(took time.Duration, tried, saved int) {
 	s.saved += int64(saved)
 	if s.tried >= costWindowBytes {
 		s.cost.Store(max(s.elapsed.Nanoseconds()*1000/max(s.saved, 1), 1))
-		s.elapsed, s.tried, s.saved = 0, 0, 0
+		s.elapsed = 0
+		s.tried = 0
+		s.saved = 0
 	}
 }

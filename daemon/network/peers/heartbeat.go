@@ -88,7 +88,11 @@ type Lineage struct {
 
 // same reports whether h and o describe the same state.
 func (h Heartbeat) same(o Heartbeat) bool {
-	h.Node, h.Sent, h.Run, h.Seq, h.created = o.Node, o.Sent, o.Run, o.Seq, o.created
+	h.Node = o.Node
+	h.Sent = o.Sent
+	h.Run = o.Run
+	h.Seq = o.Seq
+	h.created = o.created
 	return reflect.DeepEqual(h, o)
 }
 
@@ -262,8 +266,11 @@ func (p *Peers) Flush() {
 func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
 	seq := p.seq.Add(1)
 	h := state().normalized()
-	h.Node, h.Run, h.Seq = p.transport.Self(), p.run, seq
-	h.Sent, h.created = p.now(), time.Now()
+	h.Node = p.transport.Self()
+	h.Run = p.run
+	h.Seq = seq
+	h.Sent = p.now()
+	h.created = time.Now()
 	return h
 }
 

@@ -164,9 +164,12 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 		p.reconnected(l)
 	}
 	changed := !slices.Equal(l.last.Folders, h.Folders)
-	l.last, l.seen, l.stalled = h, time.Now(), false
+	l.last = h
+	l.seen = time.Now()
+	l.stalled = false
 	if alive := p.alive(l); alive != l.online {
-		l.online, changed = alive, true
+		l.online = alive
+		changed = true
 	}
 	if changed {
 		p.notify()
@@ -194,7 +197,8 @@ func (p *Peers) recordFailure(node id.Node, err error) {
 	}
 	l.resend = true
 	if errors.Is(err, errStalled) {
-		l.stalled, l.online = true, false
+		l.stalled = true
+		l.online = false
 		p.notify()
 	}
 }
@@ -228,7 +232,8 @@ func (p *Peers) refreshLinks() (all []*link) {
 			continue
 		}
 		if alive := p.alive(l); alive != l.online {
-			l.online, changed = alive, true
+			l.online = alive
+			changed = true
 		}
 		all = append(all, l)
 	}
@@ -337,7 +342,9 @@ func (p *Peers) succeeded(l *link) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l.fails, l.backoffUntil, l.corrupt = 0, time.Time{}, false
+	l.fails = 0
+	l.backoffUntil = time.Time{}
+	l.corrupt = false
 	l.healthy.Store(true)
 }
 
@@ -346,7 +353,8 @@ func (p *Peers) reconnected(l *link) {
 	if l.corrupt || l.backoffUntil.IsZero() {
 		return
 	}
-	l.fails, l.backoffUntil = 0, time.Time{}
+	l.fails = 0
+	l.backoffUntil = time.Time{}
 	l.healthy.Store(true)
 	p.notify()
 }

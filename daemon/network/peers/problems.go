@@ -52,7 +52,8 @@ func limitProblems(folders []FolderState) {
 			continue
 		}
 		if sampled++; sampled > maxSampledFolders {
-			p.Error, p.Sample = "", [SampleSize]PathProblem{}
+			p.Error = ""
+			p.Sample = [SampleSize]PathProblem{}
 			continue
 		}
 		p.Error = DisplayText(p.Error)

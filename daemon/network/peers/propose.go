@@ -172,7 +172,8 @@ func encodeResponse(out meta.Outcome, leader id.Node, err error) []byte {
 	case errors.Is(err, ErrNotLeader):
 		a.Code = codeNotLeader
 	default:
-		a.Code, a.Message = codeUnknown, err.Error()
+		a.Code = codeUnknown
+		a.Message = err.Error()
 		a.Message = a.Message[:min(len(a.Message), 200)]
 	}
 	var b []byte

@@ -199,7 +199,8 @@ func (l *pull) run(ctx context.Context) {
 		case <-tick.C:
 			l.hedge()
 		case <-done:
-			done, l.wake = nil, time.Time{}
+			done = nil
+			l.wake = time.Time{}
 		}
 	}
 }

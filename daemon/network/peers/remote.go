@@ -133,7 +133,8 @@ func (a *objectResponse) sendRemote(want []Want) error {
 		select {
 		case o, more = <-found:
 			if more {
-				f, sent[o.index] = frame{state: frameRaw, index: o.index}, true
+				f = frame{state: frameRaw, index: o.index}
+				sent[o.index] = true
 			}
 		case <-time.After(turnTimeout):
 		}

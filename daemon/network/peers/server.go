@@ -329,21 +329,25 @@ func (a *objectResponse) send(index int, w Want) error {
 	f := frame{state: frameRaw, index: index, size: len(data)}
 	switch {
 	case errors.Is(err, ErrSoon) && a.soon:
-		f.state, data = frameSoon, nil
+		f.state = frameSoon
+		data = nil
 	case errors.Is(err, chunks.ErrMissing), errors.Is(err, ErrSoon):
-		f.state, data = frameMissing, nil
+		f.state = frameMissing
+		data = nil
 	case err != nil || len(data) == 0 || len(data) > MaxObject:
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		p.log.Warn("cannot serve an object to a peer", "kind", w.Kind, "object", w.ID, "bytes", len(data), "err", err)
-		f.state, data = frameFailed, nil
+		f.state = frameFailed
+		data = nil
 	case zstd:
 		f.state = frameZstd
 	default:
 		// The chunk may come from a working file and so may still be compressible.
 		if compressed, ok := p.compressor.compress(data, p.up != nil, a.rate); ok {
-			f.state, data = frameZstd, compressed
+			f.state = frameZstd
+			data = compressed
 		}
 	}
 	return a.write(f, data)

@@ -86,7 +86,8 @@ func (l *pull) assign() {
 	var eligible []int // peers that can be given a share
 	for m := range l.members {
 		c := &l.members[m]
-		c.inSwarm, c.pause = c.behind && !c.suspended, minPause
+		c.inSwarm = c.behind && !c.suspended
+		c.pause = minPause
 		if c.inSwarm && now >= c.link.laggingUntil.Load() {
 			eligible = append(eligible, m)
 		}
@@ -99,7 +100,8 @@ func (l *pull) assign() {
 		best := rendezvousScore(self, w.ID)
 		for _, m := range eligible {
 			if s := rendezvousScore(l.members[m].link.node, w.ID); s > best {
-				best, l.owner[i] = s, int8(m)
+				best = s
+				l.owner[i] = int8(m)
 			}
 		}
 		if o := l.owner[i]; o != unassigned {
@@ -151,7 +153,8 @@ func (l *pull) hasUntriedSeed(i int) bool {
 func (l *pull) handleSwarmResult(f *request, now time.Time) {
 	c := &l.members[f.member]
 	if f.received > 0 {
-		c.lastDelivery, c.pause = now, minPause
+		c.lastDelivery = now
+		c.pause = minPause
 		c.delivered += f.received
 	} else {
 		c.pause = min(2*c.pause, maxPause)

@@ -53,7 +53,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	closed, cleanup := c.closed, c.cleanup
-	c.closed, c.cleanup = true, nil
+	c.closed = true
+	c.cleanup = nil
 	c.mu.Unlock()
 	if closed {
 		return nil

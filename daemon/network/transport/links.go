@@ -297,7 +297,8 @@ func (a *attempts) finish(started time.Time, err error, urgent bool) {
 	if urgent && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrWrongKey) {
 		limit = fastRetry
 	}
-	a.running, a.err = false, err
+	a.running = false
+	a.err = err
 	a.next = started.Add(min(firstRetry<<min(a.failures, 16), limit))
 	a.failures++
 }
@@ -327,7 +328,8 @@ func (t *linkTable) add(s *session) {
 		default:
 			old.close(errReplaced)
 		}
-		l.session, l.neighbors = s, nil
+		l.session = s
+		l.neighbors = nil
 		if s.direct() {
 			l.resetDials(t.ctx)
 		}
@@ -335,7 +337,8 @@ func (t *linkTable) add(s *session) {
 	context.AfterFunc(s.ctx, func() {
 		t.update(func() {
 			if l := t.links[s.node]; l != nil && l.session == s {
-				l.session, l.previous = nil, s
+				l.session = nil
+				l.previous = s
 				l.resetDials(t.ctx)
 			}
 		})
@@ -408,10 +411,15 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 		}
 		return st
 	}
-	st.Route, st.Via, st.Outbound = Relayed, s.via, s.outbound
-	st.Since, st.LastHeard, st.RTT = l.since, s.frames.lastRead.load(), time.Duration(s.rtt.Load())
+	st.Route = Relayed
+	st.Via = s.via
+	st.Outbound = s.outbound
+	st.Since = l.since
+	st.LastHeard = s.frames.lastRead.load()
+	st.RTT = time.Duration(s.rtt.Load())
 	if s.direct() {
-		st.Route, st.Address = Direct, s.address
+		st.Route = Direct
+		st.Address = s.address
 	}
 	return st
 }

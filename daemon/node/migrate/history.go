@@ -102,14 +102,17 @@ func decodeChange(b []byte, commit *meta.Commit) (*change, bool) {
 		return d.Text(id.MaxPath)
 	}
 	if x.Target, x.copyOf, _ = text(hasTarget), id.Path(text(hasFrom)), text(hasTo); flags&moved != 0 {
-		x.movedFrom, x.copyOf = x.copyOf, ""
+		x.movedFrom = x.copyOf
+		x.copyOf = ""
 	}
 	switch {
 	case kind != meta.Absent:
 	case flags&hasTarget != 0:
-		x.state, x.Kind = entry.Hidden, meta.Symlink
+		x.state = entry.Hidden
+		x.Kind = meta.Symlink
 	case flags&hasContent != 0:
-		x.state, x.Kind = entry.Hidden, meta.File
+		x.state = entry.Hidden
+		x.Kind = meta.File
 	default:
 		x.state = entry.Deleted
 	}

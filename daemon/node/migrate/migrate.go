@@ -130,7 +130,8 @@ func (m *migration) stage(ctx context.Context, fatal func(error)) error {
 	if err != nil {
 		return err
 	}
-	m.config.Version, m.config.First = switching, false
+	m.config.Version = switching
+	m.config.First = false
 	return home.WriteJSON(h.ConfigFile(), m.config)
 }
 

@@ -90,7 +90,8 @@ func (r row) path(tag string) id.Path {
 
 var msgpack = func() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{WriteExt: true}
-	h.Canonical, h.SignedInteger = true, true
+	h.Canonical = true
+	h.SignedInteger = true
 	return h
 }()
 

@@ -44,7 +44,9 @@ func (t tree) identify(changes map[id.Path]*change) map[id.Path]bool {
 	survives, paths := map[id.Path]bool{}, slices.Sorted(maps.Keys(changes))
 	inherit := func(x *change, from id.Path) {
 		if x.source == "" && x.Kind != meta.Absent && x.Kind == t[from].Kind && changes[from] != nil && !survives[from] {
-			x.id, x.source, survives[from] = t[from].ID, from, true
+			x.id = t[from].ID
+			x.source = from
+			survives[from] = true
 		}
 	}
 	for _, p := range paths {

@@ -72,7 +72,8 @@ func (c command) run(ctx context.Context, n notification) error {
 	)
 	cmd.Dir = c.home // the daemon's working directory may be a folder that other members can write to
 	var stderr prefixWriter
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(append(input, '\n')), &stderr
+	cmd.Stdin = bytes.NewReader(append(input, '\n'))
+	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
 	procgroup.Set(cmd)
 	if err := cmd.Start(); err != nil {

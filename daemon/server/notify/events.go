@@ -126,7 +126,8 @@ func (t *tracker) update(st api.Status, now time.Time) map[kind][]event {
 			k, delay = kindHeld, 0
 		}
 		if !state.reported && now.Sub(state.since) >= delay {
-			due[k], state.reported = append(due[k], e), true
+			due[k] = append(due[k], e)
+			state.reported = true
 		}
 		active[key] = state
 	}

@@ -131,7 +131,8 @@ func (n *Notifier) newConflicts(ctx context.Context, st api.Status) (out []event
 			continue
 		}
 		events, mark := n.saved.Conflicts[f.ID].advance(open)
-		n.saved.Conflicts[f.ID], n.listed[f.ID] = mark, version
+		n.saved.Conflicts[f.ID] = mark
+		n.listed[f.ID] = version
 		out = append(out, events...)
 	}
 	return out

@@ -102,7 +102,8 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 
 // withoutToken marks an operation that checks a credential of its own.
 func withoutToken(op *huma.Operation) {
-	op.Security, op.Metadata = []map[string][]string{{}}, map[string]any{"public": true}
+	op.Security = []map[string][]string{{}}
+	op.Metadata = map[string]any{"public": true}
 	op.MaxBodyBytes = 1 << 10
 }
 

@@ -46,7 +46,8 @@ func (a *authenticator) issue(reset bool) (token, code string, _ error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if token = a.token(); token == "" || reset {
-		token, a.codes = rand.Text(), nil
+		token = rand.Text()
+		a.codes = nil
 		if err := atomicfile.Write(a.file, []byte(token+"\n"), 0o600); err != nil {
 			return "", "", fmt.Errorf("save the web UI's token: %w", err)
 		}

@@ -69,7 +69,8 @@ func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error)
 		if err != nil {
 			return linkResponse{}, err
 		}
-		v.Target, v.Rev.Number = api.Target{Folder: page.Folder, Rel: api.RawPath(path)}, page.Revision
+		v.Target = api.Target{Folder: page.Folder, Rel: api.RawPath(path)}
+		v.Rev.Number = page.Revision
 	}
 	v.Rev = api.Rev{Kind: api.RevNumber, Number: v.Rev.Number, Text: strconv.FormatUint(v.Rev.Number, 10)}
 	info, _, err := h.read(ctx, v, 0)

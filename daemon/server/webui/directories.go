@@ -96,7 +96,8 @@ func directories(_ context.Context, r directoriesRequest) (res directoriesRespon
 			break
 		}
 	}
-	res.Items, res.More = dirs.Items, dirs.More
+	res.Items = dirs.Items
+	res.More = dirs.More
 	return res, nil
 }
 

@@ -61,7 +61,9 @@ func InspectDisk(dir string) (d Disk) {
 	}
 	defer fsys.Close()
 	if free, total, err := fsys.Space(); err == nil {
-		d.Known, d.Free, d.Total = true, free, total
+		d.Known = true
+		d.Free = free
+		d.Total = total
 	}
 	d.Type, d.Network = filesystemType(dir)
 	return d

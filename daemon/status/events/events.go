@@ -60,7 +60,8 @@ func (l *Log) Add(list ...Event) {
 	defer l.mu.Unlock()
 	for _, e := range list {
 		l.last++
-		e.Seq, e.Epoch = l.last, l.epoch
+		e.Seq = l.last
+		e.Epoch = l.epoch
 		if e.Time.IsZero() {
 			e.Time = l.now()
 		}

@@ -118,7 +118,8 @@ func (s *Service) Backup(ctx context.Context, _ api.BackupRequest, start func(ap
 	if err := b.snapshot(ctx); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Created, res.Folders = b.info.Created, []api.BackupFolder{}
+	res.Created = b.info.Created
+	res.Folders = []api.BackupFolder{}
 	var current int64
 	for _, f := range b.info.Folders {
 		current += f.Bytes
@@ -127,7 +128,8 @@ func (s *Service) Backup(ctx context.Context, _ api.BackupRequest, start func(ap
 	if err := b.write(ctx, start(api.BackupInfo{Bytes: max(b.packs.Size(), current)})); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Missing, res.Names = b.trailer.Incomplete, b.trailer.Names
+	res.Missing = b.trailer.Incomplete
+	res.Names = b.trailer.Names
 	return res, nil
 }
 

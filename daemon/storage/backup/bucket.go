@@ -108,7 +108,8 @@ type bucketSource struct {
 func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 	r, remote := b.job, home.NewRemote(b.opts.Remote)
 	access := remote.Access()
-	access.Dir, access.Fatal = s.path("index"), s.fatal
+	access.Dir = s.path("index")
+	access.Fatal = s.fatal
 	repo, err := bucket.Open(ctx, access)
 	if err != nil {
 		return err
@@ -174,8 +175,11 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 		return nil, err
 	}
 	r.info = archive.Info{Created: snapshot.Created, Cluster: repo.Owner().Cluster, Node: archive.Member{Name: snapshot.Node}}
-	r.result.Created, r.result.Node, r.result.Alone = snapshot.Created, snapshot.Node, true
-	b.skipped, r.result.Corruption = skipped, append(r.result.Corruption, skipped...)
+	r.result.Created = snapshot.Created
+	r.result.Node = snapshot.Node
+	r.result.Alone = true
+	b.skipped = skipped
+	r.result.Corruption = append(r.result.Corruption, skipped...)
 	c, err := r.config()
 	if err != nil {
 		return nil, err
@@ -254,11 +258,15 @@ func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access b
 func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.Remote, owner bucket.Owner, self id.Node) error {
 	access := remote.Access()
 	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
-	owner.Writer, owner.Node, owner.Skipped = rand.Text(), self, b.skipped
+	owner.Writer = rand.Text()
+	owner.Node = self
+	owner.Skipped = b.skipped
 	if _, err := bucket.Claim(ctx, access, owner); err != nil {
 		return err
 	}
-	remote.ID, remote.Name, remote.Writer = owner.ID, owner.Name, owner.Writer
+	remote.ID = owner.ID
+	remote.Name = owner.Name
+	remote.Writer = owner.Writer
 	return b.job.home.SaveRemotes([]home.Remote{remote})
 }
 

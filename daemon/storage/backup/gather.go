@@ -112,7 +112,8 @@ func (g *gatherer) object(ctx context.Context, name string, w peers.Want) error 
 	if !errors.Is(err, chunks.ErrMissing) {
 		return err
 	}
-	g.want, g.neededBy = append(g.want, w), append(g.neededBy, name)
+	g.want = append(g.want, w)
+	g.neededBy = append(g.neededBy, name)
 	if len(g.want) < gatherBatch {
 		return nil
 	}
@@ -135,7 +136,8 @@ func (g *gatherer) markSeen(w peers.Want, state string) error {
 // pull fetches the batch from peers and writes it.
 func (g *gatherer) pull(ctx context.Context) error {
 	want, of := g.want, g.neededBy
-	g.want, g.neededBy = nil, nil
+	g.want = nil
+	g.neededBy = nil
 	if len(want) == 0 {
 		return nil
 	}

@@ -83,10 +83,12 @@ func (r *restoreJob) install() error {
 	if err != nil {
 		return err
 	}
-	c.Cluster, c.Members = r.info.Cluster, r.membership.nodes
+	c.Cluster = r.info.Cluster
+	c.Members = r.membership.nodes
 	identity, metadata := "identity", h.MetaDir()
 	if r.membership.remedy == 0 {
-		c.Name, c.Members = r.membership.joined.Name, r.membership.joined.Nodes
+		c.Name = r.membership.joined.Name
+		c.Members = r.membership.joined.Nodes
 		identity = joinedName
 		metadata = h.Path(home.BranchPrefix + "backup") // archive it; the cluster supplies the live history
 	}

@@ -70,7 +70,8 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	}
 	r.membership = &membership{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
 	if r.opts.Alone || len(r.info.Members) == 0 {
-		r.membership.remedy, r.result.Alone = cluster.Recover, true
+		r.membership.remedy = cluster.Recover
+		r.result.Alone = true
 		return nil
 	}
 	for _, m := range r.info.Members {
@@ -175,7 +176,8 @@ func (r *restoreJob) probeOnce(ctx context.Context, old *transport.Identity, mem
 			mu.Lock()
 			defer mu.Unlock()
 			if m.ID == r.info.Node.ID {
-				a.running, itself = true, true
+				a.running = true
+				itself = true
 				return
 			}
 			a.answered = append(a.answered, m.Name)

@@ -116,7 +116,8 @@ func (r *restoreJob) check(ctx context.Context) error {
 	if len(r.result.Corruption) > 0 {
 		return api.Errorf(api.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
 	}
-	r.result.Incomplete, r.result.Names = r.trailer.Incomplete, append(r.result.Names, r.trailer.Names...)
+	r.result.Incomplete = r.trailer.Incomplete
+	r.result.Names = append(r.result.Names, r.trailer.Names...)
 	return nil
 }
 
@@ -187,7 +188,8 @@ func (r *restoreJob) readInfo(payload []byte) error {
 	if err := json.Unmarshal(payload, &r.info); err != nil {
 		return fmt.Errorf("decode backup info: %w", err)
 	}
-	r.result.Created, r.result.Node = r.info.Created, r.info.Node.Name
+	r.result.Created = r.info.Created
+	r.result.Node = r.info.Node.Name
 	for _, f := range r.info.Folders {
 		r.result.Folders = append(r.result.Folders, RestoredFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes, Path: f.Path})
 	}

@@ -145,7 +145,9 @@ func (s *staging) finish(ctx context.Context) (err error) {
 	}
 	if !s.complete() || errors.Is(err, kv.ErrCorrupt) { // an entire file may be missing
 		s.job.noteCorruption(errors.New("the metadata is incomplete"))
-		s.job.result.Versions, s.job.result.Incomplete, s.job.result.Names = 0, 0, []string{}
+		s.job.result.Versions = 0
+		s.job.result.Incomplete = 0
+		s.job.result.Names = []string{}
 		return os.RemoveAll(s.path("meta"))
 	}
 	return err

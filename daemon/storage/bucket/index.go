@@ -203,7 +203,8 @@ func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error)
 		return false, err
 	}
 	lost := !b.Empty()
-	affected, row.Corrupt = affected || !row.Corrupt, true
+	affected = affected || !row.Corrupt
+	row.Corrupt = true
 	x.packs[p] = row
 	b.Set(packKey(p), encodeRow(row))
 	return affected, x.commit(b, lost)

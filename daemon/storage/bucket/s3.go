@@ -297,7 +297,9 @@ func (r *rangeReader) request(from, to int64) error {
 	if err != nil {
 		return classify(r.ctx, err)
 	}
-	r.body, r.pos, r.limit = body, from, to
+	r.body = body
+	r.pos = from
+	r.limit = to
 	switch {
 	case info.Size > to-from:
 		return errors.New("the S3 server does not support range requests")

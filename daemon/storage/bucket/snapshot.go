@@ -148,7 +148,8 @@ func decodeRows(b []byte, set func(key, value []byte)) []byte {
 			if n <= 0 || length > uint64(len(rest)-n) {
 				return b
 			}
-			row[i], rest = rest[n:][:length], rest[n:][length:]
+			row[i] = rest[n:][:length]
+			rest = rest[n:][length:]
 		}
 		set(row[0], row[1])
 		b = rest

@@ -58,9 +58,11 @@ func (u *uploader) put(ctx context.Context, o Object, payload []byte, zstd bool)
 	}
 	r := pack.Record{Kind: uint8(o.Kind), ID: o.ID, Raw: uint32(len(data)), Flags: pack.FlagZstd}
 	if !zstd || len(payload) >= len(data) {
-		payload, r.Flags = data, 0
+		payload = data
+		r.Flags = 0
 	}
-	r.Stored, r.Sum = uint32(len(payload)), pack.Checksum(payload)
+	r.Stored = uint32(len(payload))
+	r.Sum = pack.Checksum(payload)
 	return u.add(ctx, r, payload)
 }
 
@@ -81,7 +83,8 @@ func (u *uploader) add(ctx context.Context, r pack.Record, payload []byte) (err 
 		if err != nil {
 			return err
 		}
-		u.open[c], u.spare = p, nil
+		u.open[c] = p
+		u.spare = nil
 	}
 	u.open[c].add(r, payload)
 	u.pending.Store(o, nil)
@@ -91,7 +94,8 @@ func (u *uploader) add(ctx context.Context, r pack.Record, payload []byte) (err 
 func (u *uploader) seal(c class) {
 	if p := u.open[c]; p != nil {
 		p.finish()
-		u.open[c], u.queue = nil, append(u.queue, &upload{packBuilder: p})
+		u.open[c] = nil
+		u.queue = append(u.queue, &upload{packBuilder: p})
 	}
 }
 
@@ -113,7 +117,8 @@ func (u *uploader) wait(ctx context.Context, n int) error {
 			return errors.Join(context.Cause(ctx), failure)
 		case err := <-p.done:
 			if err != nil {
-				failure, p.done = fmt.Errorf("upload a pack: %w", err), nil
+				failure = fmt.Errorf("upload a pack: %w", err)
+				p.done = nil
 				i++
 				continue
 			}
@@ -151,6 +156,7 @@ func (u *uploader) flush(ctx context.Context) error {
 	if err := u.wait(ctx, 0); err != nil {
 		return err
 	}
-	u.spare, u.scratch = nil, nil
+	u.spare = nil
+	u.scratch = nil
 	return u.index.db.NewBatch().Commit(true) // so that the loss of these packs would be noticed
 }

@@ -59,7 +59,8 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 	written, kept := map[id.Folder]int64{}, map[id.Folder]bool{}
 	for _, f := range all {
 		coverage, space, synced := workspace.CoverageOf(v, f.ID, c.self), c.chunks.For(f.ID).Space(), c.folders.Engine(f.ID) != nil
-		written[f.ID], kept[f.ID] = space.Written, !coverage.IsCache()
+		written[f.ID] = space.Written
+		kept[f.ID] = !coverage.IsCache()
 		if kept[f.ID] || f.Destroyed() {
 			continue
 		}
@@ -69,11 +70,15 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 		}
 		watermark, atHead := coverage.Watermark()
 		if watermark > 0 {
-			s.evictable, s.watermarks = append(s.evictable, f.ID), s.watermarks+watermark
+			s.evictable = append(s.evictable, f.ID)
+			s.watermarks = s.watermarks + watermark
 		}
-		s.behind, s.low = s.behind || synced && !atHead, s.low || space.Low
+		s.behind = s.behind || synced && !atHead
+		s.low = s.low || space.Low
 	}
-	cache.written, cache.kept, s.used = written, kept, cache.used
+	cache.written = written
+	cache.kept = kept
+	s.used = cache.used
 	return s, nil
 }
 

@@ -163,7 +163,8 @@ func (c *Clock) safeNow(now time.Time) (at time.Time, notice string) {
 	if !c.updated.IsZero() {
 		elapsed = max(0, now.Sub(c.updated))
 	}
-	c.state, c.updated = c.state.advance(elapsed, at, confirmed), now
+	c.state = c.state.advance(elapsed, at, confirmed)
+	c.updated = now
 	k := c.state
 	if !k.Time.Before(at) {
 		return at, ""

@@ -133,7 +133,10 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
 		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
 	}
-	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Remaining, stats.Live
+	res.Objects = stats.Objects
+	res.Freed = max(0, stats.Freed)
+	res.Kept = stats.Remaining
+	res.Needed = stats.Live
 	unsure := errors.Is(err, chunks.ErrIncompleteMark)
 	if unsure && len(lost) == 0 {
 		return res, api.Errorf(api.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")

@@ -71,7 +71,8 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	if h.Dropped, err = v.PrunedRanges(f); err != nil {
 		return job, err
 	}
-	job.res.Head, job.res.Gone = uint64(head.Revision), history.CountRevisions(h.Dropped)
+	job.res.Head = uint64(head.Revision)
+	job.res.Gone = history.CountRevisions(h.Dropped)
 	if job.policy.Everything() && each == nil { // no need to read every revision
 		job.res.Kept = job.res.Head - job.res.Gone
 		return job, nil
@@ -88,7 +89,8 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		}
 		return each(api.RevisionDecision{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
 	})
-	job.res.Kept, job.res.Dropped = job.plan.Keeps, job.plan.Drops
+	job.res.Kept = job.plan.Keeps
+	job.res.Dropped = job.plan.Drops
 	return job, err
 }
 
@@ -112,9 +114,11 @@ func policyError(text string, err error) error {
 // loadHistory fills in h.Times, h.Saved and h.Pins.
 func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revision, h *retention.History) error {
 	f := job.folder.ID
-	h.Times, h.Saved = make([]int64, head), make([]int64, head)
+	h.Times = make([]int64, head)
+	h.Saved = make([]int64, head)
 	err := v.Commits(f, head, 1, func(c meta.Commit) error {
-		h.Times[c.Revision-1], h.Saved[c.Revision-1] = c.Time.UnixNano(), c.SavedAt().UnixNano()
+		h.Times[c.Revision-1] = c.Time.UnixNano()
+		h.Saved[c.Revision-1] = c.SavedAt().UnixNano()
 		return context.Cause(ctx)
 	})
 	if err != nil {
@@ -126,7 +130,8 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	}
 	tagged := make(map[id.Revision]bool)
 	for _, t := range tags {
-		h.Pins, tagged[t.Revision] = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name}), true
+		h.Pins = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name})
+		tagged[t.Revision] = true
 	}
 	keepers, err := v.Keepers(f)
 	if err != nil {
@@ -163,14 +168,16 @@ func (job *pruneJob) count(x retention.Verdict) {
 		}
 		rule := &job.res.Rules[i]
 		rule.Keeps++
-		rule.Oldest, rule.OldestTime = uint64(x.Revision), x.Time
+		rule.Oldest = uint64(x.Revision)
+		rule.OldestTime = x.Time
 	}
 }
 
 // apply prunes the planned revisions in batches. Completed batches stay pruned if a later one
 // fails.
 func (job *pruneJob) apply(ctx context.Context) (err error) {
-	job.res.DryRun, job.res.Dropped = false, 0
+	job.res.DryRun = false
+	job.res.Dropped = 0
 	if err := job.sweep(ctx); err != nil || len(job.plan.Drop) == 0 { // finish any interrupted prune first
 		return err
 	}
@@ -227,7 +234,8 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 	if err := job.pruner.quorum.WaitLeader(ctx); err != nil {
 		return err
 	}
-	c.Folder, c.Policy = job.folder.ID, job.folder.Options[retention.Option]
+	c.Folder = job.folder.ID
+	c.Policy = job.folder.Options[retention.Option]
 	out, err := e.Submit(ctx, c)
 	if err == nil && out.Kind == meta.Refused {
 		return api.Errorf(api.CodeFailed, "prune folder %q: %s", job.folder.Name, out.Reason)

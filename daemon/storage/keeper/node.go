@@ -63,7 +63,8 @@ func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
 	for i, x := range batch {
 		for row, err := range c.store.Rows(ctx, workspace.FileOf(x.Content), pullNodes) {
 			if errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt) {
-				c.missing[i], err = true, nil
+				c.missing[i] = true
+				err = nil
 			} else if err == nil && !chunks.IsZero(row.ID, row.Len) {
 				err = c.add(ctx, i, row)
 			}
@@ -108,7 +109,8 @@ func (c *copier) flush(ctx context.Context) error {
 			c.missing[version] = true
 		}
 	}
-	c.window, c.size = c.window[:0], 0
+	c.window = c.window[:0]
+	c.size = 0
 	clear(c.users)
 	return err
 }

@@ -23,7 +23,10 @@ func resume(k meta.Keeper) progress {
 	return progress{next: meta.Position{Revision: k.Watermark + 1}, retry: slices.Clone(k.Missing)}
 }
 
-func (p *progress) retryMissing() { p.retry, p.missing = compact(p.retry, p.missing), nil }
+func (p *progress) retryMissing() {
+	p.retry = compact(p.retry, p.missing)
+	p.missing = nil
+}
 
 // watermark describes the revisions that have been tried in full.
 func (p *progress) watermark() (r id.Revision, missing []meta.Span) {
@@ -86,7 +89,8 @@ type pacer struct {
 func (p *pacer) observe(live folder.Info, now time.Time) (limit id.Revision, busy bool) {
 	files, bytes := live.PendingFiles+live.LocalChanges, live.PendingBytes+live.UnprotectedBytes
 	if state := [3]int64{int64(live.OnDisk), int64(files), bytes}; state != p.state || p.moved.IsZero() {
-		p.state, p.moved = state, now
+		p.state = state
+		p.moved = now
 	}
 	idle := now.Sub(p.moved)
 	if idle >= stuckTime || idle >= waitingTime && len(live.Waiting)+len(live.Blocked)+len(live.Kept) > 0 {

@@ -69,7 +69,8 @@ func (w *worker) run(ctx context.Context) error {
 		delay, connected := never, false
 		for _, m := range w.s.opts.Members.Nodes() {
 			now := w.s.opts.Peers.Online(m)
-			connected, online[m] = connected || now && !online[m], now
+			connected = connected || now && !online[m]
+			online[m] = now
 		}
 		err := w.s.eachFolder(id.Folder{}, func(f meta.Folder, _ meta.Replication) error {
 			if jobs[f.ID] == nil {
@@ -128,18 +129,24 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 		j.propose(ctx, meta.KeeperLeave, meta.Keeper{ID: j.w.ID})
 	}
 	if j.want.ID.IsZero() || j.want.Epoch != record.Epoch {
-		j.want, j.progress, j.newest = record, resume(record), r.Head
+		j.want = record
+		j.progress = resume(record)
+		j.newest = r.Head
 	}
-	j.want.ID, j.want.Name, j.want.Offer = j.w.ID, j.w.Name, offer
+	j.want.ID = j.w.ID
+	j.want.Name = j.w.Name
+	j.want.Offer = offer
 	if f.Removed { // Its history is kept for as long as it can be restored.
-		j.want.Name, j.want.Offer = record.Name, record.Offer
+		j.want.Name = record.Name
+		j.want.Offer = record.Offer
 	}
 	if asked != nil {
 		j.request = asked.(*request)
 		j.request.upTo = r.Head
 	}
 	if asked != nil || peerConnected || until(j.retryAt) <= 0 {
-		j.retryAt, j.err = time.Time{}, nil
+		j.retryAt = time.Time{}
+		j.err = nil
 		j.retryMissing()
 	}
 
@@ -158,7 +165,8 @@ func (j *job) step(ctx context.Context, peerConnected bool) (time.Duration, erro
 	if j.request != nil && (j.err != nil || published && (!keeping || j.served())) {
 		j.request.err = j.err
 		close(j.request.done)
-		j.request, delay = nil, 0
+		j.request = nil
+		delay = 0
 	}
 	return min(delay, until(j.retryAt)), nil
 }
@@ -169,8 +177,12 @@ func (j *job) checkPacks(ctx context.Context, record meta.Keeper, proposing bool
 	err := j.w.s.opts.Chunks.Verifier().CheckFolder(j.folder)
 	if err != nil {
 		j.w.failures.Store(j.folder, err)
-		j.want.Watermark, j.want.Missing = 0, nil
-		j.progress, j.err, j.commitAt, j.voiding = resume(j.want), err, time.Time{}, true
+		j.want.Watermark = 0
+		j.want.Missing = nil
+		j.progress = resume(j.want)
+		j.err = err
+		j.commitAt = time.Time{}
+		j.voiding = true
 		j.retryAt = time.Now().Add(minRetry)
 	}
 	j.voiding = j.voiding && (proposing || record.Watermark > 0)
@@ -224,8 +236,11 @@ func (j *job) advance(ctx context.Context, name string, head id.Revision) time.D
 		j.w.failures.Store(j.folder, err)
 	}
 	if err != nil {
-		j.progress, j.err, j.want.NoRoom = resume(j.want), err, errors.Is(err, ErrNoRoom)
-		j.commitAt, delay = time.Time{}, never
+		j.progress = resume(j.want)
+		j.err = err
+		j.want.NoRoom = errors.Is(err, ErrNoRoom)
+		j.commitAt = time.Time{}
+		delay = never
 	} else if delay == never && j.commitAt.IsZero() {
 		j.w.failures.Delete(j.folder)
 		j.want.NoRoom = false
@@ -362,7 +377,8 @@ func (j *job) commit(ctx context.Context) error {
 			return err
 		}
 		j.w.failures.Delete(j.folder)
-		j.want.Watermark, j.want.Missing = watermark, missing
+		j.want.Watermark = watermark
+		j.want.Missing = missing
 		if len(missing) == 0 {
 			j.backoff = 0
 		}

@@ -107,11 +107,14 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 		if err := cmp.Or(e.release(ctx, f), e.checkArchives(ctx, f)); err != nil {
 			waiting = fmt.Errorf("folder %q: %w", f.Name, err)
 		} else {
-			done[f.ID], progress = f.Purges, true
+			done[f.ID] = f.Purges
+			progress = true
 		}
 	}
 	if !maps.Equal(goal, e.goal) {
-		e.goal, e.since, e.partial = goal, time.Now(), false
+		e.goal = goal
+		e.since = time.Now()
+		e.partial = false
 	}
 	if !progress && (waiting == nil || e.partial || time.Since(e.since) < patience) {
 		return waiting

@@ -88,7 +88,8 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 	if (c.AccessKey == "") != (c.SecretKey == "") {
 		return res, api.Errorf(api.CodeUsage, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
-	res.Name, res.URL = c.Name, c.URL
+	res.Name = c.Name
+	res.URL = c.URL
 	err = s.administer(ctx, func(ctx, run context.Context) (err error) {
 		old := s.find(func(r *remote) bool { return r.Name == c.Name || r.Key == c.Key })
 		if err := s.checkAdd(ctx, c, old); err != nil {
@@ -126,10 +127,16 @@ func (s *Service) checkAdd(ctx context.Context, c home.Remote, old *remote) erro
 // connect makes this node the bucket's writer, which also checks that it can read and write there.
 // It completes c and returns a api.RemoteAddResult.Action.
 func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (action string, err error) {
-	action, c.ID, c.Writer = "attached", id.Node(id.Sum([]byte(rand.Text()))), rand.Text()
+	action = "attached"
+	c.ID = id.Node(id.Sum([]byte(rand.Text())))
+	c.Writer = rand.Text()
 	if old != nil {
-		action, c.ID, c.Writer = "updated", old.ID, old.Writer
-		c.Key, c.Endpoint, c.Region = old.Key, cmp.Or(c.Endpoint, old.Endpoint), cmp.Or(c.Region, old.Region)
+		action = "updated"
+		c.ID = old.ID
+		c.Writer = old.Writer
+		c.Key = old.Key
+		c.Endpoint = cmp.Or(c.Endpoint, old.Endpoint)
+		c.Region = cmp.Or(c.Region, old.Region)
 	}
 	owner := bucket.Owner{ID: c.ID, Name: c.Name, Cluster: s.opts.Cluster, Writer: c.Writer, Node: s.self}
 	if c.Key == "" {
@@ -183,7 +190,8 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			return api.Errorf(api.CodeFailed, "this node has no remote %q", req.Name).
 				WithHint("run the command on the writer that `lockstep remote ls` shows")
 		}
-		res.Name, res.URL = r.Name, r.URL
+		res.Name = r.Name
+		res.URL = r.URL
 		err := s.awaitMetadata(ctx, action)
 		if err == nil && !req.Force {
 			err = r.handOver(ctx)

@@ -159,8 +159,12 @@ func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper,
 
 func (s *Service) bucketOptions(c home.Remote) bucket.Options {
 	o := c.Access()
-	o.Dir, o.CheckHeads = filepath.Join(s.opts.Home.RemotesDir(), c.ID.String()), s.checkHeads
-	o.Local, o.Throttle, o.Log, o.Fatal = s.opts.Chunks, s.opts.Peers.WaitUpload, s.opts.Log, s.opts.Fatal
+	o.Dir = filepath.Join(s.opts.Home.RemotesDir(), c.ID.String())
+	o.CheckHeads = s.checkHeads
+	o.Local = s.opts.Chunks
+	o.Throttle = s.opts.Peers.WaitUpload
+	o.Log = s.opts.Log
+	o.Fatal = s.opts.Fatal
 	return o
 }
 

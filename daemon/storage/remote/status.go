@@ -115,9 +115,12 @@ func (s *Service) List() (out []api.Remote, err error) {
 		for _, st := range s.statesOf(m.ID) {
 			k := meta.Keeper{ID: st.ID, Name: st.Name, Writer: m.ID}
 			r := describe(k)
-			r.State, r.Bytes, r.Saved = api.RemoteCurrent, st.Bytes, st.Saved
+			r.State = api.RemoteCurrent
+			r.Bytes = st.Bytes
+			r.Saved = st.Saved
 			if st.Problem != "" {
-				r.State, r.Cause = api.RemoteFailed, reason.New(st.Problem)
+				r.State = api.RemoteFailed
+				r.Cause = reason.New(st.Problem)
 			} else if now, _ := view(s, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
 				r.State = api.RemoteBehind
 			}

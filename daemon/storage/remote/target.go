@@ -51,7 +51,8 @@ func summarize(v *meta.View) (s summary, err error) {
 			fmt.Fprintln(records, t.Name, t.Revision)
 		}
 	}
-	s.Heads, s.Records = id.Digest(heads.Sum(nil)), id.Digest(records.Sum(nil))
+	s.Heads = id.Digest(heads.Sum(nil))
+	s.Records = id.Digest(records.Sum(nil))
 	return s, cmp.Or(err, e1, e2)
 }
 
@@ -181,12 +182,16 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 	if now == p.Snapshot {
 		err = repo.Flush(ctx)
 	} else if err = repo.Snapshot(ctx, v, info); err == nil {
-		err = r.update(func(p *progress) { p.Snapshot, p.Saved = now, time.Now() })
+		err = r.update(func(p *progress) {
+			p.Snapshot = now
+			p.Saved = time.Now()
+		})
 	}
 	if err != nil {
 		return 0, err
 	}
-	t.saved, t.savedAt = saved, time.Now()
+	t.saved = saved
+	t.savedAt = time.Now()
 	return missing, nil
 }
 
@@ -211,7 +216,9 @@ func (t *target) collect(ctx context.Context) error {
 		}
 		r.s.opts.Log.Info("collected the garbage in a remote", "remote", r.Name, "freed", freed)
 		return r.update(func(p *progress) {
-			if p.Checked, p.Purges = time.Now(), p.Snapshot.Purges; p.Requested.Equal(before.Requested) {
+			p.Checked = time.Now()
+			p.Purges = p.Snapshot.Purges
+			if p.Requested.Equal(before.Requested) {
 				p.Requested = time.Time{}
 			}
 		})

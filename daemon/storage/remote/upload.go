@@ -46,7 +46,8 @@ func upload(ctx context.Context, x *session, v *meta.View, f id.Folder, span met
 	err = v.ContentsIn(f, span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o bucket.Object, length int) error { return u.add(ctx, c.Position, o, length) })
 		if unusable(err) {
-			u.failed[c.Position], err = true, nil
+			u.failed[c.Position] = true
+			err = nil
 		}
 		return errors.Join(err, ctx.Err())
 	})
@@ -120,7 +121,8 @@ func (u *uploader) flush(ctx context.Context) error {
 			err = u.repo.Put(ctx, objectOf(w), pulled[i], false)
 		}
 	}
-	u.window, u.size = u.window[:0], 0
+	u.window = u.window[:0]
+	u.size = 0
 	clear(u.users)
 	return err
 }

@@ -52,7 +52,8 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 			res.Remotes++
 		}
 		for _, p := range found {
-			p.Part, p.Pack = api.PartRemote, r.Name
+			p.Part = api.PartRemote
+			p.Pack = r.Name
 			if res.Problems++; !p.Repaired {
 				res.Unrepaired++
 			}
@@ -81,7 +82,8 @@ func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyPr
 		if missing, err = x.target.save(ctx, true); missing > 0 {
 			p.Note = fmt.Sprintf("no online node has the content of some versions (%d)", missing)
 		} else if err == nil {
-			p.Repaired, p.Note = true, "uploaded its content again"
+			p.Repaired = true
+			p.Note = "uploaded its content again"
 		}
 	}
 	for _, name := range corrupt {

@@ -140,7 +140,8 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	count := c.v.res.Abandoned
 	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
 		if l.from == "" {
-			count, c.firstDiscarded = count+1, cmp.Or(c.firstDiscarded, l.path)
+			count = count + 1
+			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
 		}
 	}
 	if count == 0 {
@@ -203,7 +204,10 @@ func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) it
 			}
 			w := peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len}
 			if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
-				w.Kind, w.ID, p.Local, err = missing.Kind, missing.ID, false, nil
+				w.Kind = missing.Kind
+				w.ID = missing.ID
+				p.Local = false
+				err = nil
 			}
 			if (err != nil || !p.Local) && !yield(w, err) {
 				return
@@ -423,7 +427,9 @@ func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, t
 				break
 			}
 			if !tried[w.ID] {
-				tried[w.ID], wanted[w.ID], lost = true, true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
+				tried[w.ID] = true
+				wanted[w.ID] = true
+				lost = append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
 			}
 		}
 	}

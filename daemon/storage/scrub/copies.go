@@ -25,7 +25,9 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 		if r.Covered(c.Position, r.Copies) {
 			return ctx.Err()
 		}
-		if out.Versions, out.Bytes = out.Versions+1, out.Bytes+c.Size; len(out.Oldest) == maxListed {
+		out.Versions = out.Versions + 1
+		out.Bytes = out.Bytes + c.Size
+		if len(out.Oldest) == maxListed {
 			return ctx.Err()
 		}
 		p, err := view.PathOf(f.ID, c.Position)

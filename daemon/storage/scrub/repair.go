@@ -175,7 +175,10 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 		}
 	}
 	r.mu.Lock()
-	r.recovered, r.missing, r.affected, r.blocksGC = r.recovered+p.recovered, len(p.lost), files, blocksGC
+	r.recovered = r.recovered + p.recovered
+	r.missing = len(p.lost)
+	r.affected = files
+	r.blocksGC = blocksGC
 	r.mu.Unlock()
 	if p.recovered > 0 {
 		r.changed()

@@ -212,9 +212,14 @@ func (s *Scrubber) ScrubNow(ctx context.Context) error {
 	v := &verification{s: s, rate: pacer{rate: s.rate}}
 	s.mu.Lock()
 	if s.state.Started.IsZero() {
-		s.state.Started, s.state.At, s.state.New, s.state.NewCount = time.Now(), cursor{}, nil, 0
+		s.state.Started = time.Now()
+		s.state.At = cursor{}
+		s.state.New = nil
+		s.state.NewCount = 0
 	}
-	v.at, v.found, v.res.Unrepaired = s.state.At, s.state.New, s.state.NewCount
+	v.at = s.state.At
+	v.found = s.state.New
+	v.res.Unrepaired = s.state.NewCount
 	s.stop = cancel
 	s.mu.Unlock()
 	defer func() {
@@ -227,7 +232,10 @@ func (s *Scrubber) ScrubNow(ctx context.Context) error {
 	v.save = func(at cursor) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.state.At, s.state.New, s.state.NewCount, s.total = at, v.found, v.res.Unrepaired, v.total
+		s.state.At = at
+		s.state.New = v.found
+		s.state.NewCount = v.res.Unrepaired
+		s.total = v.total
 		if time.Since(lastSave) < saveInterval {
 			return nil
 		}
@@ -271,10 +279,12 @@ func (s *Scrubber) Status() (out api.ScrubStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.state
-	out.Problems, out.Found = st.Problems, st.Found
+	out.Problems = st.Problems
+	out.Found = st.Found
 	if out.Running = s.stop != nil; out.Running {
 		out.Started = &st.Started
-		out.Problems, out.Found = out.Problems+st.NewCount, append(out.Found[:len(out.Found):len(out.Found)], st.New...)
+		out.Problems = out.Problems + st.NewCount
+		out.Found = append(out.Found[:len(out.Found):len(out.Found)], st.New...)
 		if s.total > 0 {
 			out.Share = min(1, float64(st.At.Read)/float64(s.total))
 		}

@@ -106,7 +106,8 @@ func (v *verification) run(ctx context.Context) error {
 				continue
 			}
 			if f.ID != v.at.Folder {
-				v.at.Folder, v.at.Path = f.ID, nil
+				v.at.Folder = f.ID
+				v.at.Path = nil
 			}
 			v.setActivity(s.name + " of " + f.Name)
 			err = s.each(ctx, f)
@@ -114,7 +115,8 @@ func (v *verification) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		v.at.Step, v.at.Path = "", nil
+		v.at.Step = ""
+		v.at.Path = nil
 	}
 	for _, f := range all {
 		if err := v.countCopies(ctx, f); err != nil {
@@ -243,7 +245,9 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 	err := e.Verify(ctx, integrity.VerifyOptions{
 		Cursor: v.at.Path, Repair: v.repair, Pace: v.pace,
 		Progress: func(p integrity.Progress) error {
-			v.res.Files, v.res.Bytes, v.res.Changed = v.res.Files+p.Files, v.res.Bytes+p.Bytes, v.res.Changed+p.Changed
+			v.res.Files = v.res.Files + p.Files
+			v.res.Bytes = v.res.Bytes + p.Bytes
+			v.res.Changed = v.res.Changed + p.Changed
 			v.mu.Lock()
 			v.at.Path = p.Cursor
 			v.mu.Unlock()
@@ -319,14 +323,16 @@ func (v *verification) checkClones(ctx context.Context) (err error) {
 }
 
 func (v *verification) recordPack(c chunks.PackCheck) error {
-	v.res.Packs, v.res.Objects = v.res.Packs+1, v.res.Objects+c.Objects
+	v.res.Packs = v.res.Packs + 1
+	v.res.Objects = v.res.Objects + c.Objects
 	if c.Header {
 		p := api.VerifyProblem{Part: api.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
 		if v.repair {
 			if err := v.s.chunks.Verifier().RepairHeader(c.Pack); err != nil {
 				return err
 			}
-			p.Repaired, p.Note = true, "rewrote the header"
+			p.Repaired = true
+			p.Note = "rewrote the header"
 		}
 		if err := v.report(p); err != nil {
 			return err
@@ -336,7 +342,8 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 		v.packProblems = append(v.packProblems, api.VerifyProblem{Part: api.PartPack, Pack: c.Name(), Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(c.Damaged, "place"), plural(c.Lost, "chunk"))})
 	}
 	v.mu.Lock()
-	v.at.Pack, v.at.Indexed[c.Pack] = c.Pack, c.Indexed
+	v.at.Pack = c.Pack
+	v.at.Indexed[c.Pack] = c.Indexed
 	v.mu.Unlock()
 	return v.saveCursor()
 }
@@ -384,7 +391,8 @@ func (v *verification) repairPacks(ctx context.Context) error {
 		return err
 	}
 	for _, p := range v.packProblems {
-		p.Repaired, p.Note = missing == 0, "recovered all chunks from local files and other members; the pack itself is unchanged"
+		p.Repaired = missing == 0
+		p.Note = "recovered all chunks from local files and other members; the pack itself is unchanged"
 		if missing > 0 {
 			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(missing, "chunk"), v.s.repairer.PeerSummary())
 		}

@@ -79,7 +79,8 @@ func (a *author) push(paths []string) error {
 	a.next = &sync.Map{}
 	err := a.read(paths, out)
 	close(out)
-	a.paths, a.prev = paths, a.next
+	a.paths = paths
+	a.prev = a.next
 	return errors.Join(err, g.Wait())
 }
 
@@ -105,7 +106,8 @@ func (a *author) store(in <-chan record) error {
 		return err
 	}
 	end, err := a.pack.Seek(0, io.SeekCurrent)
-	a.begin, a.end = a.end, end
+	a.begin = a.end
+	a.end = end
 	return err
 }
 
@@ -251,7 +253,8 @@ func (a *author) readChunked(f io.Reader, size int64, r record, buf []byte, out 
 // chunk returns r with a copy of b as its payload. The payload is omitted if the receivers have
 // it, and compressed if that saves space.
 func (a *author) chunk(r record, b []byte) record {
-	r.sum, r.length = blake3.Sum256(b), uint32(len(b))
+	r.sum = blake3.Sum256(b)
+	r.length = uint32(len(b))
 	if r.large {
 		a.next.Store(r.sum, nil)
 		if _, had := a.prev.Load(r.sum); had {

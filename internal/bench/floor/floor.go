@@ -88,7 +88,8 @@ func Serve(address string, roots []string) error {
 
 func newSession(roots []string) (s *session, err error) {
 	s = &session{checkpoints: map[string]checkpoint{}, failed: make(chan error, len(roots))}
-	s.author.root, s.author.prev = roots[0], &sync.Map{}
+	s.author.root = roots[0]
+	s.author.prev = &sync.Map{}
 	if s.author.pack, err = os.Create(roots[0] + ".pack"); err != nil {
 		return nil, err
 	}

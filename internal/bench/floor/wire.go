@@ -107,7 +107,8 @@ func readRecord(r io.Reader) (rec record, err error) {
 	rec.buf = newBuffer()
 	rest := rec.buf.b[:path+stored]
 	_, err = io.ReadFull(r, rest)
-	rec.path, rec.payload = string(rest[:path]), rest[path:]
+	rec.path = string(rest[:path])
+	rec.payload = rest[path:]
 	return rec, err
 }
 

@@ -308,7 +308,8 @@ func (c *Cluster) run(ctx context.Context, dir string, argv []string) (Result, e
 	cmd.Env = c.env()
 	cmd.SysProcAttr = procAttr(c.opts.UID)
 	var out, errOut bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errOut
+	cmd.Stdout = &out
+	cmd.Stderr = &errOut
 	err := cmd.Run()
 	r := Result{Stdout: out.String(), Stderr: errOut.String()}
 	if ee, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {

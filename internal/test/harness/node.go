@@ -103,7 +103,10 @@ func (n *Node) Start(ctx context.Context, env ...string) error {
 	}
 	argv := n.command("daemon", "--log-level", n.cluster.opts.LogLevel)
 	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = n.cluster.opts.Dir, append(n.cluster.env(), env...), log, log
+	cmd.Dir = n.cluster.opts.Dir
+	cmd.Env = append(n.cluster.env(), env...)
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.SysProcAttr = procAttr(n.cluster.opts.UID) // A separate process group keeps Ctrl-C from reaching the daemon.
 	if err := cmd.Start(); err != nil {
 		log.Close()

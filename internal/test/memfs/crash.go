@@ -247,7 +247,8 @@ func (m *FS) syncDir(d *inode) {
 		}
 		return false
 	})
-	d.durableAttr, d.dirty = d.attr, false
+	d.durableAttr = d.attr
+	d.dirty = false
 }
 
 func (m *FS) syncAll() {
@@ -269,11 +270,15 @@ func (n *inode) syncTree() {
 // revertToDurable resets the tree at n to its durable state. If rng is not nil, some unsynced
 // data survives.
 func (n *inode) revertToDurable(parent *inode, rng *rand.Rand) {
-	n.linked, n.parent = true, parent
+	n.linked = true
+	n.parent = parent
 	if rng != nil && n.dirty {
 		n.persistSome(rng)
 	}
-	n.attr, n.data, n.dirty, n.lostUpdate = n.durableAttr, n.durableData, false, false
+	n.attr = n.durableAttr
+	n.data = n.durableData
+	n.dirty = false
+	n.lostUpdate = false
 	n.durableData = append([]byte(nil), n.data...)
 	if n.kind != vfs.Dir {
 		return
@@ -328,7 +333,8 @@ func (c *copier) node(n *inode) *inode {
 	}
 	c.seen[n] = out
 	out.parent = c.node(n.parent)
-	out.entries, out.durableEntries = c.ents(n.entries), c.ents(n.durableEntries)
+	out.entries = c.ents(n.entries)
+	out.durableEntries = c.ents(n.durableEntries)
 	return out
 }
 

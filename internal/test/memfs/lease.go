@@ -32,7 +32,8 @@ func (h *memHandle) Lease() (l vfs.Lease, err error) {
 			h.node.leases = map[*memLease]struct{}{}
 		}
 		h.node.leases[ml] = struct{}{}
-		h.lease, l = ml, ml
+		h.lease = ml
+		l = ml
 		return nil
 	})
 	return l, err

@@ -122,7 +122,8 @@ type inode struct {
 func (m *FS) newInode(k vfs.Kind, mode uint32) *inode {
 	n := &inode{kind: k}
 	if len(m.free) > 0 {
-		n.ino, m.free = m.free[len(m.free)-1], m.free[:len(m.free)-1]
+		n.ino = m.free[len(m.free)-1]
+		m.free = m.free[:len(m.free)-1]
 	} else {
 		n.ino = m.nextIno
 		m.nextIno++
@@ -131,7 +132,8 @@ func (m *FS) newInode(k vfs.Kind, mode uint32) *inode {
 	n.attr = attr{mode: mode & 0o7777, mtime: now, ctime: now}
 	n.durableAttr = n.attr
 	if k == vfs.Dir {
-		n.entries, n.durableEntries = map[string]dirent{}, map[string]dirent{}
+		n.entries = map[string]dirent{}
+		n.durableEntries = map[string]dirent{}
 	}
 	return n
 }
@@ -147,7 +149,8 @@ func (m *FS) now() int64 {
 // touch marks the content of n as changed.
 func (m *FS) touch(n *inode) {
 	now := m.now()
-	n.attr.mtime, n.attr.ctime = now, now
+	n.attr.mtime = now
+	n.attr.ctime = now
 	if n.kind != vfs.Dir {
 		n.dirty = true
 	}
@@ -164,7 +167,8 @@ func (n *inode) stat() vfs.Stat {
 	s := vfs.Stat{Kind: n.kind, Mode: n.attr.mode, MTime: filetime.Unix(0, n.attr.mtime), CTime: n.attr.ctime, Ino: n.ino, Dev: memDev}
 	switch n.kind {
 	case vfs.File:
-		s.Size, s.Allocated = int64(len(n.data)), uint64(len(n.data))
+		s.Size = int64(len(n.data))
+		s.Allocated = uint64(len(n.data))
 	case vfs.Symlink:
 		s.Size = int64(len(n.target))
 	}

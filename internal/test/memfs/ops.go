@@ -168,7 +168,8 @@ func (m *FS) createInode(p id.Path, k vfs.Kind, mode uint32) (*inode, error) {
 
 // link adds n to a directory without journaling the change.
 func (m *FS) link(loc location, n *inode) {
-	n.linked, n.parent = true, loc.dir
+	n.linked = true
+	n.parent = loc.dir
 	loc.dir.entries[loc.key] = dirent{loc.name, n}
 	m.touch(loc.dir)
 }
@@ -382,7 +383,8 @@ func (m *FS) exchange(src, dst location) {
 	m.link(location{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
 	m.link(location{dir: src.dir, name: src.name, key: src.key}, dst.node)
 	now := m.now()
-	src.node.attr.ctime, dst.node.attr.ctime = now, now
+	src.node.attr.ctime = now
+	dst.node.attr.ctime = now
 	m.journal(&metaOp{
 		slots: []slot{dst.slot(src.node), src.slot(dst.node)},
 		nodes: []*inode{src.node, dst.node}, move: true,

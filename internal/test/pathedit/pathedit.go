@@ -67,7 +67,8 @@ func (e *Editor) find(p id.Path) (entry.Location, *entry.Change) {
 
 func (e *Editor) place(c *entry.Change, l entry.Location, value entry.Entry) *entry.Change {
 	value.Location = l
-	c.New, e.names[l] = value, c.ID
+	c.New = value
+	e.names[l] = c.ID
 	return c
 }
 
@@ -87,7 +88,8 @@ func (e *Editor) remove(c *entry.Change) {
 			}
 		}
 	}
-	e.names[c.New.Location], c.New = entry.Root, entry.Entry{}
+	e.names[c.New.Location] = entry.Root
+	c.New = entry.Entry{}
 }
 
 // Create adds an entry at p, like a node that does not know what is already there. It ignores the

@@ -116,7 +116,9 @@ func (s *Server) Restart() error {
 	for i, name := range services {
 		cmd.Args = append(cmd.Args, fmt.Sprintf("-%s.port=%d", name, s.port+i))
 	}
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
+	cmd.Dir = s.dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = append(s.Env(), "HOME="+s.dir, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1")
 	exitWithParent(cmd)
 
@@ -131,7 +133,8 @@ func (s *Server) Restart() error {
 	if err := <-started; err != nil {
 		return fmt.Errorf("start SeaweedFS: %w", err)
 	}
-	s.Process, s.exited = cmd.Process, exited
+	s.Process = cmd.Process
+	s.exited = exited
 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

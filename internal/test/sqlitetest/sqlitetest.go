@@ -67,7 +67,8 @@ func Open(t *testing.T, path string, sql ...string) *Conn {
 	c := &Conn{t: t, cmd: command(t, path)}
 	c.in, _ = c.cmd.StdinPipe()
 	out, _ := c.cmd.StdoutPipe()
-	c.out, c.cmd.Stderr = bufio.NewScanner(out), c.cmd.Stdout
+	c.out = bufio.NewScanner(out)
+	c.cmd.Stderr = c.cmd.Stdout
 	if err := c.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

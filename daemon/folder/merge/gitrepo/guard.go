@@ -151,7 +151,8 @@ func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[i
 			n.Behind[dir] = &repository{ID: lookup(remote, dir), Base: n.Revision, checked: !g.active}
 		}
 	}
-	n.Revision, g.active = head, g.active && !isIdle()
+	n.Revision = head
+	g.active = g.active && !isIdle()
 	held, due := map[id.Path]*reason.Reason{}, false
 	for dir, r := range n.Behind {
 		r.reserved = reserved.Overlaps(dir)
@@ -160,7 +161,8 @@ func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[i
 			r.edits++
 		}
 		if !r.checked && !g.opts.OneWay {
-			held[dir], due = g.failures[dir], due || !r.reserved
+			held[dir] = g.failures[dir]
+			due = due || !r.reserved
 		} else if !pending[dir] {
 			delete(n.Behind, dir)
 			n.stored = false
@@ -242,7 +244,8 @@ func (g *Guard) checkHeld(ctx context.Context, flushed map[id.Path]repository) e
 		}
 		err = errors.Join(err, g.opts.Do(ctx, func() error { g.recordCheck(dir, failed); return nil }))
 		if failed != nil {
-			flushed[dir], err = r, errors.Join(err, fmt.Errorf("check %q: %w", dir, failed))
+			flushed[dir] = r
+			err = errors.Join(err, fmt.Errorf("check %q: %w", dir, failed))
 		}
 	}
 	return err

@@ -94,7 +94,8 @@ func (g *Packs) open(dir id.Path) (indexes []packIndex) {
 			continue
 		}
 		if h, err := g.fs.Open(dir.Join(stem + ".idx")); err == nil {
-			indexes, g.files = append(indexes, openIndex(h)), append(g.files, h)
+			indexes = append(indexes, openIndex(h))
+			g.files = append(g.files, h)
 		}
 	}
 	return indexes

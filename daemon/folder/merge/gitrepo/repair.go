@@ -196,7 +196,8 @@ func (r *repair) put(p id.Path, value entry.Entry) {
 		old.ID = x.ID // Nodes that still have the file then keep it.
 	}
 	c := entry.Change{ID: cmp.Or(old.ID, r.newID()), Version: r.newID(), Base: old.Version, Old: old.Entry, New: value, Saved: r.now, HideCopy: true}
-	r.changes, r.head[p] = append(r.changes, c), entry.Version{ID: c.ID, Entry: value}
+	r.changes = append(r.changes, c)
+	r.head[p] = entry.Version{ID: c.ID, Entry: value}
 }
 
 func (r *repair) remove(p id.Path) {

@@ -51,7 +51,8 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 	}
 	authors, anyOwn := map[id.Revision]id.Node{}, false
 	err = v.Commits(ws.ID, head.Revision, r.Base+1, func(c meta.Commit) error {
-		authors[c.Revision], anyOwn = c.Node, anyOwn || c.Node == ws.Self
+		authors[c.Revision] = c.Node
+		anyOwn = anyOwn || c.Node == ws.Self
 		return nil
 	})
 	if err != nil || !anyOwn {
@@ -75,9 +76,13 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 			if !diverged {
 				base = p.Revision - 1
 			}
-			s.theirs.node, s.theirs.revision, theirs[x.ID], foreign[x.Version] = names[author], p.Revision, x, true
+			s.theirs.node = names[author]
+			s.theirs.revision = p.Revision
+			theirs[x.ID] = x
+			foreign[x.Version] = true
 		} else if diverged || x.State == entry.Hidden {
-			s.ours.node, s.ours.revision = names[author], p.Revision
+			s.ours.node = names[author]
+			s.ours.revision = p.Revision
 		}
 	}
 	if s.ours.revision == 0 {

@@ -187,7 +187,9 @@ func (m *Merger) read(ctx context.Context, e meta.Entry) ([]byte, error) {
 // mergedEntry keeps a change of mode from either side, and is at least as new as both.
 func mergedEntry(s meta.Sides, f chunks.File) meta.Entry {
 	e := s.Current.Entry
-	e.Size, e.Content, e.Manifest = f.Size, f.Content, f.Manifest
+	e.Size = f.Size
+	e.Content = f.Content
+	e.Manifest = f.Manifest
 	e.MTime = slices.MaxFunc([]filetime.Time{filetime.Of(time.Now()), e.MTime, s.Other.Entry.MTime}, filetime.Time.Compare)
 	if e.Mode == s.Base.Entry.Mode {
 		e.Mode = s.Other.Entry.Mode

@@ -62,7 +62,8 @@ func (lc *localCopier) start(ctx context.Context) error {
 		}
 	}
 	p := &part{pieces: lc.next, done: make(chan struct{})}
-	lc.next, lc.bytes = nil, 0
+	lc.next = nil
+	lc.bytes = 0
 	lc.parts = append(lc.parts, p)
 	work := func() { p.err = lc.write(ctx, p); close(p.done) }
 	if lc.fill.reqs[lc.req].File.Size <= partBytes {

@@ -171,7 +171,9 @@ func (r *ShareReader) read(at sharedChunk, buf []byte) (_ []byte, err error) {
 // Close closes the file.
 func (r *ShareReader) Close() error {
 	f := r.file
-	if r.src, r.file = nil, nil; f == nil {
+	r.src = nil
+	r.file = nil
+	if f == nil {
 		return nil
 	}
 	return f.Close()

@@ -104,7 +104,8 @@ func (c *commit) rejectItems(confirm func(int) bool) {
 // setResult records why item i failed, unless it already has a result.
 func (c *commit) setResult(i int, s State, err error) {
 	if c.res[i].State == 0 {
-		c.res[i].State, c.res[i].Err = s, err
+		c.res[i].State = s
+		c.res[i].Err = err
 		c.unfinished[c.res[i].Path.Dir()] = true
 	}
 }
@@ -253,7 +254,10 @@ func (c *commit) intents() (list []intent, needed bool) {
 		case opRemove:
 			in.kept = keptPath
 		case opInstall:
-			in.stage, in.new, in.kept, in.content = c.staged.entries[s.item].treePath, c.staged.entries[s.item].stat, keptPath, it.Want.Content
+			in.stage = c.staged.entries[s.item].treePath
+			in.new = c.staged.entries[s.item].stat
+			in.kept = keptPath
+			in.content = it.Want.Content
 			if c.staged.entries[s.item].path != c.staged.entries[s.item].treePath {
 				in.stage = c.staged.entries[s.item].path
 			}

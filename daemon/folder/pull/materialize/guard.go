@@ -119,7 +119,8 @@ func (g *guard) intact() bool { return g.lease == nil || g.lease.Held() }
 func (g *guard) release() {
 	if g.h != nil {
 		_ = g.h.Close() // The handle is read-only. Closing it releases the lease.
-		g.h, g.lease = nil, nil
+		g.h = nil
+		g.lease = nil
 	}
 }
 

@@ -128,11 +128,13 @@ func (in *intent) decode(r *fields.Reader) {
 	for _, p := range []*id.Path{&in.path, &in.stage, &in.kept} {
 		*p = id.Path(r.Text(id.MaxPath + 256))
 	}
-	in.expect, in.new = readStat(r), readStat(r)
+	in.expect = readStat(r)
+	in.new = readStat(r)
 	w := &in.was
 	w.Kind = meta.Kind(r.Byte())
 	w.Mode = uint32(r.Uvarint())
-	w.MTime, w.Size = r.Time(), r.Varint()
+	w.MTime = r.Time()
+	w.Size = r.Varint()
 	r.Copy(w.Content[:])
 	r.Copy(w.Manifest[:])
 	w.Target = r.Text(1 << 16)
@@ -147,7 +149,9 @@ func (in *intent) decode(r *fields.Reader) {
 func readStat(r *fields.Reader) (s vfs.Stat) {
 	s.Kind = vfs.Kind(r.Byte())
 	s.Mode = uint32(r.Uvarint())
-	s.Size, s.MTime, s.CTime = r.Varint(), r.Time(), r.Varint()
+	s.Size = r.Varint()
+	s.MTime = r.Time()
+	s.CTime = r.Varint()
 	s.Ino = r.Uvarint()
 	return s
 }

@@ -185,7 +185,8 @@ func (x *Executor) dropLeftovers(items []Item) error {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.leftovers, x.noLeftovers = map[id.Digest]leftover{}, all
+	x.leftovers = map[id.Digest]leftover{}
+	x.noLeftovers = all
 	return nil
 }
 

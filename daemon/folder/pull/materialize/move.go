@@ -29,7 +29,8 @@ func (x *Executor) Move(moves []Move, record func([]Result) error) error {
 	defer c.close()
 	for _, m := range moves {
 		r, err := c.move(m)
-		r.State, r.Err = classify(err), err
+		r.State = classify(err)
+		r.Err = err
 		c.res = append(c.res, r)
 	}
 	if err := c.finish(record); err != nil {

@@ -44,7 +44,8 @@ func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, f func() error) er
 			}
 			list = append(list, in)
 		}
-		paths, was[d] = append(paths, d), st
+		paths = append(paths, d)
+		was[d] = st
 		c.overrides[d] = modeOverride{ino: st.Ino, mode: open.Mode, original: st.Mode}
 	}
 	if len(paths) == 0 {

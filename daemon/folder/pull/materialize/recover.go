@@ -29,7 +29,8 @@ func (x *Executor) Recover(ctx context.Context) (err error) {
 	x.mu.Lock()
 	clear(x.displaced)
 	clear(x.inUse)
-	x.leftovers, x.noLeftovers = nil, false
+	x.leftovers = nil
+	x.noLeftovers = false
 	x.mu.Unlock()
 	names, err := fsys.ReadDir(tmpDir)
 	if err != nil {

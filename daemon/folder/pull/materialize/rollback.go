@@ -60,7 +60,8 @@ func (c *commit) preserveRolledBack(s *step, in *intent, st, before vfs.Stat) er
 		return nil // An intact big file stays staged so that it is not pulled again.
 	}
 	rolledBack := *in
-	rolledBack.was, rolledBack.wasVer = it.Want, it.Version
+	rolledBack.was = it.Want
+	rolledBack.wasVer = it.Version
 	if err := c.rename(in.stage, in.kept, vfs.NoReplace); err != nil {
 		c.fatal = fmt.Errorf("preserve rolled-back version of %q at %q: %w", s.path, in.stage, err)
 		return err

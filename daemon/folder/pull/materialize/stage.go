@@ -253,7 +253,8 @@ func (x *Executor) assignPaths(s *Staged) {
 			continue
 		}
 		if b := bigPath(it.Want.Content); !x.inUse[b] {
-			x.inUse[b], x.noLeftovers = true, false
+			x.inUse[b] = true
+			x.noLeftovers = false
 			st.path = b
 		}
 	}

@@ -34,7 +34,9 @@ func (c *commit) runStep(s *step, in *intent) {
 	}
 	r := &c.res[s.item]
 	if err != nil {
-		r.State, r.Err, r.Stat = classify(err), fmt.Errorf("%v %q: %w", s.op, s.path, err), vfs.Stat{}
+		r.State = classify(err)
+		r.Err = fmt.Errorf("%v %q: %w", s.op, s.path, err)
+		r.Stat = vfs.Stat{}
 		c.unfinished[s.path.Dir()] = true
 	}
 }
@@ -70,7 +72,8 @@ func classify(err error) State {
 
 // markDone records that item i is installed and has the stat st.
 func (c *commit) markDone(i int, st vfs.Stat) {
-	c.res[i].State, c.res[i].Stat = Done, st
+	c.res[i].State = Done
+	c.res[i].Stat = st
 }
 
 // rename renames from to to and marks both parent directories for syncing.

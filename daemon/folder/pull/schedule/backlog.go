@@ -39,14 +39,16 @@ func (b *backlog) push(since id.Revision, d deferred) {
 	}
 	last := &b.groups[len(b.groups)-1]
 	last.entries = append(last.entries, d)
-	b.count, b.bytes = b.count+1, b.bytes+d.bytes
+	b.count = b.count + 1
+	b.bytes = b.bytes + d.bytes
 }
 
 func (b *backlog) pop() group {
 	g := b.groups[0]
 	b.groups[0], b.groups = group{}, b.groups[1:]
 	for _, d := range g.entries {
-		b.count, b.bytes = b.count-1, b.bytes-d.bytes
+		b.count = b.count - 1
+		b.bytes = b.bytes - d.bytes
 	}
 	return g
 }

@@ -95,7 +95,10 @@ func (q *Queue) Recheck(ids ...entry.ID) { q.recheck = append(q.recheck, ids...)
 func (q *Queue) RecheckAll() { q.recheckAll = true }
 
 // StartAt skips the first comparison, because the synced tree is known to match a revision.
-func (q *Queue) StartAt(head id.Revision) { q.head, q.recheckAll = head, false }
+func (q *Queue) StartAt(head id.Revision) {
+	q.head = head
+	q.recheckAll = false
+}
 
 // Changed tells the queue that the user has changed an entry, which may end a wait.
 func (q *Queue) Changed(e entry.ID) { q.wake(e) }
@@ -122,7 +125,8 @@ func (q *Queue) Head() id.Revision { return q.head }
 // after q.Head, and decided has the changes that have left the outbox. It calls arrived for each.
 func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id.Revision, entry.ID], decided []outbox.Change, arrived func(id.Path)) {
 	c := newComparer(q, s)
-	c.since, c.arrived = min(q.head+1, head), arrived
+	c.since = min(q.head+1, head)
+	c.arrived = arrived
 	if q.recheckAll {
 		for e := range q.items {
 			c.compare(e)
@@ -159,7 +163,9 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 		c.compare(e)
 	}
 	c.assignLanes()
-	q.head, q.recheck, q.recheckAll = head, nil, false
+	q.head = head
+	q.recheck = nil
+	q.recheckAll = false
 }
 
 // assignLanes queues the entries that have been found since the last call.
@@ -181,7 +187,9 @@ func (c *comparer) assignLanes() {
 		}
 		q.lanes[it.lane] = append(q.lanes[it.lane], it)
 	}
-	c.added, c.undecided, c.found = nil, nil, 0
+	c.added = nil
+	c.undecided = nil
+	c.found = 0
 }
 
 // comparer finds the entries that differ between the synced tree and the head.
@@ -308,6 +316,8 @@ func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
 	}
 	p := c.pathOf(have, want)
 	it.setPath(p)
-	it.bytes, it.isNew, it.stage = downloadSize(have, want), !have.Exists() || have.Lost(), stageOf(p, want, !have.Exists())
+	it.bytes = downloadSize(have, want)
+	it.isNew = !have.Exists() || have.Lost()
+	it.stage = stageOf(p, want, !have.Exists())
 	return it
 }

@@ -85,7 +85,10 @@ type item struct {
 
 func (it *item) path() id.Path { return it.dir.Value().Join(it.name) }
 
-func (it *item) setPath(p id.Path) { it.dir, it.name = unique.Make(p.Dir()), strings.Clone(p.Base()) }
+func (it *item) setPath(p id.Path) {
+	it.dir = unique.Make(p.Dir())
+	it.name = strings.Clone(p.Base())
+}
 
 // Queue holds the work of one folder. It is not safe for concurrent use.
 type Queue struct {
@@ -121,12 +124,14 @@ func New() *Queue {
 
 // index and unindex must enclose every change to an item.
 func (q *Queue) index(it *item) {
-	q.items[it.id], q.bytes = it, q.bytes+it.bytes
+	q.items[it.id] = it
+	q.bytes = q.bytes + it.bytes
 	if it.phase <= running {
 		q.active[it.since]++
 	}
 	if it.phase > running || it.result.Reason != nil {
-		q.stuck[it.id], it.stuckAt = it, cmp.Or(it.stuckAt, time.Now())
+		q.stuck[it.id] = it
+		it.stuckAt = cmp.Or(it.stuckAt, time.Now())
 	}
 	link(q.dependents, it.wait.On, it)
 	link(q.stages, it.stage, it)
@@ -162,7 +167,9 @@ func unlink[K comparable](sets map[K]map[*item]bool, key K, it *item) {
 
 func (q *Queue) setPhase(it *item, p phase, wait reconcile.Wait) {
 	q.unindex(it)
-	if it.phase, it.wait = p, wait; p == waiting {
+	it.phase = p
+	it.wait = wait
+	if p == waiting {
 		it.result = pull.Result{}
 	}
 	if q.index(it); p == queued {
@@ -332,7 +339,9 @@ func (q *Queue) Finish(job Job, results []pull.Result) {
 		if result.State == pull.Done && !op.Partial {
 			it.since = cmp.Or(it.changedSince, it.since)
 		}
-		if it.changedSince, it.result = 0, (pull.Result{}); result.State != pull.Done && result.State != pull.Stale {
+		it.changedSince = 0
+		it.result = (pull.Result{})
+		if result.State != pull.Done && result.State != pull.Stale {
 			it.result = pull.Result{State: result.State, Reason: cmp.Or(result.Reason, reason.New(reason.AwaitingPull))}
 		}
 		q.index(it)

@@ -64,7 +64,8 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 	if since, ok := q.backlog.oldest(); ok {
 		s.Attempted = min(s.Attempted, int64(since)-1)
 	}
-	s.Applied, s.Counts[InProgress] = s.Attempted, len(q.items)-len(q.stuck)+q.backlog.count
+	s.Applied = s.Attempted
+	s.Counts[InProgress] = len(q.items) - len(q.stuck) + q.backlog.count
 	for _, it := range q.stuck {
 		p := q.explain(it, obstacle)
 		if s.Counts[p.Class]++; p.Class <= NoSpace {
@@ -128,15 +129,19 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	p := Pending{Path: it.path(), Since: it.stuckAt, Reason: cmp.Or(root.result.Reason, awaitingPull)}
 	switch {
 	case root.wait.Reason == reconcile.SendOnly:
-		p.Class, p.Reason = Skipped, sendOnly
+		p.Class = Skipped
+		p.Reason = sendOnly
 	case root.wait.Reason == reconcile.Undecided:
-		p.Class, p.Reason = Undecided, cmp.Or(q.heldRepositories[root.stage.scope], awaitingCommit)
+		p.Class = Undecided
+		p.Reason = cmp.Or(q.heldRepositories[root.stage.scope], awaitingCommit)
 	case root.wait.Reason == reconcile.Reserved:
-		p.Class, p.Reason = Undecided, inTransaction
+		p.Class = Undecided
+		p.Reason = inTransaction
 	case root.result.Reason != nil:
 		if p.Class = failureClasses[root.result.State]; p.Class == InProgress {
 			class, cause := obstacle(root.path())
-			p.Class, p.Reason = class, cmp.Or(cause, p.Reason)
+			p.Class = class
+			p.Reason = cmp.Or(cause, p.Reason)
 		}
 	}
 	because := func(code reason.Code) *reason.Reason {
@@ -145,7 +150,8 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	switch {
 	case root == it || p.Class != Blocked && (p.Class != LocalOnly || it.stage != forgottenEntries):
 	case it.stage == forgottenEntries:
-		p.Class, p.Reason = Blocked, because(reason.IgnoreFileBlocked)
+		p.Class = Blocked
+		p.Reason = because(reason.IgnoreFileBlocked)
 	case it.path().Below(root.path()):
 		p.Reason = because(reason.ParentBlocked)
 	case root.path().Below(it.path()):

@@ -140,7 +140,8 @@ func (p *Packer) Run(ctx context.Context) error {
 		if p.PendingBytes() > 0 {
 			retry = time.After(packRetry)
 		} else {
-			p.keepers, p.progress = keeperProgress{}, time.Time{}
+			p.keepers = keeperProgress{}
+			p.progress = time.Time{}
 		}
 		select {
 		case <-ctx.Done():
@@ -215,7 +216,8 @@ func (p *Packer) leaveToKeepers(ctx context.Context) (wait bool, err error) {
 		now.sent = p.upload().Sent
 	}
 	if now != p.keepers || p.progress.IsZero() {
-		p.keepers, p.progress = now, time.Now()
+		p.keepers = now
+		p.progress = time.Now()
 	}
 	return wait && time.Since(p.progress) < maxBypass, err
 }

@@ -125,7 +125,8 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 		}
 	}
 	if len(deleted) > 0 {
-		g.began, g.recent = cmp.Or(g.began, now), append(g.recent, deleted...)
+		g.began = cmp.Or(g.began, now)
+		g.recent = append(g.recent, deleted...)
 	}
 	return verdict, nil
 }
@@ -179,13 +180,16 @@ func (g *Guard) decide(f vfs.FS, plan reconcile.LocalPlan, deleted int, start ti
 	if first {
 		settled = c.gone < minFiles && c.Deletes <= deleted
 	}
-	g.counted, g.gone = time.Now(), c.gone
+	g.counted = time.Now()
+	g.gone = c.gone
 	switch {
 	case !settled:
 		g.waitingSince = start.Add(window)
 		return ingest.Verdict{Wait: recountDelay}, nil
 	case !mass:
-		g.waitingSince, g.cleared, g.message = time.Time{}, c.Files, ""
+		g.waitingSince = time.Time{}
+		g.cleared = c.Files
+		g.message = ""
 		return ingest.Verdict{}, nil
 	}
 	h := local.Held{Since: g.waitingSince, Deletes: c.Deletes, Paths: c.total}
@@ -228,7 +232,8 @@ func (g *Guard) isIdle() bool {
 func (g *Guard) Refresh() error {
 	return g.whileHeld(func(h local.Held, c census) error {
 		if c.gone != g.gone {
-			g.counted, g.gone = time.Now(), c.gone
+			g.counted = time.Now()
+			g.gone = c.gone
 		}
 		if c.gone == 0 || c.gone < minFiles && time.Since(g.counted) >= window {
 			g.ws.Log.Info("deletions are no longer held because the files were restored or only moved", "missing", c.gone)

@@ -47,9 +47,11 @@ func (d *disk) Stat(p id.Path) vfs.Stat {
 		} else if r := d.reading(p); r != nil && d.isCurrent(r) {
 			st = r.stat
 		} else if st, err = workspace.Lstat(d.dirs, p); err != nil {
-			st, d.errs[p] = vfs.Stat{Kind: vfs.Other}, err
+			st = vfs.Stat{Kind: vfs.Other}
+			d.errs[p] = err
 		} else if r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
-			st, d.superseded[p] = r.stat, true
+			st = r.stat
+			d.superseded[p] = true
 		}
 		d.stats[p] = st
 	}

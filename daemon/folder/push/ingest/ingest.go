@@ -113,7 +113,8 @@ func New(ws *workspace.Workspace, watch *watcher.Watcher, out *outbox.Outbox, op
 
 // Add takes a batch from the watcher.
 func (in *Ingester) Add(b watcher.Batch) {
-	in.batch, in.ack = in.batch+1, b.Done
+	in.batch = in.batch + 1
+	in.ack = b.Done
 	steps := in.ws.Trace.For(len(b.Paths))
 	for i, d := range b.Paths {
 		steps.MarkAt(d.Path, trace.Event, d.Seen)
@@ -163,7 +164,9 @@ func (in *Ingester) hold(it *item) *reason.Reason {
 
 func (in *Ingester) setState(it *item, s state, cause *reason.Reason) {
 	in.parkedChanged = in.parkedChanged || cause != it.cause
-	if it.state, it.cause = s, cause; s != parked {
+	it.state = s
+	it.cause = cause
+	if s != parked {
 		in.active[it.Path] = it
 		return
 	}
@@ -198,7 +201,8 @@ func (in *Ingester) release(r *reading) {
 	if r.round.users--; r.round.users == 0 {
 		r.round.release()
 	}
-	r.round, r.file = nil, 0
+	r.round = nil
+	r.file = 0
 }
 
 // overdueAfter is how long a file may keep changing before it is committed as it was read.
@@ -239,7 +243,8 @@ func (in *Ingester) StartReading(ctx context.Context) {
 			return cmp.Or(cmp.Compare(a.batch, b.batch), cmp.Compare(a.Stat.Size, b.Stat.Size))
 		})
 		if since, ok := in.unstable[it.Path]; ok {
-			it.Tries, it.Overdue = it.Tries+1, it.Overdue || time.Since(since) > overdueAfter
+			it.Tries = it.Tries + 1
+			it.Overdue = it.Overdue || time.Since(since) > overdueAfter
 		}
 		in.large = in.startRound(ctx, true, it)
 	}
@@ -248,7 +253,8 @@ func (in *Ingester) StartReading(ctx context.Context) {
 func (in *Ingester) startRound(ctx context.Context, large bool, items ...*item) *Round {
 	round := &Round{large: large, release: in.ws.Chunks.Lease(), users: len(items)}
 	for _, it := range items {
-		it.state, it.reading = inRound, &reading{Dirty: it.Dirty, round: round, installs: in.installs}
+		it.state = inRound
+		it.reading = &reading{Dirty: it.Dirty, round: round, installs: in.installs}
 		round.files = append(round.files, it.reading)
 	}
 	in.workers.Go(func() {
@@ -283,7 +289,8 @@ func (in *Ingester) Finish(round *Round) error {
 			in.admit(it.next)
 		case !r.attempted:
 			in.release(r)
-			it.state, it.reading = unread, nil
+			it.state = unread
+			it.reading = nil
 		case changed && r.database && time.Since(in.unstable[r.Path]) > busyAfter:
 			in.setState(it, parked, reason.New(reason.DatabaseBusy))
 		case r.err == nil || changed:
@@ -324,7 +331,8 @@ func (in *Ingester) Installed() { in.installs++ }
 // Retry plans all waiting paths again at once.
 func (in *Ingester) Retry() {
 	if len(in.items) > 0 {
-		in.planAt, in.recheckAt = time.Now(), time.Now()
+		in.planAt = time.Now()
+		in.recheckAt = time.Now()
 	}
 }
 
@@ -359,7 +367,10 @@ type Status struct {
 // Status returns the current state.
 func (in *Ingester) Status() Status {
 	s := &in.status
-	s.Active, s.Received, s.Handled, s.Rechecking = len(in.active), in.batch, in.batch, isDue(in.recheckAt)
+	s.Active = len(in.active)
+	s.Received = in.batch
+	s.Handled = in.batch
+	s.Rechecking = isDue(in.recheckAt)
 	for _, it := range in.active {
 		s.Handled = min(s.Handled, it.batch-1)
 	}

@@ -144,13 +144,15 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		switch {
 		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked && filling[path]:
 			// It goes with its files, so that receivers install them with one rename.
-			it.state, unfinished = delayed, append(unfinished, path)
+			it.state = delayed
+			unfinished = append(unfinished, path)
 		case namesObjects && (incomplete[repository] || isImporting(p.watcher) && time.Since(it.Settled) < scanPatience):
 			it.state = delayed
 		default:
 			kind := p.disk.Stat(path).Kind
 			anyMissing, anyChanged = anyMissing || kind == vfs.Absent, anyChanged || kind != it.Stat.Kind
-			p.items, paths = append(p.items, it), append(paths, path)
+			p.items = append(p.items, it)
+			paths = append(paths, path)
 		}
 	}
 	open := p.in.watch.Busy()
@@ -242,7 +244,9 @@ func (in *Ingester) isInBatch(it *item) bool {
 // advance gives each item of the pass its next state, and schedules the next pass.
 func (p *pass) advance() {
 	in := p.in
-	in.planned, in.planAt, in.deleting = in.batch, time.Time{}, false
+	in.planned = in.batch
+	in.planAt = time.Time{}
+	in.deleting = false
 	for _, it := range p.items {
 		if len(p.plan.Changes) > 0 && it.Stat.Kind == vfs.Absent && p.plan.Waiting[it.Path] == reconcile.PlanFull {
 			in.deleting = true

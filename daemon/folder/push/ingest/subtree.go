@@ -133,7 +133,8 @@ func (w *walk) visit(p id.Path) {
 		}
 	case !row.Exists() || !row.Stat.Same(st),
 		st.Kind == vfs.File && sqlite.IsValidSize(st.Size) && workspace.LogChanged(w.fs, p, row.Overlay):
-		w.paths, w.changed = append(w.paths, p), p
+		w.paths = append(w.paths, p)
+		w.changed = p
 	}
 }
 
@@ -254,7 +255,8 @@ func (s Subtree) read(ctx context.Context, files []watcher.Dirty) error {
 			return fmt.Errorf("read %q: %s", string(d.Path), render.Message(cause))
 		}
 		r := &reading{Dirty: d, round: round}
-		s.in.items[d.Path], round.files = &item{Dirty: d, state: delayed, reading: r}, append(round.files, r)
+		s.in.items[d.Path] = &item{Dirty: d, state: delayed, reading: r}
+		round.files = append(round.files, r)
 	}
 	for len(round.files) > 0 {
 		if err := s.in.reader.run(ctx, round); err != nil {

@@ -103,14 +103,16 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 	p.changes = make([]Change, len(edits))
 	for i, c := range edits {
 		if entry.OnlyDirTime(c.Old, c.New) {
-			o.dirTimes[c.ID], p.changes[i] = p, Change{ID: c.ID, dirTime: true}
+			o.dirTimes[c.ID] = p
+			p.changes[i] = Change{ID: c.ID, dirTime: true}
 			continue
 		}
 		q := o.entries[c.ID]
 		if q.any = p; c.Old.Location != c.New.Location {
 			q.location = p
 		}
-		o.entries[c.ID], p.changes[i].ID = q, c.ID
+		o.entries[c.ID] = q
+		p.changes[i].ID = c.ID
 	}
 	o.proposals = append(o.proposals, p)
 }
@@ -196,7 +198,8 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 			done <- outcome
 		}
 		if len(p.changes) > 0 {
-			decided, o.refusals = append(decided, p.changes...), 0
+			decided = append(decided, p.changes...)
+			o.refusals = 0
 		}
 	}
 	return decided, nil
@@ -240,7 +243,8 @@ func (o *Outbox) retry(refusal string) error {
 	if o.retryAt.IsZero() {
 		o.ws.Log.Warn("a commit was refused and will be proposed again", "reason", refusal)
 		o.retryAt = time.Now().Add(min(50*time.Millisecond<<min(o.refusals, 16), 10*time.Minute))
-		o.refusals, o.refusal = o.refusals+1, refusal
+		o.refusals = o.refusals + 1
+		o.refusal = refusal
 	}
 	if time.Now().Before(o.retryAt) {
 		return nil
@@ -263,7 +267,10 @@ func (o *Outbox) retry(refusal string) error {
 			return err
 		}
 		again := o.proposals[len(o.proposals)-1]
-		again.changes, again.waiters, old.changes, old.waiters = old.changes, old.waiters, nil, nil
+		again.changes = old.changes
+		again.waiters = old.waiters
+		old.changes = nil
+		old.waiters = nil
 		return nil
 	})
 }

@@ -208,7 +208,8 @@ func (a *Adopter) examine(dir *item, name string) *item {
 	}
 	switch row := a.synced.At(l); {
 	case row.Kind == entry.Dir && kind == entry.Dir:
-		it.row, it.adopted = row, true
+		it.row = row
+		it.adopted = true
 	case row.Exists():
 		return nil
 	case kind == entry.Dir && it.head.Kind == entry.Dir:
@@ -237,7 +238,8 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 		if !it.adopted && it.row.File != 0 {
 			b := a.ws.Local.NewBatch()
 			a.ws.DropFile(b, it.row.File)
-			it.row.File, err = 0, errors.Join(err, b.Commit(false))
+			it.row.File = 0
+			err = errors.Join(err, b.Commit(false))
 		}
 	}()
 	if len(versions) > 0 {
@@ -319,7 +321,8 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 	}
 	it.row.ID, it.row.Version, it.row.Parent = e, version, it.parent.row.ID
 	it.row.Attributes = it.row.With(entry.Owner|entry.Xattrs, a.remote.Head(e).Attributes) // See Attributes.
-	it.adopted, a.claimed[e] = true, true
+	it.adopted = true
+	a.claimed[e] = true
 	a.unwritten = append(a.unwritten, reconcile.Update{Path: it.path, New: it.row})
 	return true
 }

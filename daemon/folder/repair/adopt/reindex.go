@@ -44,7 +44,9 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 	if err := cmp.Or(ws.Chunks.Sync(ctx), failpoint.Hit("folder/widened")); err != nil {
 		return err
 	}
-	m.PreviousOnly, m.IndexLost, m.Applied = nil, false, 0
+	m.PreviousOnly = nil
+	m.IndexLost = false
+	m.Applied = 0
 	b := ws.Local.NewBatch()
 	b.SetFolder(m)
 	return b.Commit(true)

@@ -220,7 +220,8 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 	}
 	// The row goes first, so that the file's absence is never taken for a deletion.
 	lost, b := row, c.ws.Local.NewBatch()
-	lost.Stat, lost.Storage = vfs.Stat{}, reconcile.Storage{}
+	lost.Stat = vfs.Stat{}
+	lost.Storage = reconcile.Storage{}
 	b.Update(c.ws.ID, reconcile.Update{Path: path, Old: row, New: lost})
 	c.ws.DropFile(b, row.File)
 	if err := b.Commit(true); err != nil {
@@ -228,7 +229,8 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 	}
 	to, err := moveAside(root, path)
 	if err != nil {
-		row.Storage, b = lost.Storage, c.ws.Local.NewBatch()
+		row.Storage = lost.Storage
+		b = c.ws.Local.NewBatch()
 		b.Update(c.ws.ID, reconcile.Update{Path: path, Old: lost, New: row})
 		return "", errors.Join(err, b.Commit(true))
 	}

@@ -98,7 +98,8 @@ func (c *Checker) Verify(ctx context.Context, o VerifyOptions) error {
 				progress.Changed++
 				continue
 			}
-			progress.Files, progress.Bytes = progress.Files+1, progress.Bytes+f.Size
+			progress.Files = progress.Files + 1
+			progress.Bytes = progress.Bytes + f.Size
 			if err := c.report(ctx, f, o); err != nil {
 				return err
 			}
@@ -227,7 +228,8 @@ func (r reader) hash(ctx context.Context, h vfs.Handle, f *file) error {
 	for offset := int64(0); offset < f.Stat.Size; offset += int64(len(r.buf)) {
 		b := r.buf[:min(int64(len(r.buf)), f.Stat.Size-offset)]
 		if n, err := h.ReadAt(b, offset); n < len(b) {
-			f.found, f.readErr = id.Digest{}, err
+			f.found = id.Digest{}
+			f.readErr = err
 			return nil
 		}
 		_, _ = hasher.Write(b)

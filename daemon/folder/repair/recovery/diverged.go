@@ -35,7 +35,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 	b, count := ws.Local.NewBatch(), 0
 	var changes []entry.Change
 	propose := func(c entry.Change) entry.VersionID {
-		c.Version, c.Saved = newID(), entry.TimeOf(time.Now())
+		c.Version = newID()
+		c.Saved = entry.TimeOf(time.Now())
 		changes = append(changes, c)
 		return c.Version
 	}
@@ -62,7 +63,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 			}
 			c := entry.Change{ID: r.ID, New: r.Entry}
 			if v.IsLive() {
-				c.Base, c.Old = v.Version, v.Entry
+				c.Base = v.Version
+				c.Old = v.Entry
 			}
 			r.Version = propose(c)
 		case v.State == 0, r.Kind == entry.Dir, v.IsLive() && v.Content == r.Content:
@@ -79,7 +81,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 		return nil
 	})
 	if err == nil {
-		mapping.Diverged, mapping.Ahead = false, false
+		mapping.Diverged = false
+		mapping.Ahead = false
 		b.SetFolder(mapping)
 		err = commit()
 	}

@@ -66,7 +66,8 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 // asCopied returns a row that makes the scanner read the file. If the copy is out of date, the row
 // has the version that was copied.
 func asCopied(ctx context.Context, f vfs.FS, head rules.Tree, p id.Path, r local.Row) local.Row {
-	r.Stat.CTime, r.Fsynced = 0, false
+	r.Stat.CTime = 0
+	r.Fsynced = false
 	if r.HasOverlay() && sqlite.StampOf(f, p) != (sqlite.Stamp{}) {
 		return r // Its log was copied too, so the main file only looks out of date.
 	}
@@ -79,7 +80,9 @@ func asCopied(ctx context.Context, f vfs.FS, head rules.Tree, p id.Path, r local
 			content, _ = readContent(ctx, f, p, r.Stat) // The scanner reports an unreadable file.
 		}
 		if sameContent(v.Content, content) {
-			r.Version, r.Content, r.Storage = v.Version, v.Content, reconcile.Storage{}
+			r.Version = v.Version
+			r.Content = v.Content
+			r.Storage = reconcile.Storage{}
 			break
 		}
 	}

@@ -83,7 +83,8 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 		return err
 	}
 	c.record(b)
-	state.Checked, state.Held = diskTime(f), c.held
+	state.Checked = diskTime(f)
+	state.Held = c.held
 	return cmp.Or(c.rows.Err(), failpoint.Hit("folder/disk-checked"))
 }
 
@@ -229,7 +230,9 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 	for _, state := range c.states[r.ID] {
 		if sameContent(state.Content, content) && !c.found[r.ID].Exists() {
 			if state.Content != r.Content || !c.rows.Get(r.ID).Exists() {
-				r.Version, r.Content, r.Storage = state.Version, state.Content, reconcile.Storage{}
+				r.Version = state.Version
+				r.Content = state.Content
+				r.Storage = reconcile.Storage{}
 			}
 			r.Overlay = reconcile.Overlay{}
 			c.place(s, withStat(r, s.stat), true)
@@ -246,7 +249,8 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 // withStat makes r describe a file whose attributes the user did not choose. The planner restores them.
 func withStat(r local.Row, st vfs.Stat) local.Row {
 	attributes := reconcile.AttributesOf(st)
-	r.Attributes, r.Stat = r.With(attributes.Diff(reconcile.AttributesOf(r.Stat)), attributes), st
+	r.Attributes = r.With(attributes.Diff(reconcile.AttributesOf(r.Stat)), attributes)
+	r.Stat = st
 	return r
 }
 
@@ -259,7 +263,8 @@ func (c *check) place(s sighting, r local.Row, wasHere bool) {
 		} else if wasHere {
 			c.rewound = true
 		}
-		r.Location, r.RealName = s.Location, ""
+		r.Location = s.Location
+		r.RealName = ""
 	}
 	c.found[r.ID] = r
 }
@@ -302,7 +307,8 @@ func (c *check) record(b *local.Batch) {
 }
 
 func asLost(r local.Row) local.Row {
-	r.Stat, r.Storage = vfs.Stat{}, reconcile.Storage{}
+	r.Stat = vfs.Stat{}
+	r.Storage = reconcile.Storage{}
 	return r
 }
 

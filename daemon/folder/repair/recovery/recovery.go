@@ -63,7 +63,8 @@ func (g *Guard) Start(ctx context.Context, boot string) error {
 		now, _, _ := strings.Cut(boot, "/")
 		state.SyncFailed = state.SyncFailed && before == now && now != ""
 	}
-	state.Boot, state.Clean = boot, false
+	state.Boot = boot
+	state.Clean = false
 	g.ws.Local.MarkDirty(g.ws.ID)
 	return g.save(b, func(s *local.DiskState) { *s = state })
 }
@@ -138,7 +139,8 @@ func (g *Guard) flush(ctx context.Context, epoch uint64, dirty local.Dirty, stop
 	return g.save(b, func(s *local.DiskState) {
 		// The system reports a write error only once, so a later success proves nothing.
 		if s.SyncFailed = s.SyncFailed || err != nil; !s.SyncFailed {
-			s.Durable, s.Clean = epoch, stopping
+			s.Durable = epoch
+			s.Clean = stopping
 		}
 	})
 }

@@ -45,7 +45,8 @@ func NewReader(r io.Reader) (*Reader, error) {
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return nil, err
 	}
-	in.haveID, in.corrupt = err == nil, err != nil
+	in.haveID = err == nil
+	in.corrupt = err != nil
 	return in, errors.Join(err, in.skip(headerLen))
 }
 
@@ -79,7 +80,9 @@ func (r *Reader) Next() (Part, error) {
 			return Part{}, err
 		}
 		if f = &got; r.off != at+frameLen || f.number != r.next {
-			r.pending, r.next, r.corrupt = f, f.number, true
+			r.pending = f
+			r.next = f.number
+			r.corrupt = true
 			return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrCorrupt, at, r.off-frameLen)
 		}
 	}
@@ -142,7 +145,8 @@ func (r *Reader) nextHeader() (frame, error) {
 			return frame{}, err
 		}
 		if f, ok := parseFrame(b); ok && (f.archiveID == r.archiveID || !r.haveID) {
-			r.archiveID, r.haveID = f.archiveID, true
+			r.archiveID = f.archiveID
+			r.haveID = true
 			r.off += frameLen
 			_, err := r.r.Discard(frameLen)
 			return f, err

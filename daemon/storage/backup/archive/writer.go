@@ -109,7 +109,8 @@ func (w *Writer) Close(e Trailer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	e.Objects, e.Sum = w.count, hex.EncodeToString(w.hash.Sum(nil))
+	e.Objects = w.count
+	e.Sum = hex.EncodeToString(w.hash.Sum(nil))
 	b, err := json.Marshal(e)
 	if err != nil {
 		return err
