@@ -6,10 +6,10 @@
 //
 // Each command has a newXCommand constructor, which defines its help and flags, and
 // usually a runX function. Shell completions are derived from the placeholders in its Use
-// line. The man pages and docs/commands.md are generated from the help; after changing it,
+// line. The man pages and docs/reference/commands.md are generated from the help; after changing it,
 // run "go generate ./cli".
 //
-// Commands follow these rules, which docs/cli.md describes for users:
+// Commands follow these rules, which docs/reference/cli.md describes for users:
 //
 //   - Results go to stdout. Progress, warnings and errors go to stderr.
 //   - A command that printed an incomplete result never exits with 0.

@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// Exit codes. Scripts depend on these values; see docs/cli.md.
+// Exit codes. Scripts depend on these values; see docs/reference/cli.md.
 const (
 	exitOK         = 0
 	exitFailed     = 1

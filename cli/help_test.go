@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/commands.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/commands.md")
 
 func TestCommandReference(t *testing.T) {
 	t.Parallel()
-	const path = "../docs/commands.md"
+	const path = "../docs/reference/commands.md"
 	want := commandReference(t)
 	if *update {
 		writeFile(t, path, want)
@@ -27,7 +27,7 @@ func TestCommandReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/commands.md is out of date; regenerate it with: go generate ./cli")
+		t.Error("docs/reference/commands.md is out of date; regenerate it with: go generate ./cli")
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 var record = flag.Bool("record", false, "update the tutorial transcripts")
 
 // transcriptPage is the page whose output is recorded.
-const transcriptPage = "tutorial.md"
+const transcriptPage = "tutorial/first-sync.md"
 
 // TestTranscripts runs the tutorial on an 80-column terminal and through a pipe, and compares the
 // full output with the recorded transcripts.

@@ -42,5 +42,5 @@
 //
 // An unknown format version or field stops the node with [ErrNewer]. New commands, fields and format
 // limits need a new [FeatureLevel]. Any change to the result of applying an existing log needs a new
-// [RulesVersion], and all members must then be upgraded together. See docs/formats.md.
+// [RulesVersion], and all members must then be upgraded together. See docs/design/formats.md.
 package meta

@@ -1,7 +1,7 @@
 // Package api implements the API through which local programs control a running node. It
 // defines the request and response types, the Service interface, a Server and a Client. The
 // JSON form of the responses is also the CLI's --json output, which is documented in
-// docs/cli.md.
+// docs/reference/cli.md.
 //
 // # Transport
 //

@@ -1,6 +1,6 @@
 // Package raftnode replicates the metadata state machine with hashicorp/raft, called "the library"
 // in this package. It provides the log, snapshots, proposals and membership changes. A node's ID in
-// hex is both its Raft server ID and its address. See docs/consensus.md for an overview.
+// hex is both its Raft server ID and its address. See docs/design/consensus.md for an overview.
 //
 // The Raft directory contains:
 //

@@ -8,7 +8,7 @@
 // Built-in rules (defaults.go) ignore operating system files and Git's temporary files.
 //
 // [Parse] reads one file, a [Set] holds all rule files of a folder, and a [Scope] matches the
-// entries of one directory. See docs/ignore.md and docs/only.md for the syntax.
+// entries of one directory. See docs/how-to/ignore.md and docs/how-to/only.md for the syntax.
 package ignore
 
 import (

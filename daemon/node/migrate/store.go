@@ -20,7 +20,7 @@ import (
 )
 
 // convertStore writes the metadata store in from to a new one, and returns its applied log index.
-// docs/formats.md lists the keys.
+// docs/design/formats.md lists the keys.
 func convertStore(ctx context.Context, from, to string, fatal func(error)) (applied uint64, err error) {
 	current, err := os.ReadFile(filepath.Join(from, "CURRENT"))
 	words := strings.Fields(string(current))

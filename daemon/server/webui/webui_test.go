@@ -23,7 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/openapi.yaml")
+var update = flag.Bool("update", false, "rewrite docs/reference/openapi.yaml")
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -33,7 +33,7 @@ func must(t *testing.T, err error) {
 }
 
 func TestOpenAPIIsCurrent(t *testing.T) {
-	const file = "../../../docs/openapi.yaml"
+	const file = "../../../docs/reference/openapi.yaml"
 	want, err := registerAPI(http.NewServeMux(), api.NewClient(""), nil).YAML()
 	must(t, err)
 	if *update {

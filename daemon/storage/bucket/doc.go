@@ -1,5 +1,5 @@
 // Package bucket stores content and metadata snapshots, encrypted, under a prefix of an S3 bucket.
-// docs/formats.md describes the objects.
+// docs/design/formats.md describes the objects.
 //
 // Every object is an age file for one X25519 identity, the recovery key. The matching recipient is
 // never stored or shown, so only a holder of the key can create an object that decrypts.

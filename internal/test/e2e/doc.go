@@ -24,5 +24,5 @@
 //	LOCKSTEP_KEEP    directory in which to save the cluster of a failed test
 //	LOCKSTEP_SEED    seed for the randomized tests
 //
-// Individual tests document further variables. See also docs/testing.md.
+// Individual tests document further variables. See also docs/design/testing.md.
 package e2e

@@ -8,7 +8,7 @@ import (
 )
 
 // Extended reports whether the extended test suite is enabled. Setting LOCKSTEP_EXTENDED or
-// LOCKSTEP_LONG to any non-empty value enables it. See docs/testing.md.
+// LOCKSTEP_LONG to any non-empty value enables it. See docs/design/testing.md.
 func Extended() bool {
 	return os.Getenv("LOCKSTEP_EXTENDED") != "" || os.Getenv("LOCKSTEP_LONG") != ""
 }
