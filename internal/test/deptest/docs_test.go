@@ -79,3 +79,17 @@ func TestDocumentationLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestDocumentationIndexListsEveryPage(t *testing.T) {
+	t.Parallel()
+	index := readFile(t, "docs/README.md")
+	for _, file := range files(t) {
+		page, inDocs := strings.CutPrefix(file, "docs/")
+		if !inDocs || path.Ext(page) != ".md" || page == "README.md" {
+			continue
+		}
+		if !strings.Contains(index, "]("+page+")") {
+			t.Errorf("docs/README.md does not link to %s", page)
+		}
+	}
+}
