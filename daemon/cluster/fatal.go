@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/cluster/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 

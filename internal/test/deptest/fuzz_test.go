@@ -25,11 +25,11 @@ var notFuzzed = map[string]string{
 	"cli/timespec.Parse":                  "it parses a command-line argument",
 	"cli/timespec.parseClock":             "it parses a command-line argument",
 	"cli/timespec.ParseAge":               "it parses a command-line argument",
-	"daemon/folder/manager.parseOnly":     "it parses a command-line argument",
-	"daemon/folder/manager.ParseRelative": "it parses a command-line argument",
+	"daemon/manager.parseOnly":            "it parses a command-line argument",
+	"daemon/manager.ParseRelative":        "it parses a command-line argument",
 	"daemon/status/doctor.parseMountLine": "its input comes from the kernel",
 	"internal/bench.parseSockets":         "it reads the output of ss in the benchmark",
-	"daemon/cluster/propose.Decode":       "it only wraps a decoder that package meta fuzzes",
+	"daemon/folder/push/propose.Decode":   "it only wraps a decoder that package meta fuzzes",
 	"internal/failpoint.parseAction":      "a variable that only tests set",
 }
 
