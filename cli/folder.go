@@ -344,7 +344,7 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 }
 
 func newFolderSetCommand(a *app) *cobra.Command {
-	c := &cobra.Command{
+	return &cobra.Command{
 		Use:   "set NAME [KEY=VALUE]...",
 		Short: "Show or change a folder's settings",
 		Long: `Change a folder's settings, or show them if no KEY=VALUE is given.
@@ -397,8 +397,6 @@ Settings for this node only:
 			return runFolderSet(cmd.Context(), a, args[0], args[1:])
 		},
 	}
-	c.Flags().Bool("accept-loss", false, "has no effect; history=thin never discards the last copy")
-	return c
 }
 
 func runFolderSet(ctx context.Context, a *app, name string, pairs []string) error {

@@ -204,8 +204,6 @@ type FolderForgetResult struct {
 type FolderSetRequest struct {
 	Name string            `json:"name"`
 	Set  map[string]string `json:"set,omitempty"`
-	// AcceptLoss is ignored.
-	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 // Scopes of a FolderSetting.

@@ -49,11 +49,10 @@ func (c Config) Advertised() []string { return append([]string{c.Advertise}, c.A
 // ErrNoNode means that the home directory has not been initialized.
 var ErrNoNode = errors.New("home directory is not initialized")
 
-// ErrOldFormat means that the home directory must be migrated before it can be used.
-var ErrOldFormat = errors.New("home directory is from an earlier version of Lockstep")
+// ErrOldFormat means that the home directory is from before version 0.2.0, and cannot be used.
+var ErrOldFormat = errors.New("home directory is from before Lockstep 0.2.0")
 
-// LoadConfig reads node.json. It returns ErrNoNode if the file does not exist. With ErrOldFormat,
-// it also returns the content.
+// LoadConfig reads node.json. It returns ErrNoNode if the file does not exist.
 func (h Dir) LoadConfig() (c Config, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +67,7 @@ func (h Dir) LoadConfig() (c Config, err error) {
 		return c, fmt.Errorf("read node configuration %s: %w", h.ConfigFile(), err)
 	}
 	if c.Version < configVersion && c.Version != 0 {
-		return c, fmt.Errorf("%w: %s; see `lockstep migrate --help` for how to convert it", ErrOldFormat, h)
+		return c, fmt.Errorf("%w: %s; convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew", ErrOldFormat, h)
 	}
 	if c.Version != configVersion {
 		return c, fmt.Errorf("read node configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)

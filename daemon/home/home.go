@@ -99,6 +99,9 @@ func (h Dir) Create() error {
 		return fmt.Errorf("create home directory: %w; choose another one with --home", err)
 	}
 	if _, err := os.Lstat(h.ConfigFile()); err == nil {
+		if _, err := h.LoadConfig(); errors.Is(err, ErrOldFormat) {
+			return err
+		}
 		return fmt.Errorf("%s already contains a node; run `lockstep daemon`, or choose another directory with --home", h)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read home directory: %w", err)

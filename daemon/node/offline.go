@@ -6,7 +6,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/node/migrate"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 )
@@ -18,8 +17,6 @@ type (
 	RestoreResult = backup.RestoreResult
 	// RecoverOptions configures Recover.
 	RecoverOptions = backup.RecoverOptions
-	// MigrateOptions configures Migrate.
-	MigrateOptions = migrate.Options
 )
 
 // Restore creates a node from a backup. See [backup.Restore].
@@ -32,12 +29,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	return backup.Recover(ctx, o)
 }
 
-// Migrate converts a home directory to the current format. See [migrate.Run].
-func Migrate(ctx context.Context, o MigrateOptions) (migrate.Result, error) {
-	return migrate.Run(ctx, o)
-}
-
-// CheckFormat returns an error if the home directory dir must be migrated.
+// CheckFormat returns an error if the home directory dir is from before version 0.2.0.
 func CheckFormat(dir string) error {
 	if _, err := home.Dir(dir).LoadConfig(); errors.Is(err, home.ErrOldFormat) {
 		return err

@@ -783,8 +783,6 @@ components:
     FolderSetRequest:
       additionalProperties: false
       properties:
-        accept_loss:
-          type: boolean
         name:
           type: string
         set:

@@ -414,7 +414,7 @@ var messages = map[reason.Code]message{
 	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these nodes: {nodes:plain}",
-		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`; after an upgrade, run `lockstep migrate --rejoin` on them first; " +
+		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`; " +
 			"after a recovery from a bucket, they must join as new nodes instead",
 	},
 	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},

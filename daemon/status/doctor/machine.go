@@ -20,7 +20,7 @@ func checkSettings(f Facts) []api.Finding {
 func checkHome(f Facts) []api.Finding {
 	h := f.Home
 	if errors.Is(h.Err, home.ErrOldFormat) {
-		return []api.Finding{withCommand(withFix(problem("%s is from an earlier version of Lockstep", h.Path), "convert it"), "lockstep migrate --help")}
+		return []api.Finding{withFix(problem("%s is from before Lockstep 0.2.0", h.Path), "convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew")}
 	}
 	if h.Err != nil {
 		return []api.Finding{withFix(problem("%v", h.Err), "run the command as the user who owns %s, or select another home directory with --home", h.Path)}
