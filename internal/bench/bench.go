@@ -47,7 +47,8 @@ func (b *bench) wants(name string) bool {
 // runAll runs every scenario that has a selected workload.
 func (b *bench) runAll(ctx context.Context) error {
 	for _, sc := range scenarios() {
-		if !slices.ContainsFunc(sc.workloads, b.wants) || sc.onRequest && len(b.workloads) == 0 {
+		notRequested := sc.onRequest && len(b.workloads) == 0
+		if notRequested || !slices.ContainsFunc(sc.workloads, b.wants) {
 			continue
 		}
 		if sc.prepare != nil {
@@ -71,7 +72,8 @@ func (b *bench) runAll(ctx context.Context) error {
 // runScenario runs sc with every tool, interleaving their runs.
 func (b *bench) runScenario(ctx context.Context, sc scenario) error {
 	runs := b.runs
-	if sc.selfRepeating || sc.onRequest && !b.runsSet {
+	onceByDefault := sc.onRequest && !b.runsSet
+	if sc.selfRepeating || onceByDefault {
 		runs = 1
 	}
 	for r := range runs {
@@ -178,7 +180,8 @@ func (r *runner) addFailure(workload, metric, unit string, err error) {
 func (r *runner) fail(sc scenario, err error) {
 	for _, w := range sc.workloads {
 		_, isDaemon := r.s.(restarter)
-		if slices.Contains(r.measured, w) || errors.Is(err, errNotApplicable) || w == "W6" && !isDaemon {
+		cannotIdle := w == "W6" && !isDaemon
+		if slices.Contains(r.measured, w) || errors.Is(err, errNotApplicable) || cannotIdle {
 			continue
 		}
 		unit := "s"

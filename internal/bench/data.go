@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -72,10 +73,7 @@ func (b *bench) randomFile(name string, size int64) (*data, error) {
 			return err
 		}
 		_, err = io.CopyN(f, noise(name), size)
-		if cerr := f.Close(); err == nil {
-			err = cerr
-		}
-		return err
+		return errors.Join(err, f.Close())
 	})
 }
 

@@ -194,7 +194,8 @@ func (b *bench) applySelection(o options) error {
 	b.workloads = splitList(o.workloads)
 	for i, w := range b.workloads {
 		w = strings.ToUpper(w[:1]) + w[1:]
-		if b.workloads[i] = w; !known[w] {
+		b.workloads[i] = w
+		if !known[w] {
 			return fmt.Errorf("unknown workload %q", w)
 		}
 	}

@@ -121,7 +121,8 @@ func withLargeTree(ctx context.Context, r *runner, files int, f func(*largeTree)
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
 	}
-	r.s, t.s = s, s.(*lockstepSession)
+	r.s = s
+	t.s = s.(*lockstepSession)
 	return f(t)
 }
 

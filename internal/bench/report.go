@@ -44,8 +44,12 @@ func comparisons(results []result) (out []comparison) {
 	for _, row := range reportRows {
 		var selected []result
 		for _, f := range results {
+			if f.Workload != row.workload {
+				continue
+			}
 			// A run that fails before it reaches the workload is recorded under "wall".
-			if f.Workload != row.workload || f.Metric != row.metric && (f.Note == "" || f.Metric != "wall") {
+			failedEarly := f.Note != "" && f.Metric == "wall"
+			if f.Metric != row.metric && !failedEarly {
 				continue
 			}
 			f.Metric = row.metric

@@ -81,7 +81,8 @@ func summarize(results []result) []summary {
 	for _, f := range results {
 		l := line{f.Workload, f.Metric}
 		if values[l] == nil {
-			values[l], summaries[l] = map[string][]float64{}, map[string]*summary{}
+			values[l] = map[string][]float64{}
+			summaries[l] = map[string]*summary{}
 			lines = append(lines, l)
 		}
 		if !slices.Contains(tools, f.Tool) {
@@ -135,13 +136,15 @@ func compareNatural(a, b string) int {
 	return cmp.Or(cmp.Compare(na, nb), cmp.Compare(ra, rb))
 }
 
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
 // splitNumber splits "W7b src" into 7 and "b src".
 func splitNumber(s string) (n int, rest string) {
 	i := 0
-	for i < len(s) && (s[i] < '0' || s[i] > '9') {
+	for i < len(s) && !isDigit(s[i]) {
 		i++
 	}
-	for i < len(s) && s[i] >= '0' && s[i] <= '9' {
+	for i < len(s) && isDigit(s[i]) {
 		n = n*10 + int(s[i]-'0')
 		i++
 	}

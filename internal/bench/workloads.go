@@ -182,7 +182,8 @@ func (r *runner) trial(ctx context.Context, name string) (took time.Duration, ra
 func idle(ctx context.Context, r *runner) error {
 	_, isDaemon := r.s.(restarter)
 	idleSession, isIdler := r.s.(idler)
-	if !isDaemon && !isIdler || !r.b.wants("W6") {
+	canIdle := isDaemon || isIdler
+	if !canIdle || !r.b.wants("W6") {
 		return nil
 	}
 	if err := r.waitQuiet(ctx); err != nil {
@@ -459,7 +460,10 @@ func appendToLarge(workload, suffix string) func(context.Context, *runner) error
 		if err != nil {
 			return err
 		}
-		for r.n = 1; r.n <= r.b.runs && (r.n == 1 || r.b.withinBudget(r.tool, time.Since(start))); r.n++ {
+		for r.n = 1; r.n <= r.b.runs; r.n++ {
+			if r.n > 1 && !r.b.withinBudget(r.tool, time.Since(start)) {
+				break
+			}
 			if err := r.appendOnce(ctx, workload, suffix, content); err != nil {
 				return err
 			}
@@ -646,7 +650,8 @@ func (b *bench) enterImage(kind string, size int64, mkfsArgs ...string) error {
 		return err
 	}
 	fs, datasets := b.fs, b.data
-	b.fs, b.data = dir, map[string]*data{}
+	b.fs = dir
+	b.data = map[string]*data{}
 	b.restoreFS = func() error {
 		b.fs = fs
 		b.data = datasets

@@ -218,7 +218,10 @@ func (a *author) readFile(file sourceFile, buf []byte, out chan<- record) error 
 		return err
 	}
 	after, err := f.Stat()
-	if err == nil && (after.Size() != st.Size() || !after.ModTime().Equal(st.ModTime())) {
+	if err != nil {
+		return errors.Join(err, g.Wait())
+	}
+	if after.Size() != st.Size() || !after.ModTime().Equal(st.ModTime()) {
 		err = fmt.Errorf("%q changed while it was read", file.path)
 	}
 	return errors.Join(err, g.Wait())
@@ -237,7 +240,11 @@ func (a *author) readChunked(f io.Reader, size int64, r record, buf []byte, out 
 			_, _ = whole.Write(b) // never fails
 			hashed <- struct{}{}
 		}(b[rest:])
-		for len(b) >= maxChunk || size == 0 && len(b) > 0 {
+		needed := maxChunk // to be sure of the next boundary
+		if size == 0 {
+			needed = 1
+		}
+		for len(b) >= needed {
 			n := nextBoundary(b)
 			r.last = size == 0 && n == len(b)
 			out <- a.chunk(r, b[:n])

@@ -212,10 +212,10 @@ func (n *network) rateOf(l *link) int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	a, b := n.rate[l.from], n.rate[l.to]
-	if a == 0 || (b != 0 && b < a) {
-		return b
+	if a == 0 || b == 0 { // Zero means unlimited.
+		return max(a, b)
 	}
-	return a
+	return min(a, b)
 }
 
 func (n *network) add(l *link) bool {

@@ -243,9 +243,7 @@ func copyFile(dst, src string) error {
 		return err
 	}
 	_, err = io.Copy(out, in)
-	if cerr := out.Close(); err == nil {
-		err = cerr
-	}
+	err = errors.Join(err, out.Close())
 	if err == nil {
 		err = os.Chmod(dst, st.Mode().Perm())
 	}

@@ -34,7 +34,8 @@ func (c *Cluster) SetWAN(a, b string, w WAN) error {
 func (n *network) setWAN(a, b string, w WAN) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.wans[[2]string{a, b}], n.wans[[2]string{b, a}] = &bottleneck{WAN: w}, &bottleneck{WAN: w}
+	n.wans[[2]string{a, b}] = &bottleneck{WAN: w}
+	n.wans[[2]string{b, a}] = &bottleneck{WAN: w}
 }
 
 // bottleneck returns the bottleneck from one node to another, or nil if there is none.

@@ -170,7 +170,8 @@ func (w *Writer) Truncate(size int64) {
 // SetMTime sets the modification time in Unix nanoseconds.
 func (w *Writer) SetMTime(ns int64) {
 	w.do(func() {
-		w.node.attr.mtime, w.node.attr.ctime = ns, w.m.now()
+		w.node.attr.mtime = ns
+		w.node.attr.ctime = w.m.now()
 		w.notify(OpSetMTime)
 	})
 }

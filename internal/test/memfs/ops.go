@@ -354,7 +354,10 @@ func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
 	if err != nil {
 		return err
 	}
-	if src.node == nil || mode == vfs.Exchange && dst.node == nil {
+	if src.node == nil {
+		return fs.ErrNotExist
+	}
+	if mode == vfs.Exchange && dst.node == nil {
 		return fs.ErrNotExist
 	}
 	if mode == vfs.NoReplace && dst.node != nil {
@@ -363,7 +366,8 @@ func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
 	if err := errors.Join(m.checkAccess(src.dir, 3), m.checkAccess(dst.dir, 3)); err != nil {
 		return err
 	}
-	if dst.dir.within(src.node) || mode == vfs.Exchange && src.dir.within(dst.node) {
+	swapsWithAncestor := mode == vfs.Exchange && src.dir.within(dst.node)
+	if dst.dir.within(src.node) || swapsWithAncestor {
 		return syscall.EINVAL // A directory cannot move into itself.
 	}
 	if src.node == dst.node && src.name == dst.name {

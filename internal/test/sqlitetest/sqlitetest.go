@@ -82,7 +82,8 @@ func (c *Conn) Exec(sql ...string) bool {
 	_, _ = fmt.Fprintf(c.in, "%s;\nselect 'done';\n", strings.Join(sql, ";\n"))
 	var lines []string
 	for c.out.Scan() {
-		if lines = append(lines, c.out.Text()); c.out.Text() == "done" {
+		lines = append(lines, c.out.Text())
+		if c.out.Text() == "done" {
 			return true
 		}
 	}
