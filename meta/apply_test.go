@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestLane(t *testing.T) {
@@ -90,7 +91,7 @@ func bigCommit(f id.Folder, n int) CommitCmd {
 	c := CommitCmd{Folder: f, Origin: OriginEdit}
 	for i := range n {
 		e := file("x")
-		e.Content, e.Manifest = sha256.Sum256(fmt.Append(nil, i)), sha256.Sum256(fmt.Append(nil, "m", i))
+		e.Hash, e.Manifest = sha256.Sum256(fmt.Append(nil, i)), sha256.Sum256(fmt.Append(nil, "m", i))
 		c.Changes = append(c.Changes, fresh(put(id.Path(fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, "p", i)))), Base{}, e))...)
 	}
 	return c
@@ -222,7 +223,7 @@ func TestRefusedChanges(t *testing.T) {
 		"reserved": put(".Lockstep/x", Base{}, file("one")),
 		"dots":     put("a/../b", Base{}, file("one")),
 		"empty":    put("", Base{}, file("one")),
-		"kind":     put("a", Base{}, Entry{Kind: 9}),
+		"kind":     put("a", Base{}, entry.Entry{Kind: 9}),
 		"size":     put("a", Base{}, long),
 		"link":     put("a", Base{}, link("")),
 	} {

@@ -119,7 +119,7 @@ type ResolveCmd struct {
 	// Seen is the head at which the user inspected the conflict. The command is refused if the
 	// path or its conflict copy has changed since.
 	Seen    Base
-	Entry   Entry // KeepWith and KeepMerged only
+	Entry   entry.Entry // KeepWith and KeepMerged only
 	Message string
 }
 

@@ -194,10 +194,10 @@ func (c *commit) after(i entry.ID) entry.Version {
 func (s *rowState) count(v entry.Version, n int64) {
 	switch {
 	case !v.IsLive():
-	case v.Kind == File:
+	case v.Kind == entry.File:
 		s.Files += uint64(n)
 		s.Bytes += uint64(n * v.Size)
-	case v.Kind == Dir:
+	case v.Kind == entry.Dir:
 		s.Dirs += uint64(n)
 	default:
 		s.Symlinks += uint64(n)

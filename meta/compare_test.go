@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // diff formats the result of View.Diff with one line per difference.
@@ -93,10 +94,10 @@ func TestDiffOfAConflictCopy(t *testing.T) {
 	}
 }
 
-func (w *world) entries(r id.Revision) map[id.Path]Entry {
+func (w *world) entries(r id.Revision) map[id.Path]entry.Entry {
 	v := w.m.View()
 	defer v.Close()
-	out := map[id.Path]Entry{}
+	out := map[id.Path]entry.Entry{}
 	if r == 0 {
 		return out
 	}

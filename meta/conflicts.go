@@ -182,7 +182,7 @@ func (k *conflictTracker) impliedChoice(x Conflict) Keep {
 	oldWinner, oldLoser := x.current(k.c.base, k.c.head), k.c.base.Head(x.CopyID)
 	winner, loser := k.c.after(oldWinner.ID), k.c.after(x.CopyID)
 	switch {
-	case !loser.IsLive() && winner.IsLive() && winner.Kind != Dir && winner.Content == loser.Content:
+	case !loser.IsLive() && winner.IsLive() && winner.Kind != entry.Dir && winner.Content == loser.Content:
 		return KeepLoser
 	case loser.State == entry.Hidden:
 		return 0

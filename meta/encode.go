@@ -157,13 +157,17 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	return c, err
 }
 
-func toWireEntry(e Entry) wireEntry {
-	return wireEntry{uint8(e.Kind), e.Mode, e.MTime.UnixNano(), e.Size, putFixed(e.Content), putFixed(e.Manifest), bytesOrNil(e.Target)}
+func toWireEntry(e entry.Entry) wireEntry {
+	return wireEntry{uint8(e.Kind), e.Mode, e.ModTime.UnixNano(), e.Size, putFixed(e.Hash), putFixed(e.Manifest), bytesOrNil(e.Target)}
 }
 
-func fromWireEntry(w wireEntry) (e Entry, err error) {
-	e = Entry{Kind: Kind(w.Kind), Mode: w.Mode, MTime: filetime.Unix(0, w.MTime), Size: w.Size, Target: string(w.Target)}
-	if e.Content, err = getFixed[id.Digest](w.Content); err != nil {
+func fromWireEntry(w wireEntry) (e entry.Entry, err error) {
+	e = entry.Entry{
+		Kind:       entry.Kind(w.Kind),
+		Content:    entry.Content{Size: w.Size, Target: string(w.Target)},
+		Attributes: entry.Attributes{Mode: w.Mode, ModTime: filetime.Unix(0, w.MTime)},
+	}
+	if e.Hash, err = getFixed[id.Digest](w.Content); err != nil {
 		return e, err
 	}
 	e.Manifest, err = getFixed[id.Digest](w.Manifest)

@@ -65,16 +65,20 @@ func (h *hostile) base() Base {
 	return Base{}
 }
 
-func (h *hostile) entry() Entry {
+func (h *hostile) entry() entry.Entry {
 	switch n := h.byte(); n % 32 {
 	case 7:
-		return Entry{Kind: Kind(h.byte()), Size: 1}
+		return entry.Entry{Kind: entry.Kind(h.byte()), Content: entry.Content{Size: 1}}
 	case 0, 1, 2, 3, 4, 8, 9, 10, 11, 12, 13, 14:
 		return file(pick(h, []string{"one", "two", "x"}))
 	case 5:
 		return link(pick(h, []string{"x", "/etc/passwd", "../..", "", "\x00", strings.Repeat("l", 5000)}))
 	case 6:
-		return Entry{Kind: File, Mode: ^uint32(0), MTime: filetime.Unix(0, -1<<63), Size: pick(h, []int64{-1, 1 << 60, 1<<63 - 1}), Content: id.Digest{n}, Manifest: id.Digest{1}, Target: "t"}
+		return entry.Entry{
+			Kind:       entry.File,
+			Content:    entry.Content{Size: pick(h, []int64{-1, 1 << 60, 1<<63 - 1}), Hash: id.Digest{n}, Manifest: id.Digest{1}, Target: "t"},
+			Attributes: entry.Attributes{Mode: ^uint32(0), ModTime: filetime.Unix(0, -1<<63)},
+		}
 	}
 	return dir()
 }
@@ -114,7 +118,7 @@ func (h *hostile) command() Command {
 		i := pick(h, ids)
 		head := t.Head(i).Entry
 		at := entry.Location{Parent: pick(h, []entry.ID{entry.Root, pick(h, ids)}), Name: h.path().Base()}
-		values := []entry.Entry{head, {}, Flatten(head).At(at), h.entry().At(at), h.entry().At(cmp.Or(head.Location, at))}
+		values := []entry.Entry{head, {}, head.At(at), h.entry().At(at), h.entry().At(cmp.Or(head.Location, at))}
 		c.Changes = append(c.Changes, entry.Change{
 			ID: i, Version: entry.VersionID{h.byte() % 8, 1}, Base: entry.VersionID{h.byte() % 8, 1},
 			Old: pick(h, []entry.Entry{head, pick(h, values)}), New: pick(h, values[1:]),

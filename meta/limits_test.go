@@ -117,7 +117,11 @@ func TestLargeFolderMemory(t *testing.T) {
 // MaxChanges renames and edits of files with the longest names fit in a commit. One more does not.
 func TestMaxChanges(t *testing.T) {
 	t.Parallel()
-	e := Entry{Kind: File, Mode: 0o7777, MTime: filetime.Unix(0, math.MaxInt64), Size: math.MaxInt64, Content: id.Digest{1}, Manifest: id.Digest{1}}.At(entry.Location{Name: strings.Repeat("n", id.MaxComponent)})
+	e := entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: math.MaxInt64, Hash: id.Digest{1}, Manifest: id.Digest{1}},
+		Attributes: entry.Attributes{Mode: 0o7777, ModTime: filetime.Unix(0, math.MaxInt64)},
+	}.At(entry.Location{Name: strings.Repeat("n", id.MaxComponent)})
 	c := entry.Change{Old: e, New: e, Saved: e.ModTime}
 	if n := MaxChanges * ChangeSize(c); n > MaxChangeBytes {
 		t.Errorf("the changes take %d bytes, want at most %d", n, MaxChangeBytes)

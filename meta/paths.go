@@ -38,9 +38,9 @@ func versionOf(x history.Item) Version {
 	out := Version{ID: x.ID, VersionID: x.Version.Version, Path: x.Path, Revision: x.Revision, From: x.From, To: x.To, AfterGap: x.Gap != 0, Purged: x.Purged}
 	switch x.State {
 	case entry.Live:
-		out.Entry = Flatten(x.Entry)
+		out.Entry = x.Entry.WithoutLocation()
 	case entry.Hidden:
-		out.Lost = Flatten(x.Entry)
+		out.Lost = x.Entry.WithoutLocation()
 	}
 	return out
 }
@@ -149,7 +149,7 @@ func (v *View) Lineage(f id.Folder, p id.Path, fn func(p id.Path, newest, oldest
 func (v *View) Log(f id.Folder, root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error) error {
 	t := v.paths(f)
 	return drainPairs(t, t.Changes(root, newest, oldest, group), func(before, after Version) error {
-		if after.Entry.Kind == Dir && before.ID == after.ID && before.Path == after.Path && before.Entry.Equivalent(after.Entry) {
+		if after.Entry.Kind == entry.Dir && before.ID == after.ID && before.Path == after.Path && before.Entry.Equivalent(after.Entry) {
 			if c, _, err := v.d.commit(f, after.Revision); err != nil || c.DirTimes > 0 {
 				return err
 			}

@@ -110,7 +110,7 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 }
 
 func hasContent(x history.Record) bool {
-	return x.Kind == File && x.Size > 0 && !x.Purged && (x.IsLive() || x.State == entry.Hidden)
+	return x.Kind == entry.File && x.Size > 0 && !x.Purged && (x.IsLive() || x.State == entry.Hidden)
 }
 
 func isCurrent(head entry.Version, x history.Record) bool {
@@ -170,7 +170,7 @@ func (v *View) PlanPurge(f id.Folder, root id.Path) (PurgePlan, error) {
 			plan.Elsewhere = append(plan.Elsewhere, p)
 			continue
 		}
-		if head.IsLive() && head.Kind == File {
+		if head.IsLive() && head.Kind == entry.File {
 			plan.Current = append(plan.Current, p)
 		}
 		queue = slices.AppendSeq(append(queue, copies[i]...), t.EverIn(i))

@@ -31,11 +31,11 @@ func someRanges(r *rapid.T, head id.Revision) (out []RevisionRange) {
 // snapshot is the tree of one revision, read by ID while that revision was the head.
 type snapshot map[id.Path]entry.Version
 
-func (s snapshot) flat(root id.Path) map[id.Path]Entry {
-	out := map[id.Path]Entry{}
+func (s snapshot) flat(root id.Path) map[id.Path]entry.Entry {
+	out := map[id.Path]entry.Entry{}
 	for p, x := range s {
 		if p.Within(root) {
-			out[p] = Flatten(x.Entry)
+			out[p] = x.Entry.WithoutLocation()
 		}
 	}
 	return out
@@ -65,10 +65,10 @@ func (w *world) checkInvariants() snapshot {
 				w.t.Fatalf("%q has the invalid child %+v", p, x)
 			}
 			switch s[p.Join(x.Name)] = x; x.Kind {
-			case Dir:
+			case entry.Dir:
 				want.Dirs++
 				walk(i, p.Join(x.Name))
-			case File:
+			case entry.File:
 				want.Files, want.Bytes = want.Files+1, want.Bytes+uint64(x.Size)
 			default:
 				want.Symlinks++
@@ -174,16 +174,16 @@ func (w *randomWorld) rollBack() {
 	if now := before[root]; now.Exists() && !then[root].Exists() && then.pathOf(now.ID) != "" {
 		// The entry has been renamed since. A file is restored in place, and a directory is refused.
 		want := maps.Clone(before)
-		if now.Kind != Dir {
+		if now.Kind != entry.Dir {
 			want[root] = then[then.pathOf(now.ID)]
 		}
-		w.equal("refusal of a renamed entry", w.do(nodeA, cmd).Kind == Refused, now.Kind == Dir)
+		w.equal("refusal of a renamed entry", w.do(nodeA, cmd).Kind == Refused, now.Kind == entry.Dir)
 		w.equal("tree after restoring a renamed entry", w.checkInvariants().flat(""), want.flat(""))
 		return
 	}
 	if o := w.do(nodeA, cmd); o.Kind == Refused {
 		for p := root.Dir(); p != ""; p = p.Dir() {
-			if before[p].Exists() && before[p].Kind != Dir {
+			if before[p].Exists() && before[p].Kind != entry.Dir {
 				return
 			}
 		}
@@ -251,7 +251,7 @@ func (w *randomWorld) checkHistory(v *View, p id.Path) {
 	log = append(log, Version{})
 	retained := w.retained()
 	for n, s := range w.snapshots {
-		r, want := id.Revision(n), Flatten(s[p].Entry)
+		r, want := id.Revision(n), s[p].Entry.WithoutLocation()
 		x, ok, err := v.At(w.folder, p, r)
 		if w.ok(err); ok || slices.Contains(retained, r) {
 			w.equal(fmt.Sprintf("At(%q, %d)", p, r), x.Entry, want)
@@ -278,8 +278,8 @@ func (w *randomWorld) checkLog(v *View, root id.Path) {
 	pruned, retained := prunedSet(w.prunedRanges()), w.retained()
 	w.ok(v.Log(w.folder, root, retained[0], 1, MaxChanges, func(_, x Version) error {
 		_, r := pruned.nearest(x.Revision)
-		if seen[x.VersionID], revisions[r] = true, true; r == x.Revision && x.Lost.Kind == Absent {
-			w.equal("Log", x.Entry, Flatten(w.snapshots[r][x.Path].Entry))
+		if seen[x.VersionID], revisions[r] = true, true; r == x.Revision && x.Lost.Kind == entry.Absent {
+			w.equal("Log", x.Entry, w.snapshots[r][x.Path].Entry.WithoutLocation())
 		}
 		return nil
 	}))
@@ -310,10 +310,10 @@ func (w *randomWorld) checkCompare(v *View, root id.Path, oldRev, newRev id.Revi
 	}))
 	w.equal("Compare", got, want)
 
-	patched, added := maps.Clone(a), map[id.Path]Entry{}
+	patched, added := maps.Clone(a), map[id.Path]entry.Entry{}
 	w.ok(v.Diff(w.folder, "", oldRev, newRev, func(x, y Version) error {
 		w.equal("old side of Diff", x.Entry, a[x.Path])
-		if delete(patched, x.Path); y.Entry.Kind != Absent {
+		if delete(patched, x.Path); y.Entry.Kind != entry.Absent {
 			added[y.Path] = y.Entry
 		}
 		return nil
@@ -327,11 +327,11 @@ func (w *randomWorld) checkList(v *View, in ListRange, r id.Revision) {
 	existed := allPaths(w.snapshots[:r+1]...)
 	for _, p := range existed {
 		if p.Below(in.Dir) && strings.HasPrefix(string(p.Rebase(in.Dir, "")), in.Prefix) && p > in.After && (in.Recursive || p.Dir() == in.Dir) {
-			want = append(want, p, Flatten(w.snapshots[r][p].Entry))
+			want = append(want, p, w.snapshots[r][p].Entry.WithoutLocation())
 		}
 	}
 	w.ok(v.List(w.folder, in, r, func(x Version) error {
-		if x.Revision != 0 && x.Lost.Kind == Absent {
+		if x.Revision != 0 && x.Lost.Kind == entry.Absent {
 			got = append(got, x.Path, x.Entry)
 		}
 		return nil

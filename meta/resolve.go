@@ -64,7 +64,7 @@ func (r *resolution) plan(cmd ResolveCmd) error {
 		value.Parent = r.current.Parent
 		return r.put(r.other.ID, value)
 	case KeepWith, KeepMerged:
-		if cmd.Entry.Kind != File && cmd.Entry.Kind != Symlink {
+		if cmd.Entry.Kind != entry.File && cmd.Entry.Kind != entry.Symlink {
 			return refusef("the replacement is not a file or symlink")
 		}
 		value := cmd.Entry.At(r.current.Location)
@@ -78,7 +78,7 @@ func (r *resolution) plan(cmd ResolveCmd) error {
 func (r *resolution) replace(value entry.Entry) error {
 	value.Location = r.current.Location
 	switch {
-	case value.Kind == r.current.Kind && value.Kind != Dir:
+	case value.Kind == r.current.Kind && value.Kind != entry.Dir:
 		return cmp.Or(r.remove(r.other), r.put(r.current.ID, value))
 	case value.Kind == r.other.Kind:
 		return cmp.Or(r.remove(r.current), r.put(r.other.ID, value))

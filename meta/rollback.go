@@ -60,7 +60,7 @@ func (cmd RollbackCmd) apply(c *commit) error {
 
 // restoreRenamed restores an entry that had another path at the target, and leaves it where it is.
 func (r *rollback) restoreRenamed(then, now history.Item) error {
-	if now.Kind == Dir {
+	if now.Kind == entry.Dir {
 		return refusef("the directory was named %q at revision %d", string(then.Path), r.target)
 	}
 	if then.Purged {
@@ -78,7 +78,7 @@ func (r *rollback) value(then history.Record) entry.Entry {
 	}
 	samePath := r.paths.Live(r.paths.Locate(then.ID, r.target).Path, r.c.head)
 	for _, now := range []entry.Version{samePath.Version, r.paths.Head(then.ID)} {
-		if now.IsLive() && now.Kind == File {
+		if now.IsLive() && now.Kind == entry.File {
 			now.Location = then.Location
 			return now.Entry
 		}
@@ -100,7 +100,7 @@ func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 		}
 		return err
 	}
-	createsFile := func(x entry.Change) bool { return !x.Old.Exists() && x.New.Exists() && x.New.Kind != Dir }
+	createsFile := func(x entry.Change) bool { return !x.Old.Exists() && x.New.Exists() && x.New.Kind != entry.Dir }
 	creates, needed := false, len(r.structural) > 0
 	for x := range plan {
 		needed = needed || x.Old != x.New && !entry.OnlyDirTime(x.Old, x.New)
@@ -108,7 +108,7 @@ func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 		case x.Old == x.New:
 		case createsFile(x):
 			creates = true
-		case x.Moves() || x.Old.Kind == Dir || x.New.Kind == Dir:
+		case x.Moves() || x.Old.Kind == entry.Dir || x.New.Kind == entry.Dir:
 			r.structural = append(r.structural, x)
 		default:
 			if err := add(x); err != nil {
@@ -164,7 +164,7 @@ func (r *rollback) planSubtree(root id.Path) iter.Seq[entry.Change] {
 				if i = r.c.derive("entry", i); obsolete && now.Kind == then.Kind {
 					i, obsolete = now.ID, false
 				}
-				if then.Kind == Dir {
+				if then.Kind == entry.Dir {
 					substitutes[then.ID] = i
 				}
 			}
@@ -191,7 +191,7 @@ func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
 	i, ok := r.paths.Child(entry.Location{Parent: parent, Name: p.Base()})
 	if !ok {
 		i = r.restore(r.paths.Live(p, r.target).Version, parent)
-	} else if kind := r.paths.Head(i).Kind; kind != Dir {
+	} else if kind := r.paths.Head(i).Kind; kind != entry.Dir {
 		return i, refusef("%q is now a %s; roll back %q instead", string(p), kind, string(p))
 	}
 	r.dirs[p] = i
@@ -222,7 +222,7 @@ func (r *rollback) undelete(paths []id.Path) error {
 			continue
 		}
 		if parent, err := r.ensureDir(p.Dir()); err == nil {
-			if i := r.restore(then.Version, parent); then.Kind == Dir {
+			if i := r.restore(then.Version, parent); then.Kind == entry.Dir {
 				r.dirs[p] = i
 			}
 		}

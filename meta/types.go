@@ -7,71 +7,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Kind is the file type of an entry.
-type Kind = entry.Kind
-
-// Entry kinds. Absent means that the path was deleted or never existed.
-const (
-	Absent  Kind = 0
-	File         = entry.File
-	Dir          = entry.Dir
-	Symlink      = entry.Symlink
-)
-
-// Entry is the state of one path at one revision. Entries are comparable with ==. Fields that
-// do not apply to the entry's kind are zero.
-type Entry struct {
-	Kind Kind
-	// Mode holds the permission bits 0o7777 of a file or directory.
-	Mode uint32
-	// MTime is the modification time.
-	MTime entry.Time
-	// Size is a file's size in bytes.
-	Size int64
-	// Content is the BLAKE3-256 hash of a file's contents.
-	Content id.Digest
-	// Manifest is the root of a file's chunk tree. It is zero for an empty file and for a
-	// single-chunk file, whose chunk ID equals Content.
-	Manifest id.Digest
-	// Target is the target of a symlink.
-	Target string
-	// User, Group and Xattrs are described at entry.Attributes.
-	User, Group, Xattrs string
-}
-
-// SameContent reports whether e and f differ at most in attributes.
-func (e Entry) SameContent(f Entry) bool {
-	return e.Kind == f.Kind && e.Content == f.Content && e.Target == f.Target && e.Size == f.Size
-}
-
-// Equivalent reports whether e and f differ at most in the time of a directory.
-func (e Entry) Equivalent(f Entry) bool {
-	if e.Kind == Dir {
-		e.MTime = f.MTime
-	}
-	return e == f
-}
-
-// Flatten returns e without its location.
-func Flatten(e entry.Entry) Entry {
-	return Entry{
-		Kind: e.Kind, Mode: e.Mode, MTime: e.ModTime, Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target,
-		User: e.User, Group: e.Group, Xattrs: e.Xattrs,
-	}
-}
-
-// At is the inverse of Flatten. It returns the zero entry if e is Absent.
-func (e Entry) At(l entry.Location) entry.Entry {
-	if e.Kind == Absent {
-		return entry.Entry{}
-	}
-	return entry.Entry{
-		Kind: e.Kind, Location: l,
-		Content:    entry.Content{Size: e.Size, Hash: e.Content, Manifest: e.Manifest, Target: e.Target},
-		Attributes: entry.Attributes{Mode: e.Mode, ModTime: e.MTime, User: e.User, Group: e.Group, Xattrs: e.Xattrs},
-	}
-}
-
 // Base names a revision. Hash is the first eight bytes of its hash, because revision numbers can
 // be reused after a cluster recovery.
 type Base struct {
@@ -151,7 +86,8 @@ type Version struct {
 	Path      id.Path
 	// Revision is when Path got this state, which may be when a parent directory was moved.
 	Revision id.Revision
-	Entry    Entry
+	// Entry has no location, so a move does not change it. It is zero if nothing is at Path.
+	Entry entry.Entry
 	// AfterGap is true if the entry's previous version has been pruned.
 	AfterGap bool
 	// Purged is true if the file's content has been removed from history; see PurgeCmd.
@@ -164,7 +100,7 @@ type Version struct {
 	// Lost holds the losing side of a conflict in a folder with conflicts=history. Such a
 	// hidden version is stored under the name that the conflict copy would have had. Its Entry
 	// is Absent, so no node writes it to disk. Lost is Absent in all other versions.
-	Lost Entry
+	Lost entry.Entry
 }
 
 // ConflictKind identifies the operations that conflicted. The values are part of the stored

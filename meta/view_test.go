@@ -2,11 +2,9 @@ package meta
 
 import (
 	"fmt"
-	"math"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestWatch(t *testing.T) {
@@ -82,13 +80,4 @@ func TestRowsWritten(t *testing.T) {
 	w.equal("rows of a new file", rows(put("d/c", w.head(), file("one"))), 3)
 	w.equal("rows of an edit", rows(put("d/c", w.head(), file("two"))), 2)
 	w.equal("rows of a directory move", rows(mv("d", "x", w.head())), 4)
-}
-
-func TestFlattenTimes(t *testing.T) {
-	t.Parallel()
-	for _, mtime := range []int64{math.MinInt64, -1, 0, 1e18 + 1, math.MaxInt64} {
-		if e := (Entry{Kind: File, MTime: entry.Time{Seconds: mtime, Nanos: 1}}); Flatten(e.At(entry.Location{})) != e {
-			t.Errorf("mtime %d does not survive a round trip", mtime)
-		}
-	}
 }

@@ -189,7 +189,7 @@ func perform(e *pathedit.Editor, ops []op) []entry.Change {
 		switch {
 		case o.From != "":
 			e.Move(o.From, o.Path)
-		case o.Entry.Kind == Absent:
+		case o.Entry.Kind == entry.Absent:
 			e.Remove(o.Path)
 		case o.Base.IsNone():
 			e.Create(o.Path, o.Entry.At(entry.Location{}))
@@ -237,25 +237,33 @@ func (w *world) at(r id.Revision) Base {
 }
 
 // file returns a file entry with the given content.
-func file(content string) Entry {
-	return Entry{Kind: File, Mode: 0o644, MTime: filetime.Unix(0, 1), Size: int64(len(content)), Content: id.Sum([]byte(content))}
+func file(content string) entry.Entry {
+	return entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: int64(len(content)), Hash: id.Sum([]byte(content))},
+		Attributes: entry.Attributes{Mode: 0o644, ModTime: filetime.Unix(0, 1)},
+	}
 }
 
-func dir() Entry { return Entry{Kind: Dir, Mode: 0o755} }
+func dir() entry.Entry {
+	return entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}
+}
 
-func link(to string) Entry { return Entry{Kind: Symlink, Target: to} }
+func link(to string) entry.Entry {
+	return entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: to}}
+}
 
 // op is an operation on a path by a node that has synced revision Base.
 type op struct {
 	Path, From id.Path
 	Base       Base
-	Entry      Entry
+	Entry      entry.Entry
 }
 
 // put writes e to p. Without a base, it always creates a new entry.
-func put(p id.Path, b Base, e Entry) op { return op{Path: p, Base: b, Entry: e} }
+func put(p id.Path, b Base, e entry.Entry) op { return op{Path: p, Base: b, Entry: e} }
 
-func chmod(p id.Path, b Base, e Entry, mode uint32) op {
+func chmod(p id.Path, b Base, e entry.Entry, mode uint32) op {
 	e.Mode = mode
 	return put(p, b, e)
 }
@@ -277,20 +285,20 @@ var texts = func() map[id.Digest]string {
 	return m
 }()
 
-func show(e Entry) string {
+func show(e entry.Entry) string {
 	switch e.Kind {
-	case File:
-		s := texts[e.Content]
+	case entry.File:
+		s := texts[e.Hash]
 		if e.Mode != 0o644 {
 			s += fmt.Sprintf(" %o", e.Mode)
 		}
 		return s
-	case Dir:
+	case entry.Dir:
 		if e.Mode != 0o755 {
 			return fmt.Sprintf("/ %o", e.Mode)
 		}
 		return "/"
-	case Symlink:
+	case entry.Symlink:
 		return "-> " + e.Target
 	}
 	return "absent"

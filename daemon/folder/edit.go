@@ -11,14 +11,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Edit replaces Old, the newest committed or queued state of a path, with New. Either may be absent.
 type Edit struct {
 	Path     id.Path
-	Old, New meta.Entry
+	Old, New entry.Entry
 }
 
 // SendsEdits reports whether changes on this node's disk reach history.
@@ -26,7 +25,7 @@ func (e *Engine) SendsEdits() bool { return e.opts.Mode != ModeReceive }
 
 // Includes reports whether this node's "only" setting selects the path of an edit.
 func (e *Engine) Includes(x Edit) bool {
-	return e.opts.Only.Includes(x.Path, cmp.Or(x.New.Kind, x.Old.Kind) == meta.Dir)
+	return e.opts.Only.Includes(x.Path, cmp.Or(x.New.Kind, x.Old.Kind) == entry.Dir)
 }
 
 // Edit changes the disk as the user would, so the result syncs like any other local change. It needs
@@ -70,7 +69,7 @@ func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 	synced, newID := e.ws.Local.Tree(e.ws.ID), workspace.NewIDs()
 	for _, x := range edits {
 		row := synced.Lookup(x.Path)
-		if !meta.Flatten(row.Entry).SameContent(x.Old) || row.Lost() { // A later pull would undo the edit.
+		if !row.SameContent(x.Old) || row.Lost() { // A later pull would undo the edit.
 			blocked = append(blocked, Blocked{x.Path, reason.New(reason.AwaitingPull)})
 		}
 		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})

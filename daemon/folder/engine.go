@@ -345,8 +345,3 @@ func MarkerPath(root string) string { return filepath.Join(root, id.ReservedName
 
 // CheckRoot returns an error unless root exists and has the marker of folder f.
 func CheckRoot(root string, f id.Folder) error { return watcher.CheckMarker(root, f) }
-
-// FileOf converts a file's entry to the chunk store's form.
-func FileOf(e meta.Entry) chunks.File {
-	return chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}
-}

@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -28,7 +28,7 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 	}
 	tree := x.ws.Local.Tree(x.ws.ID)
 	for r := range tree.ChildrenAfter(parent, after) {
-		if x.only == nil || x.only.Includes(dir.Join(r.Name), r.Kind == meta.Dir) {
+		if x.only == nil || x.only.Includes(dir.Join(r.Name), r.Kind == entry.Dir) {
 			if stats[r.Name] = x.stat(dir.Join(r.Name), r); len(stats) == limit {
 				break
 			}
@@ -39,7 +39,7 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 
 func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 	r, ok, err := x.ws.Local.Get(x.ws.ID, p)
-	if !ok || !x.only.Includes(p, r.Kind == meta.Dir) {
+	if !ok || !x.only.Includes(p, r.Kind == entry.Dir) {
 		return vfs.Stat{}, false, err
 	}
 	return x.stat(p, r), true, nil
@@ -74,7 +74,7 @@ func (x watcherIndex) Live(paths []id.Path) (map[id.Path]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		if head.Entry.Kind != meta.Absent && x.only.Includes(p, head.Entry.Kind == meta.Dir) {
+		if head.Entry.Kind != entry.Absent && x.only.Includes(p, head.Entry.Kind == entry.Dir) {
 			live[p] = true
 		}
 	}

@@ -177,7 +177,7 @@ func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explan
 }
 
 // compareWithDisk explains a path that no component is working on.
-func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reason, error) {
+func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Reason, error) {
 	f, err := e.ws.Open()
 	if err != nil {
 		return Stuck, reason.New(reason.Inaccessible), nil // The folder halts, and says why.
@@ -188,11 +188,11 @@ func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reas
 		return Stuck, workspace.IOReason(reason.ReadFailed, err), nil
 	}
 	row, tracked, err := e.ws.Local.Get(e.ws.ID, p)
-	committed := head.Kind != meta.Absent
+	committed := head.Kind != entry.Absent
 	switch {
 	case err != nil:
 		return "", nil, err
-	case !tracked && committed && !e.opts.Only.Includes(p, head.Kind == meta.Dir):
+	case !tracked && committed && !e.opts.Only.Includes(p, head.Kind == entry.Dir):
 		return Ignored, e.excluded(), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:
 		return Unknown, nil, nil
@@ -204,7 +204,7 @@ func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reas
 		return Settling, reason.New(reason.InTransaction), nil
 	case !(watcherIndex{ws: e.ws}).stat(p, row).Same(st):
 		return Settling, nil, nil
-	case meta.Flatten(row.Entry).Equivalent(head) && !row.Lost():
+	case row.Equivalent(head) && !row.Lost():
 		return InSync, nil, nil
 	}
 	return Receiving, nil, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // ConflictOptions holds the dependencies of a ConflictService.
@@ -177,7 +178,7 @@ func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest)
 }
 
 func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.ConflictSide, error) {
-	if y.Entry.Kind == meta.Absent {
+	if y.Entry.Kind == entry.Absent {
 		return nil, nil
 	}
 	c, _, err := v.Commit(f, y.Revision)
@@ -190,11 +191,11 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(y.Path))
 	switch y.Entry.Kind {
-	case meta.File:
-		t := y.Entry.MTime.Time()
+	case entry.File:
+		t := y.Entry.ModTime.Time()
 		out.MTime = &t
-		out.Content = y.Entry.Content.String()
-	case meta.Symlink:
+		out.Content = y.Entry.Hash.String()
+	case entry.Symlink:
 		out.Size = int64(len(y.Entry.Target))
 	}
 	return out, nil
@@ -310,7 +311,7 @@ func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r api.R
 		return err
 	}
 	for _, y := range []meta.Version{sides.Other, sides.Current} {
-		if y.Entry.Kind == meta.File {
+		if y.Entry.Kind == entry.File {
 			cmd.Entry.Mode = y.Entry.Mode
 		}
 	}
@@ -352,7 +353,7 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 
 // storeReplacement durably stores a user-supplied file and returns its entry. The content is
 // streamed because the daemon may lack permission to read the client's files.
-func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine, w api.WithFile, r io.Reader) (out meta.Entry, err error) {
+func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine, w api.WithFile, r io.Reader) (out entry.Entry, err error) {
 	if w.Size < 0 {
 		return out, api.Errorf(api.CodeUsage, "invalid file size %d", w.Size)
 	}
@@ -374,5 +375,9 @@ func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine
 	if f, err = e.Store(ctx, spool, n); err != nil {
 		return out, fmt.Errorf("store replacement file: %w", err)
 	}
-	return meta.Entry{Kind: meta.File, Mode: w.Mode & 0o1777, MTime: filetime.Unix(0, w.MTime), Size: f.Size, Content: f.Content, Manifest: f.Manifest}, nil
+	return entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: f.Size, Hash: f.Content, Manifest: f.Manifest},
+		Attributes: entry.Attributes{Mode: w.Mode & 0o1777, ModTime: filetime.Unix(0, w.MTime)},
+	}, nil
 }

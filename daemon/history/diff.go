@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Show emits a commit followed by its changes within the target path.
@@ -75,11 +76,11 @@ func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []ap
 
 // pathChange describes the difference between old and cur. from is the source of a copy, if any.
 func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Version, from id.Path) api.PathChange {
-	lost := cur.Lost.Kind != meta.Absent
+	lost := cur.Lost.Kind != entry.Absent
 	if lost {
 		cur.Entry = cur.Lost
 	}
-	moved := old.Path != cur.Path && old.Entry.Kind != meta.Absent && cur.Entry.Kind != meta.Absent
+	moved := old.Path != cur.Path && old.Entry.Kind != entry.Absent && cur.Entry.Kind != entry.Absent
 	out := api.PathChange{Old: pathState(v, oldFolder, old), New: pathState(v, newFolder, cur)}
 	if moved {
 		from = old.Path
@@ -92,7 +93,7 @@ func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Vers
 		out.Action = actionConflict
 	}
 	p := cur.Path
-	if cur.Entry.Kind == meta.Absent {
+	if cur.Entry.Kind == entry.Absent {
 		p = old.Path
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(p))
@@ -102,21 +103,21 @@ func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Vers
 
 func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 	e := x.Entry
-	if e.Kind == meta.Absent {
+	if e.Kind == entry.Absent {
 		return nil
 	}
 	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
 	out.User = e.User
 	out.Group = e.Group
 	out.Xattrs = []byte(e.Xattrs)
-	if e.Kind == meta.File || !e.MTime.IsZero() {
-		out.MTime = new(e.MTime.Time())
+	if e.Kind == entry.File || !e.ModTime.IsZero() {
+		out.MTime = new(e.ModTime.Time())
 	}
 	switch e.Kind {
-	case meta.File:
-		out.Content = e.Content.String()
+	case entry.File:
+		out.Content = e.Hash.String()
 		out.Purged = x.Purged
-	case meta.Symlink:
+	case entry.Symlink:
 		out.Target, out.TargetB64 = api.EncodePath(e.Target)
 	}
 	return out
@@ -174,13 +175,13 @@ func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.Dif
 		return err
 	}
 	same := old.folder.ID == cur.folder.ID && old.path == cur.path
-	if a == meta.Absent && (!same || b == meta.Absent) {
+	if a == entry.Absent && (!same || b == entry.Absent) {
 		return s.notExistError(v, old.folder, old.path, old.rev)
 	}
-	if b == meta.Absent && !same {
+	if b == entry.Absent && !same {
 		return s.notExistError(v, cur.folder, cur.path, cur.rev)
 	}
-	info.File = a != meta.Dir && b != meta.Dir
+	info.File = a != entry.Dir && b != entry.Dir
 	if err := emit(api.DiffItem{Info: &info}); err != nil {
 		return err
 	}
@@ -193,7 +194,7 @@ func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.Dif
 		if x.Action == "rename" {
 			parent, ok := movedDirs[cur.Path.Dir()]
 			x.Carried = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry.Equivalent(cur.Entry)
-			if cur.Entry.Kind == meta.Dir {
+			if cur.Entry.Kind == entry.Dir {
 				movedDirs[cur.Path] = old.Path
 			}
 		}
@@ -249,9 +250,9 @@ func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.R
 	return s.resolve(v, f, p, r)
 }
 
-func (x diffSide) kind(v *meta.View) (meta.Kind, error) {
+func (x diffSide) kind(v *meta.View) (entry.Kind, error) {
 	if x.path == "" {
-		return meta.Dir, nil
+		return entry.Dir, nil
 	}
 	y, _, err := v.At(x.folder.ID, x.path, x.rev)
 	return y.Entry.Kind, err
@@ -271,7 +272,7 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 		if y.Entry.Equivalent(x.Entry) {
 			return nil
 		}
-		if y.Entry.Kind == meta.Absent {
+		if y.Entry.Kind == entry.Absent {
 			return fn(x, meta.Version{Path: x.Path}, "")
 		}
 		var from id.Path
@@ -285,7 +286,7 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 	}
 	return v.Tree(cur.folder.ID, cur.path, cur.rev, func(y meta.Version) error {
 		if p := y.Path.Rebase(cur.path, old.path); p != "" {
-			if x, _, err := v.At(old.folder.ID, p, old.rev); err != nil || x.Entry.Kind != meta.Absent {
+			if x, _, err := v.At(old.folder.ID, p, old.rev); err != nil || x.Entry.Kind != entry.Absent {
 				return err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // maxListScan limits the paths examined for one page, in case few of them match.
@@ -52,7 +53,7 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 	if err != nil {
 		return page, err
 	}
-	if p != "" && self.Entry.Kind == meta.Absent && (!r.Deleted || self.Revision == 0) {
+	if p != "" && self.Entry.Kind == entry.Absent && (!r.Deleted || self.Revision == 0) {
 		return page, s.notExistError(v, f, p, c.Revision)
 	}
 	page = api.ListPage{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Notice: c.notice, List: []api.ListEntry{}}
@@ -65,11 +66,11 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 			return errStop
 		}
 		after, scanned = x.Path, scanned+1
-		if r.Deleted != (x.Entry.Kind == meta.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
+		if r.Deleted != (x.Entry.Kind == entry.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
 			return nil
 		}
 		e, ok, err := s.listEntry(v, f.ID, x)
-		if ok && (x.Path != p || e.Kind != meta.Dir.String()) {
+		if ok && (x.Path != p || e.Kind != entry.Dir.String()) {
 			page.List = append(page.List, e)
 		}
 		return cmp.Or(err, ctx.Err())
@@ -85,7 +86,7 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 
 // listEntry describes x. It reports false if x is absent and cannot be undeleted.
 func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.ListEntry, ok bool, err error) {
-	if x.Entry.Kind == meta.Absent {
+	if x.Entry.Kind == entry.Absent {
 		d, ok, err := deletionOf(v, f, x)
 		if err != nil || !ok {
 			return e, false, err

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Log emits the commits of a folder, or the versions of a file or directory, newest first. It
@@ -50,9 +51,9 @@ func (s *Service) Log(ctx context.Context, r api.LogRequest, emit func(api.LogEn
 	case err != nil:
 	case p == "" && len(r.Match) == 0:
 		err = l.listCommits()
-	case k == meta.Absent:
+	case k == entry.Absent:
 		err = noHistoryError(f, p)
-	case k == meta.Dir:
+	case k == entry.Dir:
 		err = l.listPath(p, l.listDir)
 	default:
 		err = l.listPath(p, l.listFile)
@@ -248,7 +249,7 @@ func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 }
 
 func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *api.LogVersion {
-	lost := x.Lost.Kind != meta.Absent
+	lost := x.Lost.Kind != entry.Absent
 	if lost {
 		x.Entry = x.Lost
 	}
@@ -266,10 +267,10 @@ func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version
 	out.Path, out.PathB64 = api.EncodePath(string(x.Path))
 	out.From, out.FromB64 = api.EncodePath(string(x.From))
 	out.To, out.ToB64 = api.EncodePath(string(x.To))
-	if x.Entry.Kind == meta.File {
-		t := x.Entry.MTime.Time()
+	if x.Entry.Kind == entry.File {
+		t := x.Entry.ModTime.Time()
 		out.MTime = &t
-		out.Content = x.Entry.Content.String()
+		out.Content = x.Entry.Hash.String()
 		out.Purged = x.Purged
 	}
 	return out
@@ -278,13 +279,13 @@ func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version
 // actionConflict labels a version that lost a conflict and exists only in history.
 const actionConflict = "conflict"
 
-func action(prev, cur meta.Entry, from id.Path) string {
+func action(prev, cur entry.Entry, from id.Path) string {
 	switch {
-	case cur.Kind == meta.Absent:
+	case cur.Kind == entry.Absent:
 		return "delete"
 	case from != "":
 		return "rename"
-	case prev.Kind == meta.Absent:
+	case prev.Kind == entry.Absent:
 		return "create"
 	case prev.SameContent(cur):
 		return "attributes"

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestLogPaths(t *testing.T) {
@@ -218,11 +219,11 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.T
 	for i := range revisions {
 		fx.Now = fx.Now.Add(time.Duration(rnd.IntN(9)-2) * time.Minute)
 		var files, dirs []string
-		kinds := map[string]meta.Kind{}
+		kinds := map[string]entry.Kind{}
 		if err := v.Tree(fx.Folder, "", ^id.Revision(0), func(x meta.Version) error {
 			path := string(x.Path)
 			kinds[path], seen[path] = x.Entry.Kind, true
-			if x.Entry.Kind == meta.Dir {
+			if x.Entry.Kind == entry.Dir {
 				dirs = append(dirs, path)
 			} else {
 				files = append(files, path)
@@ -258,7 +259,7 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.T
 		if err != nil {
 			fx.T.Fatal(err)
 		}
-		if kind != meta.Absent {
+		if kind != entry.Absent {
 			paths = append(paths, path)
 		}
 	}
@@ -267,7 +268,7 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.T
 }
 
 // randomChanges returns the changes for one random commit.
-func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string]meta.Kind) []string {
+func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string]entry.Kind) []string {
 	pick := func(of []string) string { return of[rnd.IntN(len(of))] }
 	name := string(rune('a' + rnd.IntN(4)))
 	if len(dirs) > 0 && rnd.IntN(3) > 0 {
@@ -280,18 +281,18 @@ func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string
 	case n < 8 && len(all) > 0:
 		from := pick(all)
 		switch {
-		case kinds[name] == meta.Absent && !id.Path(name).Within(id.Path(from)):
+		case kinds[name] == entry.Absent && !id.Path(name).Within(id.Path(from)):
 			return []string{"mv " + from + " " + name}
-		case kinds[name] == meta.File && kinds[from] == meta.File && name != from: // swap
+		case kinds[name] == entry.File && kinds[from] == entry.File && name != from: // swap
 			return []string{"mv " + from + " t", "mv " + name + " " + from, "mv t " + name}
 		}
 	case n == 8 && len(files) > 0:
 		return []string{"del " + pick(files)}
 	}
 	switch {
-	case kinds[name] == meta.Dir:
+	case kinds[name] == entry.Dir:
 		return []string{"put " + name + "/f " + fmt.Sprint(i)}
-	case kinds[name] == meta.Absent && rnd.IntN(3) == 0:
+	case kinds[name] == entry.Absent && rnd.IntN(3) == 0:
 		return []string{"dir " + name}
 	}
 	return []string{fmt.Sprintf("put %s %d", name, i)}

@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // PruneState describes how far a folder has been pruned. It is comparable and changes whenever
@@ -73,7 +74,7 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 		return 0, nil
 	}
 	prev, ok, err := v.At(f, p, pruned)
-	if err != nil || !ok || prev.Entry.Kind == meta.Dir || prev.Lost.Kind != meta.Absent {
+	if err != nil || !ok || prev.Entry.Kind == entry.Dir || prev.Lost.Kind != entry.Absent {
 		return 0, err
 	}
 	if prev.Revision <= before {

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Tree emits a summary followed by every entry under the target at a revision. With r.Hold, the
@@ -35,7 +36,7 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 	if r.Lease {
 		lease.declare(revisionScope(f.ID, committedUpTo(v, f.ID, c.Revision)))
 	}
-	info := api.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
+	info := api.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(), Notice: c.notice}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	purged := 0
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
@@ -49,12 +50,12 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 			info.Kind = x.Entry.Kind.String()
 		}
 		switch x.Entry.Kind {
-		case meta.File:
+		case entry.File:
 			info.Files++
 			info.Bytes += x.Entry.Size
-		case meta.Dir:
+		case entry.Dir:
 			info.Dirs++
-		case meta.Symlink:
+		case entry.Symlink:
 			info.Symlinks++
 		}
 		return ctx.Err()
@@ -116,12 +117,12 @@ func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatI
 	if err != nil {
 		return err
 	}
-	if p == "" || x.Entry.Kind == meta.Dir {
+	if p == "" || x.Entry.Kind == entry.Dir {
 		return api.Errorf(api.CodeFailed, "%s@%s is a directory", r.Target, r.Rev).
 			WithHint("specify a file, or use `lockstep restore` for a directory")
 	}
 	x.Entry = entryAt(x, c.Revision)
-	if !ok || x.Entry.Kind == meta.Absent {
+	if !ok || x.Entry.Kind == entry.Absent {
 		return s.notExistError(v, f, p, c.Revision)
 	}
 	if x.Purged {
@@ -129,18 +130,18 @@ func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatI
 	}
 	info := api.CatInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
-	if x.Entry.Kind == meta.Symlink {
+	if x.Entry.Kind == entry.Symlink {
 		info.Size = int64(len(x.Entry.Target))
 		_, err := io.WriteString(start(info), x.Entry.Target)
 		return err
 	}
-	info.Content = x.Entry.Content.String()
+	info.Content = x.Entry.Hash.String()
 	author, _, err := v.Commit(f.ID, x.Revision)
 	if err != nil {
 		return err
 	}
 	src := fetch.Reader(ctx, s.chunks, s.puller, f.ID, []id.Node{author.Node}, chunks.File{
-		Size: x.Entry.Size, Content: x.Entry.Content, Manifest: x.Entry.Manifest,
+		Size: x.Entry.Size, Content: x.Entry.Hash, Manifest: x.Entry.Manifest,
 	})
 	defer src.Close()
 	_, err = io.Copy(start(info), src)

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // resolved is the result of resolving a revision argument.
@@ -182,7 +183,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if err != nil {
 			return err
 		}
-		if old, _, err := v.At(f.ID, p, retained); err != nil || old.Entry.Kind == meta.Absent {
+		if old, _, err := v.At(f.ID, p, retained); err != nil || old.Entry.Kind == entry.Absent {
 			return errors.Join(notFound, err)
 		}
 		return notFound.WithHint("the previous version is %s@%s", name, label(v, f.ID, retained))
@@ -211,13 +212,13 @@ func noHistoryError(f meta.Folder, p id.Path) error {
 		WithHint("the path after the colon is relative to the folder's root, which `lockstep status` shows")
 }
 
-// lastKind returns the kind that p had when it last existed, or meta.Absent if it never did.
-func lastKind(v *meta.View, f id.Folder, p id.Path) (k meta.Kind, err error) {
+// lastKind returns the kind that p had when it last existed, or entry.Absent if it never did.
+func lastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
 	if p == "" {
-		return meta.Dir, nil
+		return entry.Dir, nil
 	}
 	err = v.History(f, p, func(x meta.Version) error {
-		if k = x.Entry.Kind; k != meta.Absent {
+		if k = x.Entry.Kind; k != entry.Absent {
 			return errStop
 		}
 		return nil

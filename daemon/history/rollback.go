@@ -151,10 +151,10 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 	then, _, err1 := v.At(f.ID, p, target)
 	now, _, err2 := v.At(f.ID, p, head)
 	old, err3 := v.PathAt(f.ID, p, target, head)
-	if err := errors.Join(err1, err2, err3); err != nil || old == "" || then.Entry.Kind != meta.Absent {
+	if err := errors.Join(err1, err2, err3); err != nil || old == "" || then.Entry.Kind != entry.Absent {
 		return p, err
 	}
-	if now.Entry.Kind == meta.Dir {
+	if now.Entry.Kind == entry.Dir {
 		return p, api.Errorf(api.CodeFailed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
 			WithHint("roll back %s:%s@%s to restore it under that name", f.Name, displayPath(old), label(v, f.ID, target))
 	}
@@ -230,7 +230,7 @@ func previewRollback(ctx context.Context, changes editList, res *api.RollbackRes
 		path, prev, cur := x.Path, x.Old, x.New
 		res.Changes++
 		c := api.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
-		if cur.Kind == meta.Absent {
+		if cur.Kind == entry.Absent {
 			c.Kind = prev.Kind.String()
 			c.Size = prev.Size
 		}
@@ -245,7 +245,7 @@ func previewRollback(ctx context.Context, changes editList, res *api.RollbackRes
 
 // rollbackEdits lists the changes that give p the state that source had at target.
 func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id.Revision, fn func(folder.Edit) error) error {
-	report := func(path id.Path, prev, cur meta.Entry) error {
+	report := func(path id.Path, prev, cur entry.Entry) error {
 		return fn(folder.Edit{Path: path, Old: prev, New: cur})
 	}
 	if source != p {
@@ -264,7 +264,7 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 	return v.Compare(f, p, target, head, func(then, now meta.Version) error {
 		// A file stays if it existed at the target, but history does not have it.
 		old := entries.At(now.ID, target)
-		if then.Purged || then.Entry.Kind == meta.Absent && old.State == entry.Forgotten || entries.Err() != nil {
+		if then.Purged || then.Entry.Kind == entry.Absent && old.State == entry.Forgotten || entries.Err() != nil {
 			return entries.Err()
 		}
 		return report(then.Path, now.Entry, then.Entry)
@@ -272,11 +272,11 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 }
 
 // rollbackParents reports the parent directories that a rollback of p would recreate.
-func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revision, report func(id.Path, meta.Entry, meta.Entry) error) error {
+func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revision, report func(id.Path, entry.Entry, entry.Entry) error) error {
 	if p == "" {
 		return nil
 	}
-	if then, _, err := v.At(f, p, target); err != nil || then.Entry.Kind == meta.Absent {
+	if then, _, err := v.At(f, p, target); err != nil || then.Entry.Kind == entry.Absent {
 		return err
 	}
 	for i, c := range []byte(p) {
@@ -289,9 +289,9 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 			return err
 		}
 		switch now.Entry.Kind {
-		case meta.Dir:
-		case meta.Absent:
-			if err := report(p[:i], meta.Entry{}, then.Entry); err != nil {
+		case entry.Dir:
+		case entry.Absent:
+			if err := report(p[:i], entry.Entry{}, then.Entry); err != nil {
 				return err
 			}
 		default:

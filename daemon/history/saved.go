@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
 
@@ -21,7 +22,7 @@ func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 	if err != nil {
 		return err
 	}
-	if kind == meta.Dir {
+	if kind == entry.Dir {
 		return c.advanceDir(v, f, t, last)
 	}
 	return c.advanceFile(v, f, t, last)
@@ -58,7 +59,7 @@ func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	var tooNew meta.Entry // the file after its last change, if that was saved after t
+	var tooNew entry.Entry // the file after its last change, if that was saved after t
 	for r := c.Revision + 1; r <= last; r++ {
 		next, _, err1 := v.Commit(f, r)
 		x, _, err2 := v.At(f, p, r)
@@ -78,7 +79,7 @@ func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 		case path == "" && !retained:
 			c.notice = "saves up to that time were pruned by the retention policy; using the last retained version"
 		case path == "", path != p && next.SavedAt().Before(best.SavedAt()):
-		case path == p && tooNew.Kind != meta.Absent && x.Entry.SameContent(tooNew): // Only its attributes are old enough.
+		case path == p && tooNew.Kind != entry.Absent && x.Entry.SameContent(tooNew): // Only its attributes are old enough.
 		default:
 			best, *c = next, resolved{Commit: next, path: path, notice: divertedNotice(p, path)}
 		}
@@ -90,7 +91,7 @@ func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 func (c *resolved) followSave(v *meta.View) error {
 	path, err1 := findSave(v, c.path, c.Commit)
 	kind, err2 := lastKind(v, c.Folder, c.path)
-	if path != "" && kind != meta.Dir {
+	if path != "" && kind != entry.Dir {
 		c.path, c.notice = path, divertedNotice(c.path, path)
 	}
 	if c.notice == "" && committedUpTo(v, c.Folder, c.Revision) == c.Revision {
@@ -138,8 +139,8 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 
 // entryAt returns the entry that reading x at revision r yields. The loser of a conflict that has
 // no conflict copy is readable only at its own revision.
-func entryAt(x meta.Version, r id.Revision) meta.Entry {
-	if x.Lost.Kind != meta.Absent && x.Revision == r {
+func entryAt(x meta.Version, r id.Revision) entry.Entry {
+	if x.Lost.Kind != entry.Absent && x.Revision == r {
 		return x.Lost
 	}
 	return x.Entry

@@ -17,7 +17,11 @@ import (
 // save plans to write a file of the given size at the given time.
 func (fx *fixture) save(p id.Path, size int64, at time.Time) meta.CommitCmd {
 	cmd := fx.Plan(func(e *pathedit.Editor) {
-		e.Put(p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: size, Content: id.Sum(fmt.Append(nil, size))}.At(entry.Location{}))
+		e.Put(p, entry.Entry{
+			Kind:       entry.File,
+			Content:    entry.Content{Size: size, Hash: id.Sum(fmt.Append(nil, size))},
+			Attributes: entry.Attributes{Mode: 0o644},
+		})
 	})
 	cmd.Changes[0].Saved = entry.TimeOf(at)
 	return cmd

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -40,7 +41,7 @@ type deletion struct {
 // deletionOf reports whether x is the tombstone of a path that can be recovered. Renamed and
 // forgotten paths also leave tombstones, but their files still exist.
 func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool, err error) {
-	if x.Revision == 0 || x.Entry.Kind != meta.Absent || x.To != "" || x.Lost.Kind != meta.Absent {
+	if x.Revision == 0 || x.Entry.Kind != entry.Absent || x.To != "" || x.Lost.Kind != entry.Absent {
 		return d, false, nil
 	}
 	c, _, err := v.Commit(f, x.Revision)
@@ -53,7 +54,7 @@ func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool,
 		return d, false, err
 	}
 	d.last, _, err = v.At(f, x.Path, d.until)
-	return d, d.last.Entry.Kind != meta.Absent, err
+	return d, d.last.Entry.Kind != entry.Absent, err
 }
 
 // Undelete recovers the last retained version of the deleted paths at or below the target. With
@@ -127,7 +128,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		return plan.res, err
 	}
 	for _, d := range plan.paths {
-		if d.last.Entry.Kind != meta.File {
+		if d.last.Entry.Kind != entry.File {
 			continue
 		}
 		if err := s.checker.CheckRestorable(ctx, v, f, d.last.Path, d.until, head.Revision); err != nil {
@@ -237,7 +238,7 @@ func (u *undeletePlan) add(x meta.Version) error {
 		u.res.Older++
 		return nil
 	}
-	isDir := d.last.Entry.Kind == meta.Dir
+	isDir := d.last.Entry.Kind == entry.Dir
 	var local fs.FileInfo
 	if !parent.occupied {
 		if local, err = u.stat(x.Path); err != nil {
@@ -273,9 +274,9 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &plannedDir{exists: x.Entry.Kind == meta.Dir, since: parent.since}
-	d.occupied = !d.exists && x.Entry.Kind != meta.Absent || local != nil && !local.IsDir()
-	if x.Entry.Kind == meta.Absent && p.Within(u.target) && (p != u.target || x.To == "") {
+	d := &plannedDir{exists: x.Entry.Kind == entry.Dir, since: parent.since}
+	d.occupied = !d.exists && x.Entry.Kind != entry.Absent || local != nil && !local.IsDir()
+	if x.Entry.Kind == entry.Absent && p.Within(u.target) && (p != u.target || x.To == "") {
 		c, _, err := u.view.Commit(u.folder, x.Revision)
 		if err != nil {
 			return nil, err
@@ -302,7 +303,7 @@ func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
 }
 
 // create reports that p and its missing parents will be created as they were at a revision.
-func (u *undeletePlan) create(p id.Path, e meta.Entry, at id.Revision) error {
+func (u *undeletePlan) create(p id.Path, e entry.Entry, at id.Revision) error {
 	if err := u.createDir(p.Dir(), at); err != nil {
 		return err
 	}
@@ -333,7 +334,7 @@ func (u *undeletePlan) stat(p id.Path) (info fs.FileInfo, err error) {
 // version is x. An existing directory with nothing to recover is not an error.
 func (u *undeletePlan) checkTarget(x meta.Version) error {
 	name := u.res.Folder + ":" + displayPath(u.target)
-	if x.Entry.Kind != meta.Absent {
+	if x.Entry.Kind != entry.Absent {
 		local, err := u.stat(u.target)
 		switch {
 		case err != nil:
@@ -341,7 +342,7 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		case local == nil && u.root != "":
 			return api.Errorf(api.CodeFailed, "%s is missing on this node, but no deletion has been committed", name).
 				WithHint("see `lockstep why %s`; to undo held or local-only deletions, run `lockstep folder revert %s`", name, u.res.Folder)
-		case x.Entry.Kind != meta.Dir:
+		case x.Entry.Kind != entry.Dir:
 			return api.Errorf(api.CodeFailed, "%s is not deleted", name).
 				WithHint("to get an earlier version, see `lockstep log %s` and use `lockstep restore` or `lockstep rollback`", name)
 		}

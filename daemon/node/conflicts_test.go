@@ -88,7 +88,11 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	v := x.n.machine.View()
 	defer v.Close()
 	edit := pathedit.New(v.Entries(x.f.ID), name+loses)
-	edit.Create(id.Path(name), meta.Entry{Kind: meta.File, Mode: 0o600, MTime: filetime.Unix(0, 1), Size: f.Size, Content: f.Content, Manifest: f.Manifest}.At(entry.Location{}))
+	edit.Create(id.Path(name), entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: f.Size, Hash: f.Content, Manifest: f.Manifest},
+		Attributes: entry.Attributes{Mode: 0o600, ModTime: filetime.Unix(0, 1)},
+	})
 	out, err := e.Submit(x.ctx, meta.CommitCmd{Folder: x.f.ID, Origin: meta.OriginEdit, Changes: edit.Changes()})
 	x.must(err)
 	if out.Kind != meta.Accepted {

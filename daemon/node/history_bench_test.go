@@ -112,7 +112,7 @@ func (x *historyNode) subscribe(t *testing.T) {
 		for k := range 100 {
 			p, e, text := historyFile(d, k, historyVersions-1)
 			name := filepath.Join(x.Tree, string(p))
-			if err := errors.Join(os.WriteFile(name, text, 0o644), os.Chtimes(name, time.Time{}, e.MTime.Time())); err != nil {
+			if err := errors.Join(os.WriteFile(name, text, 0o644), os.Chtimes(name, time.Time{}, e.ModTime.Time())); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -309,7 +309,7 @@ func (x *historyNode) write(t *testing.T) {
 		}
 	}
 	propose(1, func(_ int, acked id.Sequence) meta.Command {
-		edit, dir := pathedit.New(nil, "directories"), meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{})
+		edit, dir := pathedit.New(nil, "directories"), entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}
 		edit.Put(staticDir, dir)
 		for d := range x.dirs {
 			edit.Put(historyDir(d), dir)
@@ -338,8 +338,12 @@ func (x *historyNode) write(t *testing.T) {
 func historyDir(d int) id.Path { return id.Path(fmt.Sprintf("d%04d", d)) }
 
 // historyFile returns the path, entry and content of one version of a file.
-func historyFile(dir, file, version int) (id.Path, meta.Entry, []byte) {
+func historyFile(dir, file, version int) (id.Path, entry.Entry, []byte) {
 	p := historyDir(dir).Join(fmt.Sprintf("f%02d", file))
 	text := fmt.Appendf(nil, "%s %d\n", p, version)
-	return p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(text)), MTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(version)), Content: id.Sum(text)}, text
+	return p, entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: int64(len(text)), Hash: id.Sum(text)},
+		Attributes: entry.Attributes{Mode: 0o644, ModTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(version))},
+	}, text
 }

@@ -132,10 +132,14 @@ func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int
 				cmd.Changes = append(cmd.Changes, entry.Change{ID: dir.ID, Version: dir.Version, New: dir.Entry})
 			}
 			sum := id.Sum(fmt.Append(nil, n))
-			file := meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(n)*1_234_567), Content: sum}
+			file := entry.Entry{
+				Kind:       entry.File,
+				Content:    entry.Content{Size: int64(n), Hash: sum},
+				Attributes: entry.Attributes{Mode: 0o644, ModTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(n)*1_234_567)},
+			}
 			row := local.Row{
 				ID: newID(), Version: newID(), Entry: file.At(entry.Location{Parent: dir.ID, Name: fmt.Sprintf("file-%d.go", n)}),
-				Stat: vfs.Stat{Kind: vfs.File, Size: file.Size, MTime: file.MTime, CTime: file.MTime.UnixNano(), Ino: uint64(n + 1), Mode: 0o644},
+				Stat: vfs.Stat{Kind: vfs.File, Size: file.Size, MTime: file.ModTime, CTime: file.ModTime.UnixNano(), Ino: uint64(n + 1), Mode: 0o644},
 			}
 			cmd.Changes = append(cmd.Changes, entry.Change{ID: row.ID, Version: row.Version, New: row.Entry})
 			batch.Update(f, reconcile.Update{Path: id.Path(dir.Name).Join(row.Name), New: row})

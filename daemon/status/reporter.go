@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -297,7 +298,7 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, x
 	switch {
 	case x.Step == folder.Queued && !c.HasQuorum:
 		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: api.QuorumCause(c)}
-	case x.Step == folder.Receiving && x.Head.Entry.Kind != meta.Absent:
+	case x.Step == folder.Receiving && x.Head.Entry.Kind != entry.Absent:
 		w.Sources = r.Cluster.sources(rec.ID)
 	case x.Step == folder.Missing:
 		w.Holders = r.Cluster.holders(rec.ID, x.Head.Revision)

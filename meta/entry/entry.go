@@ -28,11 +28,12 @@ type VersionID [16]byte
 // String returns the name in hexadecimal.
 func (v VersionID) String() string { return hex.EncodeToString(v[:]) }
 
-// Kind is a file type. The zero Kind means that there is no entry.
+// Kind is a file type.
 type Kind uint8
 
-// Kinds of entry.
+// Kinds of entry. Absent means that there is no entry.
 const (
+	Absent  Kind = 0
 	File    Kind = 1
 	Dir     Kind = 2
 	Symlink Kind = 3
@@ -128,7 +129,37 @@ type Entry struct {
 }
 
 // Exists reports whether e is not the zero Entry.
-func (e Entry) Exists() bool { return e.Kind != 0 }
+func (e Entry) Exists() bool { return e.Kind != Absent }
+
+// At returns e with the location l, or the zero Entry if e does not exist.
+func (e Entry) At(l Location) Entry {
+	if !e.Exists() {
+		return Entry{}
+	}
+	e.Location = l
+	return e
+}
+
+// WithoutLocation returns e with the zero Location.
+func (e Entry) WithoutLocation() Entry {
+	e.Location = Location{}
+	return e
+}
+
+// SameContent reports whether e and f have the same kind and data. It ignores the manifest, which
+// only says how the data is stored.
+func (e Entry) SameContent(f Entry) bool {
+	return e.Kind == f.Kind && e.Hash == f.Hash && e.Target == f.Target && e.Size == f.Size
+}
+
+// Equivalent reports whether e and f differ at most in their locations and the time of a directory.
+func (e Entry) Equivalent(f Entry) bool {
+	e.Location = f.Location
+	if e.Kind == Dir {
+		e.ModTime = f.ModTime
+	}
+	return e == f
+}
 
 // State says whether a version is in the tree. The zero State means that the entry is unknown.
 type State uint8

@@ -80,7 +80,11 @@ func TestRealMachine(t *testing.T) {
 			}
 			next(meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []entry.Change{{
 				ID: entry.ID{1, byte(i), byte(i >> 8)}, Version: entry.VersionID{1, byte(i), byte(i >> 8)},
-				New: meta.Entry{Kind: meta.File, Mode: 0o644, Size: 1, Content: id.Sum([]byte{byte(i)})}.At(entry.Location{Name: fmt.Sprint("f", i)}),
+				New: entry.Entry{
+					Kind:       entry.File,
+					Content:    entry.Content{Size: 1, Hash: id.Sum([]byte{byte(i)})},
+					Attributes: entry.Attributes{Mode: 0o644},
+				}.At(entry.Location{Name: fmt.Sprint("f", i)}),
 			}}})
 			if i%20 == 15 {
 				for _, h := range c.hosts {

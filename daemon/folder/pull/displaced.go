@@ -27,7 +27,7 @@ type sweeper struct {
 // keepers have them.
 func (s sweeper) Rescue(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
 	return s.retire(d, func(file uint64) error {
-		if s.ws.Covered(d.WasVersion.ID, d.Was.Content) && (d.Was.Size > s.ws.CacheRoom() || s.ws.Chunks.Space().Low) {
+		if s.ws.Covered(d.WasVersion.ID, d.Was.Hash) && (d.Was.Size > s.ws.CacheRoom() || s.ws.Chunks.Space().Low) {
 			return s.ws.Chunks.Files().Drop(file)
 		}
 		err := s.ws.Chunks.Files().Retire(ctx, file, h)

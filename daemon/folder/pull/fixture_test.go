@@ -98,13 +98,13 @@ func (c *cluster) set(tree string) {
 		mode, _ := strconv.ParseUint(cmp.Or(octal, "755"), 8, 32)
 		i := max(strings.IndexAny(word, "=>"), strings.LastIndex(word, "/"))
 		path, text := id.Path(word[:i]), word[i+1:]
-		e := meta.Entry{Kind: meta.Dir, Mode: uint32(mode)}
+		e := entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: uint32(mode)}}
 		switch word[i] {
 		case '=':
-			e.Kind, e.Size, e.Content, e.MTime = meta.File, int64(len(text)), id.Sum([]byte(text)), filetime.Unix(0, int64(mode))
-			c.content[e.Content] = text
+			e.Kind, e.Size, e.Hash, e.ModTime = entry.File, int64(len(text)), id.Sum([]byte(text)), filetime.Unix(0, int64(mode))
+			c.content[e.Hash] = text
 		case '>':
-			e = meta.Entry{Kind: meta.Symlink, Target: text}
+			e = entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: text}}
 		}
 		sum := id.Sum([]byte(cmp.Or(identity, string(path)) + word[i:i+1]))
 		ids[path] = entry.ID(sum[:])

@@ -9,18 +9,17 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // want returns the entry to install, with the mode bits that belong to this machine.
-func (t *task) want() meta.Entry {
-	e, old := meta.Flatten(t.New.Entry), t.previous().Old
+func (t *task) want() entry.Entry {
+	e, old := t.New.Entry.WithoutLocation(), t.previous().Old
 	e.Mode = vfs.WithoutSetID(e.Mode)
 	switch {
 	case e.Kind == entry.Dir && old.Stat.Kind == vfs.Dir:
 		e.Mode = e.Mode | old.Stat.Mode&attrs.Setgid
-		e.MTime = entry.Time{}
+		e.ModTime = entry.Time{}
 	case e.Kind == entry.File && (old.Stat.Kind == vfs.File || old.Aside.Path != ""):
 		onDisk := cmp.Or(old.Stat.Mode, old.Aside.Mode)
 		withheld := (old.Mode &^ onDisk) & 0o77 // See attrs.Preserve.

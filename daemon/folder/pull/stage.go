@@ -19,7 +19,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
@@ -269,7 +268,7 @@ func (j *Job) download(ctx context.Context) (err error) {
 		items[i] = materialize.Item{
 			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(), InUse: t.previous().inUse(),
 			CopyOf: old.Aside.Path, Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
-			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
+			Was: old.Entry.WithoutLocation(), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
 		}
 		if name := rules.OriginalName(t.New.Name); old.Aside.Path == "" && name != t.New.Name && id.Path(name).Check() == nil {
 			items[i].CopyOf = t.Path.Dir().Join(name)

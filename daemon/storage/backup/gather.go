@@ -8,12 +8,13 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // gatherBatch is the maximum number of objects per request to peers.
@@ -54,8 +55,8 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	for _, e := range []meta.Entry{x.Entry, x.Lost} {
-		if e.Kind != meta.File || e.Size == 0 || x.Purged {
+	for _, e := range []entry.Entry{x.Entry, x.Lost} {
+		if e.Kind != entry.File || e.Size == 0 || x.Purged {
 			continue
 		}
 		name := versionName(g.folder, x)
@@ -70,7 +71,7 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 		nodes := func(ctx context.Context, ids []id.Digest) error {
 			return fetch.PullNodes(ctx, g.s.chunks, g.s.puller, g.folder.ID, author(), ids)
 		}
-		err := g.packs.Missing(ctx, folder.FileOf(e), nodes, func(k chunks.Kind, d id.Digest, length int) error {
+		err := g.packs.Missing(ctx, workspace.FileOf(e.Content), nodes, func(k chunks.Kind, d id.Digest, length int) error {
 			return g.object(ctx, name, peers.Want{Kind: k, ID: d, Len: length})
 		})
 		if errors.Is(err, chunks.ErrMissing) && ctx.Err() == nil {

@@ -9,12 +9,13 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -182,12 +183,12 @@ func (s *staging) checkVersions(ctx context.Context, v *meta.View) error {
 // checkVersion counts x and records whether any of its content is missing.
 func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Version) error {
 	files, complete := 0, true
-	for _, e := range []meta.Entry{x.Entry, x.Lost} {
-		if e.Kind != meta.File || x.Purged {
+	for _, e := range []entry.Entry{x.Entry, x.Lost} {
+		if e.Kind != entry.File || x.Purged {
 			continue
 		}
 		files++
-		ok, err := s.has(ctx, folder.FileOf(e))
+		ok, err := s.has(ctx, workspace.FileOf(e.Content))
 		if err != nil {
 			return err
 		}

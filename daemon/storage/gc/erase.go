@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Erase removes all unreferenced content from the clones and packs, however little space that frees.
@@ -55,7 +56,7 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 	purged, found := map[id.Digest]bool{}, map[id.Digest]bool{}
 	err3 := current.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
 		if x.Purged || f.Destroyed() {
-			purged[storedEntry(x).Content] = true
+			purged[storedEntry(x).Hash] = true
 		}
 		return ctx.Err()
 	})
@@ -66,8 +67,8 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 	}
 	err5 := archive.AllContents(func(g id.Folder, x meta.Version) error {
 		named := sameFolder[g] && (f.Destroyed() || slices.ContainsFunc(purges, func(p meta.Purge) bool { return x.Path.Within(p.Path) }))
-		if e := storedEntry(x); e.Kind == meta.File && e.Size > 0 && (named || purged[e.Content]) {
-			found[e.Content] = true
+		if e := storedEntry(x); e.Kind == entry.File && e.Size > 0 && (named || purged[e.Hash]) {
+			found[e.Hash] = true
 		}
 		return ctx.Err()
 	})
@@ -75,14 +76,14 @@ func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) 
 		return false, err
 	}
 	err := current.AllContents(func(_ id.Folder, x meta.Version) error {
-		delete(found, storedEntry(x).Content)
+		delete(found, storedEntry(x).Hash)
 		return ctx.Err()
 	})
 	return len(found) > 0, err
 }
 
-func storedEntry(x meta.Version) meta.Entry {
-	if x.Lost.Kind == meta.File {
+func storedEntry(x meta.Version) entry.Entry {
+	if x.Lost.Kind == entry.File {
 		return x.Lost
 	}
 	return x.Entry

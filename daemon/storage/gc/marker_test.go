@@ -80,7 +80,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 	b := fx.Local.NewBatch()
 	for i, cmd := range []meta.Command{
 		meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("q", need("queued"))}},
-		meta.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: meta.KeepWith, Entry: meta.Flatten(historytest.Put("", need("given")).New)},
+		meta.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: meta.KeepWith, Entry: historytest.Put("", need("given")).New.WithoutLocation()},
 	} {
 		body, err := meta.EncodeCommand(cmd)
 		if err != nil {

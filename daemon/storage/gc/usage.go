@@ -7,11 +7,12 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Usage computes disk usage per folder. The first query for a folder reads its whole history
@@ -79,9 +80,9 @@ func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.T
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			for _, e := range []meta.Entry{x.Entry, x.Lost} {
-				if e.Kind == meta.File && !x.Purged {
-					if err := c.tally.Add(ctx, folder.FileOf(e)); err != nil {
+			for _, e := range []entry.Entry{x.Entry, x.Lost} {
+				if e.Kind == entry.File && !x.Purged {
+					if err := c.tally.Add(ctx, workspace.FileOf(e.Content)); err != nil {
 						return err
 					}
 				}

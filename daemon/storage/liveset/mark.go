@@ -66,11 +66,11 @@ func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exem
 			return nil
 		}
 		e := x.Entry
-		if x.Lost.Kind == meta.File {
+		if x.Lost.Kind == entry.File {
 			e = x.Lost
 		}
-		if e.Kind == meta.File && coverage[f].Covers(meta.Position{Revision: x.Revision, ID: x.ID}) {
-			return cmp.Or(ctx.Err(), ignoreMissing(live.Manifest(ctx, fileOf(e))))
+		if e.Kind == entry.File && coverage[f].Covers(meta.Position{Revision: x.Revision, ID: x.ID}) {
+			return cmp.Or(ctx.Err(), ignoreMissing(live.Manifest(ctx, workspace.FileOf(e.Content))))
 		}
 		return markEntry(ctx, live, e)
 	})
@@ -83,18 +83,14 @@ func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exem
 // markEntry marks the content of e. Missing content is not an error, because a node that joins
 // late never receives old versions. If a manifest was lost to corruption, the store itself
 // aborts the collection after marking.
-func markEntry(ctx context.Context, live *chunks.Marker, e meta.Entry) error {
+func markEntry(ctx context.Context, live *chunks.Marker, e entry.Entry) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if e.Kind != meta.File {
+	if e.Kind != entry.File {
 		return nil
 	}
-	return ignoreMissing(live.File(ctx, fileOf(e)))
-}
-
-func fileOf(e meta.Entry) chunks.File {
-	return chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}
+	return ignoreMissing(live.File(ctx, workspace.FileOf(e.Content)))
 }
 
 func ignoreMissing(err error) error {
@@ -120,7 +116,7 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
 			if err != nil {
 				return err
 			}
-			return walkEntries(reflect.ValueOf(cmd), func(e meta.Entry) error { return markEntry(ctx, live, e) })
+			return walkEntries(reflect.ValueOf(cmd), func(e entry.Entry) error { return markEntry(ctx, live, e) })
 		})
 		if err != nil {
 			return err
@@ -131,17 +127,15 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
 
 // walkEntries calls fn for each new value in a command. It uses reflection so that a new
 // command type cannot be overlooked.
-func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
+func walkEntries(v reflect.Value, fn func(entry.Entry) error) error {
 	if !v.IsValid() {
 		return nil
 	}
 	switch e := v.Interface().(type) {
-	case meta.Entry:
-		return fn(e)
 	case entry.Entry:
-		return fn(meta.Flatten(e))
+		return fn(e)
 	case entry.Change:
-		return fn(meta.Flatten(e.New))
+		return fn(e.New)
 	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -188,7 +182,7 @@ func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.
 			if r.File != 0 && !r.Unpacked && coverage.CoversContent(r.ID, r.Hash) {
 				return ignoreMissing(live.Manifest(ctx, workspace.FileOf(r.Content)))
 			}
-			return markEntry(ctx, live, meta.Flatten(r.Entry))
+			return markEntry(ctx, live, r.Entry)
 		})
 		if err != nil {
 			return err

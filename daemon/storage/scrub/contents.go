@@ -12,11 +12,12 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // maxSeen limits the set of digests used to skip duplicate checks.
@@ -125,10 +126,10 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	}
 	c.fetch = c.pullNodes // a node that discards a version keeps its manifest
 	err = view.Compare(f.ID, p, target, head, func(then, now meta.Version) error {
-		if then.Entry.Content == now.Entry.Content {
+		if then.Entry.Hash == now.Entry.Hash {
 			return ctx.Err()
 		}
-		then.Lost = meta.Entry{} // rollbacks do not restore conflict losers
+		then.Lost = entry.Entry{} // rollbacks do not restore conflict losers
 		return cmp.Or(ctx.Err(), c.checkVersion(ctx, then))
 	})
 	if err == nil {
@@ -160,14 +161,14 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 	c.v.res.Versions++
 	e := x.Entry
-	if x.Lost.Kind != meta.Absent {
+	if x.Lost.Kind != entry.Absent {
 		e = x.Lost // a conflict loser without a conflict copy
 	}
-	if e.Kind != meta.File || e.Size == 0 || x.Purged || !c.firstVisit(e.Content) {
+	if e.Kind != entry.File || e.Size == 0 || x.Purged || !c.firstVisit(e.Hash) {
 		return nil
 	}
 	var l *incomplete
-	for w, err := range c.missing(ctx, folder.FileOf(e), c.v.only != nil) {
+	for w, err := range c.missing(ctx, workspace.FileOf(e.Content), c.v.only != nil) {
 		if err == nil && l == nil {
 			l, err = c.newIncomplete(x, e)
 		}
@@ -230,7 +231,7 @@ func (c *contentCheck) firstVisit(d id.Digest) bool {
 }
 
 // newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket.
-func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete, error) {
+func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete, error) {
 	commit, ok, err := c.view.Commit(c.f.ID, x.Revision)
 	if err != nil || !ok {
 		return nil, err
@@ -246,7 +247,7 @@ func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete,
 			return nil, err
 		}
 	}
-	return &incomplete{file: folder.FileOf(e), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
+	return &incomplete{file: workspace.FileOf(e.Content), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
 }
 
 // queryPeers asks the online peers about the batch and classifies the versions that it

@@ -16,13 +16,14 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -418,7 +419,7 @@ func (p *repairPass) affectedVersions(ctx context.Context, limit int) (out []str
 				return nil, context.Cause(ctx)
 			}
 			err := v.Changes(f.ID, rev, func(x meta.Version) error {
-				if x.Entry.Kind == meta.File && len(out) < limit && p.affects(ctx, folder.FileOf(x.Entry)) {
+				if x.Entry.Kind == entry.File && len(out) < limit && p.affects(ctx, workspace.FileOf(x.Entry.Content)) {
 					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, x.Path, rev))
 				}
 				return nil

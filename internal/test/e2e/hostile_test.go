@@ -171,12 +171,12 @@ func (e *attacker) propose(c meta.Command) {
 }
 
 // put proposes an entry in the folder's root, and returns its ID.
-func (e *attacker) put(name string, x meta.Entry) entry.ID {
+func (e *attacker) put(name string, x entry.Entry) entry.ID {
 	e.t.Helper()
 	return e.putIn(entry.Root, name, x)
 }
 
-func (e *attacker) putIn(dir entry.ID, name string, x meta.Entry) entry.ID {
+func (e *attacker) putIn(dir entry.ID, name string, x entry.Entry) entry.ID {
 	e.t.Helper()
 	x.Mode = 0o644
 	c := createChange(dir, name, x)
@@ -189,7 +189,7 @@ func randomID() (b [16]byte) {
 	return b
 }
 
-func createChange(dir entry.ID, name string, x meta.Entry) entry.Change {
+func createChange(dir entry.ID, name string, x entry.Entry) entry.Change {
 	return entry.Change{ID: randomID(), Version: randomID(), New: x.At(entry.Location{Parent: dir, Name: name})}
 }
 
@@ -213,7 +213,7 @@ func (e *attacker) mkdirAll(ctx context.Context, path string) (last entry.Change
 	e.t.Helper()
 	var all []entry.Change
 	for name := range strings.SplitSeq(path, "/") {
-		last = createChange(last.ID, name, meta.Entry{Kind: meta.Dir, Mode: 0o755})
+		last = createChange(last.ID, name, entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}})
 		all = append(all, last)
 	}
 	e.commit(ctx, all...)
@@ -260,7 +260,7 @@ func TestHostileMember(t *testing.T) {
 	e := newAttacker(t, ctx, a)
 	e.propose(meta.Session{})
 	outside := filepath.Join(filepath.Dir(a.Tree), "outside")
-	forged := meta.Entry{Kind: meta.File, Size: 14, Content: id.Sum([]byte("not what it serves"))}
+	forged := entry.Entry{Kind: entry.File, Content: entry.Content{Size: 14, Hash: id.Sum([]byte("not what it serves"))}}
 	for _, p := range []string{
 		"", "..", "../outside", "/" + outside, outside, "d/../../outside", "d//f", "a\x00b", ".lockstep", ".lockstep/folder", ".LOCKSTEP/tmp/x",
 		strings.Repeat("n", 256), strings.Repeat("d/", 3000) + "f",
@@ -269,20 +269,20 @@ func TestHostileMember(t *testing.T) {
 	}
 	// These commands are valid, but cannot be installed or point outside the folder.
 	e.put("liar", forged)
-	out := e.put("out", meta.Entry{Kind: meta.Symlink, Target: filepath.Dir(a.Tree)})
+	out := e.put("out", entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: filepath.Dir(a.Tree)}})
 	e.putIn(out, "outside", forged)
-	e.putIn(out, "outside", meta.Entry{Kind: meta.Dir})
-	e.put("huge", meta.Entry{Kind: meta.File, Size: 1 << 60, Content: id.Digest{1}, Manifest: id.Digest{2}})
-	e.put("one", meta.Entry{Kind: meta.File, Size: 1 << 60, Content: id.Digest{1}})
+	e.putIn(out, "outside", entry.Entry{Kind: entry.Dir})
+	e.put("huge", entry.Entry{Kind: entry.File, Content: entry.Content{Size: 1 << 60, Hash: id.Digest{1}, Manifest: id.Digest{2}}})
+	e.put("one", entry.Entry{Kind: entry.File, Content: entry.Content{Size: 1 << 60, Hash: id.Digest{1}}})
 	for i, zeros := range []int{256 << 10, 4 << 20} {
 		for levels := 1; levels <= 5; levels++ {
 			root, size := e.forgeManifest(id.Sum(make([]byte, zeros)), uint64(zeros), levels)
-			e.put(fmt.Sprint("zeros-", i, levels), meta.Entry{Kind: meta.File, Size: size, Content: root, Manifest: root})
+			e.put(fmt.Sprint("zeros-", i, levels), entry.Entry{Kind: entry.File, Content: entry.Content{Size: size, Hash: root, Manifest: root}})
 		}
 	}
 	root, size := e.forgeManifest(id.Digest{3}, 1, 2)
-	e.put("tiny-chunks", meta.Entry{Kind: meta.File, Size: size, Content: root, Manifest: root})
-	e.put("wrong-sum", meta.Entry{Kind: meta.File, Size: size - 1, Content: root, Manifest: root})
+	e.put("tiny-chunks", entry.Entry{Kind: entry.File, Content: entry.Content{Size: size, Hash: root, Manifest: root}})
+	e.put("wrong-sum", entry.Entry{Kind: entry.File, Content: entry.Content{Size: size - 1, Hash: root, Manifest: root}})
 
 	// Flood the nodes with oversized and malformed requests while they sync.
 	var floods sync.WaitGroup
@@ -350,7 +350,7 @@ func checkSurvived(t *testing.T, n *harness.Node, pid int) {
 
 // maxChanges creates as many copies of x as fit in one commit. Their names are zero-padded
 // numbers, starting at from.
-func maxChanges(dir entry.ID, length, from int, x meta.Entry) (all []entry.Change) {
+func maxChanges(dir entry.ID, length, from int, x entry.Entry) (all []entry.Change) {
 	for i := range meta.MaxChanges {
 		all = append(all, createChange(dir, fmt.Sprintf("%0*d", length, from+i), x))
 	}
@@ -395,8 +395,12 @@ func (e *attacker) proposeUntil(ctx context.Context, proposal []byte, want strin
 // memory nor stop syncing.
 func TestHostileMaxSizeCommits(t *testing.T) {
 	testutil.SkipUnlessLong(t)
-	file := meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}
-	link := meta.Entry{Kind: meta.Symlink, Target: "x"}
+	file := entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Hash: id.Sum(nil)},
+		Attributes: entry.Attributes{Mode: 0o644},
+	}
+	link := entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: "x"}}
 	deep := "f" + strings.Repeat("/"+strings.Repeat("d", 250), 14)
 	for _, shape := range []struct {
 		name, dir       string
@@ -426,7 +430,7 @@ func TestHostileMaxSizeCommits(t *testing.T) {
 			e.propose(meta.Session{})
 			dir := e.mkdirAll(ctx, shape.dir).ID
 			var changes []entry.Change
-			for _, x := range []meta.Entry{file, link} {
+			for _, x := range []entry.Entry{file, link} {
 				for i := range shape.commits {
 					changes = maxChanges(dir, shape.length, i*meta.MaxChanges, x)
 					e.commit(ctx, changes...)
@@ -453,7 +457,7 @@ func TestHostileMaxSizeCommits(t *testing.T) {
 // Small proposals that expand greatly inside the state machine must not exhaust memory.
 func TestHostileAmplification(t *testing.T) {
 	testutil.SkipUnlessLong(t)
-	link := meta.Entry{Kind: meta.Symlink, Target: "x"}
+	link := entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: "x"}}
 	for name, attack := range map[string]func(context.Context, *attacker){
 		"outcomes that are never acknowledged": func(ctx context.Context, e *attacker) {
 			for range 30 {

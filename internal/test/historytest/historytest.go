@@ -157,9 +157,13 @@ func (f *Fixture) CommitNow(lines ...string) {
 			w := strings.Fields(l)
 			switch p := id.Path(w[1]); w[0] {
 			case "put":
-				e.Put(p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(w[2])), Content: id.Sum([]byte(w[2])), MTime: filetime.Unix(0, 1)}.At(entry.Location{}))
+				e.Put(p, entry.Entry{
+					Kind:       entry.File,
+					Content:    entry.Content{Size: int64(len(w[2])), Hash: id.Sum([]byte(w[2]))},
+					Attributes: entry.Attributes{Mode: 0o644, ModTime: filetime.Unix(0, 1)},
+				})
 			case "dir":
-				e.Put(p, meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{}))
+				e.Put(p, entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}})
 			case "del":
 				e.Remove(p)
 			case "mv":
@@ -212,6 +216,10 @@ func (f *Fixture) Prune(first, last uint64) {
 // Put returns a change that creates the file f in the root directory.
 func Put(name string, f chunks.File) entry.Change {
 	e := pathedit.New(nil, name+f.Content.String())
-	e.Create(id.Path(name), meta.Entry{Kind: meta.File, Mode: 0o644, Size: f.Size, Content: f.Content, Manifest: f.Manifest}.At(entry.Location{}))
+	e.Create(id.Path(name), entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: f.Size, Hash: f.Content, Manifest: f.Manifest},
+		Attributes: entry.Attributes{Mode: 0o644},
+	})
 	return e.Changes()[0]
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // item is a file, directory or symlink, on a disk or in history.
@@ -50,13 +51,13 @@ func (c *cluster) text(sum id.Digest) string {
 	return fmt.Sprintf("<%x>", sum[:8])
 }
 
-func (c *cluster) itemOf(e meta.Entry) item {
+func (c *cluster) itemOf(e entry.Entry) item {
 	switch e.Kind {
-	case meta.File:
-		return item{"=" + c.text(e.Content), fs.FileMode(e.Mode).Perm(), e.MTime.UnixNano()}
-	case meta.Dir:
+	case entry.File:
+		return item{"=" + c.text(e.Hash), fs.FileMode(e.Mode).Perm(), e.ModTime.UnixNano()}
+	case entry.Dir:
 		return item{value: "/", mode: fs.FileMode(e.Mode).Perm()}
-	case meta.Symlink:
+	case entry.Symlink:
 		return item{value: "->" + e.Target}
 	default:
 		return item{value: " deleted"}
@@ -198,7 +199,7 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 	case "stored":
 		known := map[id.Digest]bool{}
 		must(v.AllContents(func(_ id.Folder, x meta.Version) error {
-			known[x.Entry.Content], known[x.Lost.Content] = true, true
+			known[x.Entry.Hash], known[x.Lost.Hash] = true, true
 			return nil
 		}))
 		for _, text := range args {
@@ -228,8 +229,8 @@ func (c *cluster) fileLog(v *meta.View, p id.Path, newest id.Revision) (texts []
 		if x.From != "" {
 			texts = c.fileLog(v, x.From, x.Revision-1)
 		}
-		if x.Entry.Kind == meta.File {
-			texts = append(texts, c.text(x.Entry.Content))
+		if x.Entry.Kind == entry.File {
+			texts = append(texts, c.text(x.Entry.Hash))
 		}
 	}
 	return texts

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // gcTask returns a task that collects garbage at random intervals and checks that no packed
@@ -55,8 +56,8 @@ func (p *process) referencedFiles() (out []chunks.File) {
 	v := p.machine.View()
 	defer v.Close()
 	p.m.w.must(v.AllContents(func(_ id.Folder, x meta.Version) error {
-		for _, e := range []meta.Entry{x.Entry, x.Lost} {
-			if f := (chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}); e.Kind == meta.File && p.packed(f) {
+		for _, e := range []entry.Entry{x.Entry, x.Lost} {
+			if f := (chunks.File{Size: e.Size, Content: e.Hash, Manifest: e.Manifest}); e.Kind == entry.File && p.packed(f) {
 				out = append(out, f)
 			}
 		}

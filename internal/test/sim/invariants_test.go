@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // convergeTimeout is the virtual time allowed for convergence once faults have stopped.
@@ -209,7 +210,7 @@ func (w *world) contents(head meta.Commit) map[id.Digest]id.Revision {
 	defer v.Close()
 	for r := id.Revision(1); r <= head.Revision; r++ {
 		w.must(v.Changes(w.folder, r, func(x meta.Version) error {
-			for _, c := range []id.Digest{x.Entry.Content, x.Lost.Content} {
+			for _, c := range []id.Digest{x.Entry.Hash, x.Lost.Hash} {
 				if out[c] == 0 {
 					out[c] = r
 				}
@@ -237,12 +238,12 @@ func (w *world) tree(head meta.Commit) map[string]string {
 	w.must(v.Tree(w.folder, "", head.Revision, func(x meta.Version) error {
 		e := x.Entry
 		switch e.Kind {
-		case meta.Dir:
+		case entry.Dir:
 			out[string(x.Path)] = fmt.Sprintf("dir %o", e.Mode)
-		case meta.Symlink:
+		case entry.Symlink:
 			out[string(x.Path)] = "link " + e.Target
-		case meta.File:
-			out[string(x.Path)] = fmt.Sprintf("file %o %s %d", e.Mode, e.Content.Short(), e.MTime.UnixNano())
+		case entry.File:
+			out[string(x.Path)] = fmt.Sprintf("file %o %s %d", e.Mode, e.Hash.Short(), e.ModTime.UnixNano())
 		}
 		return nil
 	}))

@@ -151,7 +151,7 @@ func (p *process) history() string {
 		}
 		fmt.Fprintf(&b, "r%d %s by %s, sequence %d:\n", r, c.Time.UTC().Format(timeFormat), p.m.w.name(c.Node), c.Sequence)
 		err = v.Changes(p.m.w.folder, r, func(x meta.Version) error {
-			fmt.Fprintf(&b, "  %s: %v %s", x.Path, x.Entry.Kind, x.Entry.Content.Short())
+			fmt.Fprintf(&b, "  %s: %v %s", x.Path, x.Entry.Kind, x.Entry.Hash.Short())
 			if x.From != "" {
 				fmt.Fprintf(&b, " from %s", x.From)
 			}

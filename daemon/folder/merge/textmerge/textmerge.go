@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Merger merges the conflicts of one folder. All exported fields are required.
@@ -112,7 +113,7 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 		return err
 	}
 	// While the losing version is on disk, further edits go to the conflict copy, which a merge deletes.
-	if ws.Local.Tree(ws.ID).Get(s.Current.ID).Hash != s.Current.Entry.Content {
+	if ws.Local.Tree(ws.ID).Get(s.Current.ID).Hash != s.Current.Entry.Hash {
 		return errNotReady
 	}
 	// If the original edits overlap, later ones may be the user's unfinished resolution.
@@ -171,26 +172,26 @@ func (m *Merger) merge(ctx context.Context, base, ours, theirs meta.Version) (_ 
 	return text, nil
 }
 
-func (m *Merger) read(ctx context.Context, e meta.Entry) ([]byte, error) {
-	if e.Kind != meta.File || e.Size > diff3.MaxSize {
+func (m *Merger) read(ctx context.Context, e entry.Entry) ([]byte, error) {
+	if e.Kind != entry.File || e.Size > diff3.MaxSize {
 		return nil, errManual
 	}
-	r := fetch.Reader(ctx, m.Workspace.Chunks, m.Peers, m.Workspace.ID, nil, chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest})
+	r := fetch.Reader(ctx, m.Workspace.Chunks, m.Peers, m.Workspace.ID, nil, chunks.File{Size: e.Size, Content: e.Hash, Manifest: e.Manifest})
 	defer r.Close()
 	text, err := io.ReadAll(io.LimitReader(r, diff3.MaxSize))
-	if err == nil && id.Sum(text) != e.Content {
-		err = fmt.Errorf("content %s does not match its hash", e.Content.Short())
+	if err == nil && id.Sum(text) != e.Hash {
+		err = fmt.Errorf("content %s does not match its hash", e.Hash.Short())
 	}
 	return text, err
 }
 
 // mergedEntry keeps a change of mode from either side, and is at least as new as both.
-func mergedEntry(s meta.Sides, f chunks.File) meta.Entry {
+func mergedEntry(s meta.Sides, f chunks.File) entry.Entry {
 	e := s.Current.Entry
 	e.Size = f.Size
-	e.Content = f.Content
+	e.Hash = f.Content
 	e.Manifest = f.Manifest
-	e.MTime = slices.MaxFunc([]filetime.Time{filetime.Of(time.Now()), e.MTime, s.Other.Entry.MTime}, filetime.Time.Compare)
+	e.ModTime = slices.MaxFunc([]filetime.Time{filetime.Of(time.Now()), e.ModTime, s.Other.Entry.ModTime}, filetime.Time.Compare)
 	if e.Mode == s.Base.Entry.Mode {
 		e.Mode = s.Other.Entry.Mode
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // syncfsMinDirs is the number of directories at which one syncfs becomes cheaper than one fsync per
@@ -120,7 +120,7 @@ func (c *commit) assemble() {
 	defer func() { c.syncStagedDirs(changed) }()
 	for _, i := range p.order {
 		owner, st := p.roles[i].owner, &c.staged.entries[i]
-		if p.roles[i].stage == meta.Absent || owner == i || c.res[owner].State != 0 {
+		if p.roles[i].stage == entry.Absent || owner == i || c.res[owner].State != 0 {
 			continue
 		}
 		if rejected[p.items[i].Path.Dir()] {
@@ -257,12 +257,12 @@ func (c *commit) intents() (list []intent, needed bool) {
 			in.stage = c.staged.entries[s.item].treePath
 			in.new = c.staged.entries[s.item].stat
 			in.kept = keptPath
-			in.content = it.Want.Content
+			in.content = it.Want.Hash
 			if c.staged.entries[s.item].path != c.staged.entries[s.item].treePath {
 				in.stage = c.staged.entries[s.item].path
 			}
 		case opAttr:
-			in.new = vfs.Stat{Kind: vfs.File, Mode: vfs.WithoutSetID(it.Want.Mode), MTime: it.Want.MTime}
+			in.new = vfs.Stat{Kind: vfs.File, Mode: vfs.WithoutSetID(it.Want.Mode), MTime: it.Want.ModTime}
 		case opDirMode:
 			in.new = vfs.Stat{Kind: vfs.Dir, Mode: it.Want.Mode}
 			if st := c.staged.entries[s.item].stat; p.roles[s.item].lateMode {

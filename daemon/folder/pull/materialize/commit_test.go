@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // stageReplacement creates a folder with the file f and stages a new version of it.
@@ -24,7 +24,7 @@ func stageReplacement(t *testing.T) (*fixture, *Staged) {
 	was := fx.file("old bytes", 0o644, 1)
 	fx.create("f", was)
 	fx.must(fx.user.SyncAll())
-	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new bytes", 0o644, 2)})
+	items := fx.diff(map[id.Path]entry.Entry{"f": was}, map[id.Path]entry.Entry{"f": fx.file("new bytes", 0o644, 2)})
 	s, err := fx.x.Stage(context.Background(), items)
 	fx.must(err)
 	return fx, s
@@ -175,7 +175,7 @@ func TestWrittenTwiceWithinATick(t *testing.T) {
 	fx = newFixture(t, memfs.Options{Now: func() int64 { return tick }})
 	was := fx.file("old", 0o644, 1)
 	fx.create("f", was)
-	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)})))
+	fx.checkAllDone(fx.run(fx.diff(map[id.Path]entry.Entry{"f": was}, map[id.Path]entry.Entry{"f": fx.file("new", 0o644, 2)})))
 	sweep := func() {
 		fx.advance(time.Minute)
 		_, err := fx.x.Sweep(context.Background())
@@ -288,7 +288,7 @@ func TestWritesBeforeAndAfterTheExchange(t *testing.T) {
 		was := fx.file("old bytes", 0o644, 1)
 		fx.create("f", was)
 		fx.must(fx.user.SyncAll())
-		items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new bytes", 0o644, 2)})
+		items := fx.diff(map[id.Path]entry.Entry{"f": was}, map[id.Path]entry.Entry{"f": fx.file("new bytes", 0o644, 2)})
 		s, err := fx.x.Stage(context.Background(), items)
 		fx.must(err)
 		var dead *memfs.FS
@@ -361,7 +361,7 @@ func TestNoSpaceForIntentLog(t *testing.T) {
 func TestDisplacedLocationSurvivesCrash(t *testing.T) {
 	for _, point := range []string{"materialize/recorded", ""} {
 		fx := newFixture(t, memfs.Options{})
-		old, want := map[id.Path]meta.Entry{}, map[id.Path]meta.Entry{}
+		old, want := map[id.Path]entry.Entry{}, map[id.Path]entry.Entry{}
 		for _, p := range []id.Path{"f", "g"} {
 			old[p], want[p] = fx.file("old "+string(p), 0o644, 1), fx.file("new "+string(p), 0o644, 2)
 			fx.create(p, old[p])
@@ -421,12 +421,12 @@ func TestDisplacedLocationSurvivesCrash(t *testing.T) {
 func TestSetuidAndSetgidAreNeverInstalled(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, memfs.Options{})
-	before := map[id.Path]meta.Entry{
+	before := map[id.Path]entry.Entry{
 		"chmod":    fx.file("same", 0o644, 1),
 		"replaced": fx.file("old", 0o644, 1),
 	}
 	fx.checkAllDone(fx.run(fx.diff(nil, before)))
-	after := map[id.Path]meta.Entry{
+	after := map[id.Path]entry.Entry{
 		"chmod":    fx.file("same", 0o4755, 1),
 		"replaced": fx.file("new", 0o2755, 2),
 		"created":  fx.file("created", 0o6755, 2),

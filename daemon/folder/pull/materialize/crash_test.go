@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // crashImage is the state of the disk after a simulated crash.
@@ -137,7 +137,7 @@ func (s *scenario) checkRecovery(t *testing.T, cr crashImage) {
 	r := s.recoverFrom(t, cr)
 	got := tree(r.t, r.user)
 	oldTree, newTree := r.treeOf(s.old), r.treeOf(s.want)
-	disk := map[id.Path]meta.Entry{}
+	disk := map[id.Path]entry.Entry{}
 	for _, p := range allPaths(got, oldTree, newTree) {
 		switch got[p] {
 		case newTree[p]:
@@ -147,7 +147,7 @@ func (s *scenario) checkRecovery(t *testing.T, cr crashImage) {
 		default:
 			r.t.Errorf("%q = %q, want %q or %q", p, got[p], oldTree[p], newTree[p])
 		}
-		if disk[p].Kind == meta.Absent {
+		if disk[p].Kind == entry.Absent {
 			delete(disk, p)
 		}
 	}
@@ -277,7 +277,7 @@ func TestErrorAnywhere(t *testing.T) {
 // again, even after a crash.
 func TestCrashWithReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
-	type entries map[id.Path]meta.Entry
+	type entries map[id.Path]entry.Entry
 	fx := newFixture(t, memfs.Options{})
 	f := fx.file("x", 0o644, 1)
 	for name, tc := range map[string]struct {
@@ -299,7 +299,7 @@ func TestCrashWithReadOnlyDirectory(t *testing.T) {
 				fx.file("x", 0o644, 1)
 				s := &scenario{fixture: fx, old: tc.old, want: tc.want}
 				for _, p := range (&model{entries: s.old}).paths(false) {
-					if e := s.old[p]; e.Kind == meta.Dir {
+					if e := s.old[p]; e.Kind == entry.Dir {
 						fx.create(p, dirEntry(0o700))
 					} else {
 						fx.create(p, e)
@@ -329,15 +329,15 @@ func TestCrashWithMissingContent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fx := newFixture(t, o)
-			gone := func(n string) meta.Entry {
+			gone := func(n string) entry.Entry {
 				e := fx.file("nobody has "+n, 0o644, 5)
-				fx.missing[e.Content] = true
+				fx.missing[e.Hash] = true
 				return e
 			}
-			was := map[id.Path]meta.Entry{
+			was := map[id.Path]entry.Entry{
 				"a": fx.file("old a", 0o644, 1), "d": dirEntry(0o755), "d/h": fx.file("old h", 0o644, 1), "k": dirEntry(0o755), "z": fx.file("old z", 0o644, 1),
 			}
-			want := map[id.Path]meta.Entry{
+			want := map[id.Path]entry.Entry{
 				"a": fx.file("new a", 0o644, 2), "d": dirEntry(0o755), "d/h": gone("h"), "d/new": gone("new"), "k": gone("k"),
 				"sub": dirEntry(0o755), "sub/gone": gone("sub"), "sub/there": fx.file("there", 0o644, 2),
 			}

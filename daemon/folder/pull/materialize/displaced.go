@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -275,7 +275,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 		if info.Target, err = fsys.Readlink(k.File); err != nil {
 			return false, err
 		}
-		unmodified = k.Was.Kind == meta.Symlink && info.Target == k.Was.Target
+		unmodified = k.Was.Kind == entry.Symlink && info.Target == k.Was.Target
 	} else {
 		if g.h, err = openDisplaced(fsys, dirs, k.File, &st); err != nil {
 			return false, err
@@ -285,7 +285,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 		if !unmodified && x.hasRacyTimestamp(st) {
 			return false, ErrChanged
 		}
-		if !unmodified && k.Was.Kind == meta.File && st.Size == k.Was.Size {
+		if !unmodified && k.Was.Kind == entry.File && st.Size == k.Was.Size {
 			// Writes to a mapped page that is already dirty do not update timestamps, so a hash
 			// is only reliable once there are no writers. Until then, rescue the chunks that
 			// are still intact.
@@ -296,7 +296,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 			if err != nil {
 				return false, err
 			}
-			unmodified = sum == k.Was.Content
+			unmodified = sum == k.Was.Hash
 		}
 	}
 	if unmodified {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // sources returns the package's non-test source files, keyed by name.
@@ -86,7 +86,7 @@ func TestMatrixCoversEveryFailpoint(t *testing.T) {
 			base := m.run(race{system: system, change: c})
 			try(base, func(e event) []visit { return m.run(race{system: system, change: c, events: []event{e}}) })
 			for _, w := range base {
-				if !slices.Contains(rollbackTriggers, w.window) || c.old["d/p"].Kind != meta.File {
+				if !slices.Contains(rollbackTriggers, w.window) || c.old["d/p"].Kind != entry.File {
 					continue
 				}
 				first := event{w.window, w.nth, "replace", "d/p"}

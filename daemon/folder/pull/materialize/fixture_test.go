@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // fixture combines an Executor with a filesystem and a fake content store.
@@ -56,25 +56,33 @@ func (s *store) now() time.Time { s.mu.Lock(); defer s.mu.Unlock(); return s.clo
 func (s *store) advance(d time.Duration) { s.mu.Lock(); defer s.mu.Unlock(); s.clock = s.clock.Add(d) }
 
 // file adds content to the store and returns an entry for it.
-func (s *store) file(content string, mode uint32, mtime int64) meta.Entry {
+func (s *store) file(content string, mode uint32, mtime int64) entry.Entry {
 	sum := id.Sum([]byte(content))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bytes[sum] = content
-	return meta.Entry{Kind: meta.File, Mode: mode, MTime: filetime.Unix(0, mtime), Size: int64(len(content)), Content: sum}
+	return entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: int64(len(content)), Hash: sum},
+		Attributes: entry.Attributes{Mode: mode, ModTime: filetime.Unix(0, mtime)},
+	}
 }
 
-func dirEntry(mode uint32) meta.Entry { return meta.Entry{Kind: meta.Dir, Mode: mode} }
+func dirEntry(mode uint32) entry.Entry {
+	return entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: mode}}
+}
 
-func linkEntry(target string) meta.Entry { return meta.Entry{Kind: meta.Symlink, Target: target} }
+func linkEntry(target string) entry.Entry {
+	return entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: target}}
+}
 
 func (s *store) Fill(ctx context.Context, reqs []FillRequest) []error {
 	errs := make([]error, len(reqs))
 	for i, r := range reqs {
 		s.mu.Lock()
 		s.fills++
-		b, ok := s.bytes[r.Entry.Content]
-		gone := s.missing[r.Entry.Content]
+		b, ok := s.bytes[r.Entry.Hash]
+		gone := s.missing[r.Entry.Hash]
 		s.mu.Unlock()
 		if !ok || gone {
 			_, _ = r.Handle.WriteAt([]byte("part"), 0)
@@ -151,24 +159,24 @@ func (fx *fixture) must(err error) {
 }
 
 // create creates e at p as the user, taking file content from the store.
-func (fx *fixture) create(p id.Path, e meta.Entry) {
+func (fx *fixture) create(p id.Path, e entry.Entry) {
 	fx.t.Helper()
 	fx.must(makeEntry(fx.user, fx.store, p, e))
 }
 
-func makeEntry(fsys vfs.FS, s *store, p id.Path, e meta.Entry) error {
+func makeEntry(fsys vfs.FS, s *store, p id.Path, e entry.Entry) error {
 	switch e.Kind {
-	case meta.Dir:
+	case entry.Dir:
 		return errors.Join(fsys.Mkdir(p, 0o700), fsys.Chmod(p, e.Mode))
-	case meta.Symlink:
+	case entry.Symlink:
 		return fsys.Symlink(e.Target, p)
 	}
 	h, err := fsys.Create(p, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = h.WriteAt([]byte(s.bytes[e.Content]), 0)
-	return errors.Join(err, h.Chmod(e.Mode), h.SetMTime(e.MTime), h.Close())
+	_, err = h.WriteAt([]byte(s.bytes[e.Hash]), 0)
+	return errors.Join(err, h.Chmod(e.Mode), h.SetMTime(e.ModTime), h.Close())
 }
 
 func (fx *fixture) stat(p id.Path) vfs.Stat {
@@ -243,16 +251,16 @@ func content(t testing.TB, fsys vfs.FS, p id.Path) string {
 }
 
 // treeOf describes entries in the same format as tree.
-func (s *store) treeOf(entries map[id.Path]meta.Entry) map[id.Path]string {
+func (s *store) treeOf(entries map[id.Path]entry.Entry) map[id.Path]string {
 	out := map[id.Path]string{}
 	for p, e := range entries {
 		switch e.Kind {
-		case meta.Dir:
+		case entry.Dir:
 			out[p] = fmt.Sprintf("dir %o", e.Mode)
-		case meta.Symlink:
+		case entry.Symlink:
 			out[p] = "-> " + e.Target
-		case meta.File:
-			out[p] = fmt.Sprintf("file %o %d %s", e.Mode, e.MTime.UnixNano(), s.bytes[e.Content])
+		case entry.File:
+			out[p] = fmt.Sprintf("file %o %d %s", e.Mode, e.ModTime.UnixNano(), s.bytes[e.Hash])
 		}
 	}
 	return out
@@ -282,7 +290,7 @@ func diffTree(got, want map[id.Path]string) string {
 }
 
 // diff returns the items that turn old into want.
-func (fx *fixture) diff(old, want map[id.Path]meta.Entry) []Item {
+func (fx *fixture) diff(old, want map[id.Path]entry.Entry) []Item {
 	var out []Item
 	all := map[id.Path]bool{}
 	for p := range old {

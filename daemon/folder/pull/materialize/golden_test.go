@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // goldenBatch is the batch name used in the golden files.
@@ -23,12 +23,16 @@ const goldenBatch = "0123456789abcdef"
 // goldenIntents returns intents that cover every op and every field.
 func goldenIntents() []intent {
 	st := vfs.Stat{Kind: vfs.File, Mode: 0o4755, Size: 1 << 40, MTime: filetime.Unix(0, -5), CTime: 1 << 60, Ino: 1 << 63}
-	file := meta.Entry{Kind: meta.File, Mode: 0o644, MTime: filetime.Unix(0, 2), Size: 8, Content: id.Sum([]byte("the old\n")), Manifest: id.Sum([]byte("m"))}
+	file := entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Size: 8, Hash: id.Sum([]byte("the old\n")), Manifest: id.Sum([]byte("m"))},
+		Attributes: entry.Attributes{Mode: 0o644, ModTime: filetime.Unix(0, 2)},
+	}
 	kept := keptDir + "/" + goldenBatch
 	return []intent{
 		{op: opRemove, path: "gone", kept: kept + "-0", expect: st, was: file, wasVer: Version{ID: [16]byte{7}, Version: [16]byte{1, 2, 8}}},
-		{op: opRmdir, path: "d/e", expect: vfs.Stat{Kind: vfs.Dir, Mode: 0o755}, was: meta.Entry{Kind: meta.Dir, Mode: 0o755}},
-		{op: opRemove, path: "b\nc\xff", expect: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"}},
+		{op: opRmdir, path: "d/e", expect: vfs.Stat{Kind: vfs.Dir, Mode: 0o755}, was: entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}},
+		{op: opRemove, path: "b\nc\xff", expect: st, was: entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: "../x"}}},
 		{op: opInstall, path: "to", stage: kept + "-1", kept: kept + "-2", expect: st, new: st, was: file, content: id.Sum([]byte("new"))},
 		{op: opAttr, path: "f", expect: st, new: vfs.Stat{Mode: 0o600, MTime: filetime.Unix(0, 9)}, was: file},
 		{op: opDirMode, path: "d", new: vfs.Stat{Kind: vfs.Dir, Mode: 0o500}},
@@ -121,7 +125,7 @@ func TestGoldenNames(t *testing.T) {
 	e, to := fx.file("old", 0o644, 1), fx.file("new", 0o644, 2)
 	fx.create("f", e)
 	fx.restart()
-	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": e}, map[id.Path]meta.Entry{"f": to})))
+	fx.checkAllDone(fx.run(fx.diff(map[id.Path]entry.Entry{"f": e}, map[id.Path]entry.Entry{"f": to})))
 	names, err := fx.user.ReadDir(".lockstep/kept")
 	fx.must(err)
 	form := regexp.MustCompile(`^(p-[0-9a-f]{16}|[0-9a-f]{16}\.batch)$`)

@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // errGone is returned by guard if the path does not exist.
@@ -194,7 +194,7 @@ func (c *commit) openUnreadable(g *guard, p id.Path, expect vfs.Stat, mode uint3
 
 // setAttrs sets the mode and mtime of h, which was opened at p. If the file is no longer at p
 // afterwards, the user may have moved it out of the folder, so its old attributes are restored.
-func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want meta.Entry) (st vfs.Stat, err error) {
+func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want entry.Entry) (st vfs.Stat, err error) {
 	if err := failpoint.Hit("materialize/before-set"); err != nil {
 		return st, err
 	}
@@ -206,7 +206,7 @@ func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want meta.Entry
 		err = failpoint.Hit("materialize/mode-set")
 	}
 	if err == nil {
-		err = h.SetMTime(want.MTime)
+		err = h.SetMTime(want.ModTime)
 	}
 	if err == nil {
 		if st, err = c.fs.Lstat(p); err == nil && st.Ino != was.Ino {

@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/fields"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // An intent log consists of the magic string, a version byte, a uvarint record count, the
@@ -43,7 +43,7 @@ type intent struct {
 	kept   id.Path  // opInstall, opRemove: destination of the displaced entry
 	expect vfs.Stat // expected stat of path
 	new    vfs.Stat // opInstall: stat of the staged entry; opAttr, opDirMode: attributes to set
-	was    meta.Entry
+	was    entry.Entry
 	wasVer Version
 	// content is the hash of the file that opInstall installs. It detects writes that preserve
 	// size and mtime. It is zero for other entries.
@@ -71,9 +71,9 @@ func (in *intent) encode(b []byte) []byte {
 	w := &in.was
 	b = append(b, byte(w.Kind))
 	b = binary.AppendUvarint(b, uint64(w.Mode))
-	b = fields.AppendTime(b, w.MTime)
+	b = fields.AppendTime(b, w.ModTime)
 	b = binary.AppendVarint(b, w.Size)
-	b = append(b, w.Content[:]...)
+	b = append(b, w.Hash[:]...)
 	b = append(b, w.Manifest[:]...)
 	b = fields.AppendText(b, w.Target)
 	b = append(b, in.wasVer.ID[:]...)
@@ -131,17 +131,17 @@ func (in *intent) decode(r *fields.Reader) {
 	in.expect = readStat(r)
 	in.new = readStat(r)
 	w := &in.was
-	w.Kind = meta.Kind(r.Byte())
+	w.Kind = entry.Kind(r.Byte())
 	w.Mode = uint32(r.Uvarint())
-	w.MTime = r.Time()
+	w.ModTime = r.Time()
 	w.Size = r.Varint()
-	r.Copy(w.Content[:])
+	r.Copy(w.Hash[:])
 	r.Copy(w.Manifest[:])
 	w.Target = r.Text(1 << 16)
 	r.Copy(in.wasVer.ID[:])
 	r.Copy(in.wasVer.Version[:])
 	r.Copy(in.content[:])
-	if in.op < opRemove || in.op > opDirMode || w.Kind > meta.Symlink || in.path.Check() != nil {
+	if in.op < opRemove || in.op > opDirMode || w.Kind > entry.Symlink || in.path.Check() != nil {
 		r.Fail()
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 var errNoSpace = syscall.ENOSPC
@@ -17,8 +17,12 @@ var errNoSpace = syscall.ENOSPC
 func sampleIntents() []intent {
 	st := vfs.Stat{Kind: vfs.File, Mode: 0o4755, Size: 1 << 40, MTime: filetime.Unix(0, -5), CTime: 1 << 60, Ino: 1 << 63}
 	return []intent{
-		{op: opRemove, path: "a", kept: keptDir + "/x-0", expect: st, was: meta.Entry{Kind: meta.File, Mode: 1, MTime: filetime.Unix(0, 2), Size: 3, Content: id.Sum(nil)}},
-		{op: opInstall, path: "b\nc", stage: "e", new: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"},
+		{op: opRemove, path: "a", kept: keptDir + "/x-0", expect: st, was: entry.Entry{
+			Kind:       entry.File,
+			Content:    entry.Content{Size: 3, Hash: id.Sum(nil)},
+			Attributes: entry.Attributes{Mode: 1, ModTime: filetime.Unix(0, 2)},
+		}},
+		{op: opInstall, path: "b\nc", stage: "e", new: st, was: entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: "../x"}},
 			wasVer: Version{ID: [16]byte{7}, Version: [16]byte{1, 2, 8}}, content: id.Sum(nil)},
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // leftPrefix is the prefix of tmp/left-RANDOM/, which holds the staged files of an interrupted
@@ -50,8 +50,8 @@ func (x *Executor) saveInterrupted(fsys vfs.FS, s *Staged) {
 	}
 	for i, r := range s.plan.roles {
 		st := &s.entries[i]
-		if r.stage == meta.File && st.path == st.treePath && st.err == nil && st.stat.Kind == vfs.File && st.stat.Size > 0 {
-			x.leftovers[s.plan.items[i].Want.Content] = leftover{to + st.path[len(s.dir):], st.stat}
+		if r.stage == entry.File && st.path == st.treePath && st.err == nil && st.stat.Kind == vfs.File && st.stat.Size > 0 {
+			x.leftovers[s.plan.items[i].Want.Hash] = leftover{to + st.path[len(s.dir):], st.stat}
 		}
 	}
 }
@@ -116,11 +116,11 @@ func hashPath(fsys vfs.FS, p id.Path) (id.Digest, error) {
 
 // reuseLeftover moves a leftover with the wanted content to p and opens it. It returns nil if
 // there is no usable leftover.
-func (x *Executor) reuseLeftover(fsys vfs.FS, p id.Path, want meta.Entry) vfs.Handle {
+func (x *Executor) reuseLeftover(fsys vfs.FS, p id.Path, want entry.Entry) vfs.Handle {
 	x.mu.Lock()
-	l, ok := x.leftovers[want.Content]
+	l, ok := x.leftovers[want.Hash]
 	if ok {
-		delete(x.leftovers, want.Content)
+		delete(x.leftovers, want.Hash)
 	}
 	x.mu.Unlock()
 	if !ok || l.stat.Size != want.Size {
@@ -164,7 +164,7 @@ func (x *Executor) dropLeftovers(items []Item) error {
 	}
 	keep := make(map[id.Path]bool)
 	for _, it := range items {
-		keep[bigPath(it.Want.Content)] = true
+		keep[bigPath(it.Want.Hash)] = true
 	}
 	all := true
 	for _, n := range names {
@@ -204,7 +204,7 @@ func (x *Executor) dropBig(fsys vfs.FS, p id.Path) (bool, error) {
 
 // openStage opens the staged file p, reusing a leftover or an existing big file if possible. It
 // reports whether the file has partial content to resume from or is already complete.
-func (x *Executor) openStage(fsys vfs.FS, dirCache vfs.DirCache, p id.Path, want meta.Entry) (h vfs.Handle, resume, complete bool, err error) {
+func (x *Executor) openStage(fsys vfs.FS, dirCache vfs.DirCache, p id.Path, want entry.Entry) (h vfs.Handle, resume, complete bool, err error) {
 	if h := x.reuseLeftover(fsys, p, want); h != nil {
 		return h, false, true, nil
 	}
@@ -245,7 +245,7 @@ func cloneOld(fsys vfs.FS, h vfs.Handle, it *Item) bool {
 
 // reopen opens an existing staged big file and reports whether it is complete. It returns a nil
 // handle if the file is unusable.
-func (x *Executor) reopen(fsys vfs.FS, p id.Path, want meta.Entry) (h vfs.Handle, complete bool) {
+func (x *Executor) reopen(fsys vfs.FS, p id.Path, want entry.Entry) (h vfs.Handle, complete bool) {
 	h, err := fsys.Reopen(p)
 	if err != nil {
 		return nil, false
@@ -260,7 +260,7 @@ func (x *Executor) reopen(fsys vfs.FS, p id.Path, want meta.Entry) (h vfs.Handle
 	x.mu.Unlock()
 	if st.Size == want.Size && !incomplete {
 		sum, err := hashHandle(h)
-		complete = err == nil && sum == want.Content
+		complete = err == nil && sum == want.Hash
 	}
 	return h, complete
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // cancelingContent cancels a context after filling a given number of files.
@@ -37,7 +37,7 @@ func TestLeftoversAreUsed(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			fx := newFixture(t, memfs.Options{EnforceModes: true})
-			want := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/e": dirEntry(0o500), "f": fx.file("top", 0o400, 3)}
+			want := map[id.Path]entry.Entry{"d": dirEntry(0o755), "d/e": dirEntry(0o500), "f": fx.file("top", 0o400, 3)}
 			for i := range 300 {
 				want[id.Path(fmt.Sprintf("d/%03d", i))] = fx.file(strings.Repeat(fmt.Sprint(i, " "), 2<<10), 0o444, 5)
 				want[id.Path(fmt.Sprintf("d/e/%03d", i))] = fx.file(fmt.Sprint("e", i), 0o644, 5)
@@ -99,14 +99,14 @@ func TestBigFileResumesInPlace(t *testing.T) {
 	fx.x.opts.Content = seen
 	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
 	part := func() {
-		h, err := fx.user.Create(bigPath(big.Content), 0o600)
+		h, err := fx.user.Create(bigPath(big.Hash), 0o600)
 		fx.must(err)
 		_, err = h.WriteAt([]byte("part"), 0)
 		fx.must(err)
 		fx.must(h.Close())
 	}
 	part()
-	before := fx.stat(bigPath(big.Content))
+	before := fx.stat(bigPath(big.Hash))
 	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: big}}))
 	if got := fx.stat("big"); got.Ino != before.Ino || string(seen.old) != "part" {
 		t.Errorf("partial file was not resumed: inode %d became %d, Fill saw %d bytes", before.Ino, got.Ino, len(seen.old))
@@ -120,14 +120,14 @@ func TestSupersededBigFileIsDropped(t *testing.T) {
 	fx := newFixture(t, memfs.Options{})
 	fx.must(fx.x.Recover(context.Background()))
 	old, now := fx.file(strings.Repeat("o", bigFile), 0o640, 7), fx.file(strings.Repeat("n", bigFile), 0o640, 8)
-	fx.missing[old.Content] = true
+	fx.missing[old.Hash] = true
 	if res := fx.run([]Item{{Path: "big", Want: old}}); res["big"].State != Missing {
 		t.Fatalf("old version has state %v, want missing", res["big"].State)
 	}
 	staged, err := fx.x.Stage(context.Background(), []Item{{Path: "big", Want: now}})
 	fx.must(err)
 	fx.must(fx.x.DropLeftovers())
-	if _, err := fx.fs.Open(bigPath(old.Content)); err == nil {
+	if _, err := fx.fs.Open(bigPath(old.Hash)); err == nil {
 		t.Error("the staged file of the old version was not removed")
 	}
 	res, err := fx.x.Commit(staged, nil, nil)
@@ -146,7 +146,7 @@ func TestFullDiskDropsSupersededBigFile(t *testing.T) {
 	fx := newFixture(t, memfs.Options{Capacity: 3 * bigFile / 2})
 	fx.must(fx.x.Recover(context.Background()))
 	old, now := fx.file(strings.Repeat("o", bigFile), 0o640, 7), fx.file(strings.Repeat("n", bigFile), 0o640, 8)
-	h, err := fx.fs.Create(bigPath(old.Content), 0o600)
+	h, err := fx.fs.Create(bigPath(old.Hash), 0o600)
 	fx.must(err)
 	_, err = h.WriteAt([]byte(strings.Repeat("o", bigFile)), 0)
 	fx.must(err)
@@ -160,7 +160,7 @@ func TestResumeNeedsSpaceOnlyForRemainder(t *testing.T) {
 	fx := newFixture(t, memfs.Options{Capacity: bigFile + bigFile/4})
 	fx.must(fx.x.Recover(context.Background()))
 	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
-	h, err := fx.fs.Create(bigPath(big.Content), 0o600)
+	h, err := fx.fs.Create(bigPath(big.Hash), 0o600)
 	fx.must(err)
 	_, err = h.WriteAt([]byte(strings.Repeat("b", bigFile/2)), 0)
 	fx.must(err)
@@ -175,7 +175,7 @@ func TestFallbackLogsIOError(t *testing.T) {
 	for _, to := range []string{string(keptDir) + "/" + planPrefix + "*", string(tmpDir) + "/" + planPrefix + "*/*"} {
 		fx := newFixture(t, memfs.Options{})
 		text := strings.Repeat("new ", 2<<10)
-		was, want := map[id.Path]meta.Entry{"f": fx.file("old", 0o644, 1)}, map[id.Path]meta.Entry{"f": fx.file(text, 0o644, 2)}
+		was, want := map[id.Path]entry.Entry{"f": fx.file("old", 0o644, 1)}, map[id.Path]entry.Entry{"f": fx.file(text, 0o644, 2)}
 		fx.must(fx.x.Recover(context.Background()))
 		fx.checkAllDone(fx.run(fx.diff(nil, was)))
 		fx.must(fx.user.Mkdir(tmpDir+"/left-1", 0o700))

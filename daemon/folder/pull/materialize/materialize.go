@@ -9,7 +9,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -25,7 +24,7 @@ type Item struct {
 	// Want is the desired entry. The zero Entry deletes the path. A directory is only deleted
 	// if it is empty, so every tracked path below it needs its own item in the same call to
 	// Stage, which adapts the mode to the local group and setgid bit.
-	Want meta.Entry
+	Want entry.Entry
 	// Version identifies Want.
 	Version Version
 	// Expect is the stat that the path must have now, including the ctime. The zero Stat means
@@ -33,7 +32,7 @@ type Item struct {
 	Expect vfs.Stat
 	// Was and WasVersion are the entry and version that the caller has recorded for Expect.
 	// They are used to detect and reingest changes to the displaced file.
-	Was        meta.Entry
+	Was        entry.Entry
 	WasVersion Version
 	// Replace installs a new inode even if only attributes change.
 	Replace bool
@@ -101,7 +100,7 @@ type Result struct {
 // FillRequest asks for the content of one file.
 type FillRequest struct {
 	Path   id.Path // final path, for logging and for choosing a source
-	Entry  meta.Entry
+	Entry  entry.Entry
 	Handle vfs.Handle // destination; empty unless Resume is set
 	// Resume is set if Handle already contains untrusted data from an interrupted attempt or an
 	// older version. Chunks in it that pass verification need not be pulled.
@@ -129,7 +128,7 @@ type DisplacedFile struct {
 	File id.Path // current location
 	Path id.Path // original location
 	// Was and WasVersion are the entry and version that the caller had recorded for it.
-	Was        meta.Entry
+	Was        entry.Entry
 	WasVersion Version
 	// Stat is the stat of File.
 	Stat vfs.Stat

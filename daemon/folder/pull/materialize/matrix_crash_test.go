@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // memSystems configures the in-memory filesystems, on which kills can be simulated.
@@ -96,7 +96,7 @@ func allTexts(t testing.TB, fsys vfs.FS) string {
 
 // readOnlyChanges returns changes that require temporarily adding permissions.
 func readOnlyChanges(s *store) []change {
-	type tree = map[id.Path]meta.Entry
+	type tree = map[id.Path]entry.Entry
 	f, g := s.file("old"+padding, 0o644, 1000), s.file("new"+padding, 0o600, 2000)
 	hidden := f
 	hidden.Mode = 0o200

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // raceSubset selects a part of the matrix that is known to cause data loss in file
@@ -90,7 +90,7 @@ func TestWriteAfterDisplacement(t *testing.T) {
 	for _, c := range changes(m.store) {
 		for _, system := range []string{"mem", "linux"} {
 			r := race{system: system, change: c}
-			if systems[system] == nil || c.old[c.paths[0]].Kind != meta.File || c.name == "big file" {
+			if systems[system] == nil || c.old[c.paths[0]].Kind != entry.File || c.name == "big file" {
 				continue
 			}
 			for _, w := range m.run(r) {

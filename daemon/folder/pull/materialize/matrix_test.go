@@ -18,13 +18,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // A change is the transition that a commit makes in one case of the matrix.
 type change struct {
 	name      string
-	old, want map[id.Path]meta.Entry
+	old, want map[id.Path]entry.Entry
 	move      *Move     // if set, it makes the whole change
 	paths     []id.Path // paths that the user acts on
 }
@@ -33,10 +33,10 @@ const padding = "...............................................................
 
 // changes returns a change for each pair of entry kinds, plus moves and special cases.
 func changes(s *store) (out []change) {
-	type tree = map[id.Path]meta.Entry
-	f := func(text string) meta.Entry { return s.file(text+padding, 0o644, 1000) }
-	g := func(text string) meta.Entry { return s.file(text+padding, 0o600, 2000) }
-	kinds := func(f func(string) meta.Entry, mode uint32, text string) map[string]tree {
+	type tree = map[id.Path]entry.Entry
+	f := func(text string) entry.Entry { return s.file(text+padding, 0o644, 1000) }
+	g := func(text string) entry.Entry { return s.file(text+padding, 0o600, 2000) }
+	kinds := func(f func(string) entry.Entry, mode uint32, text string) map[string]tree {
 		return map[string]tree{
 			"nothing": {}, "file": {"d/p": f(text)}, "symlink": {"d/p": linkEntry(text)},
 			"directory": {"d/p": dirEntry(mode), "d/p/c": f(text + "c")}, "empty directory": {"d/p": dirEntry(mode)},
@@ -304,12 +304,12 @@ func (fx *fixture) checkResults(res map[id.Path]Result) {
 	for p, r := range res {
 		st := fx.stat(p)
 		if r.State == Done && !r.Dirty && st.Same(r.Stat) {
-			if want := fx.treeOf(map[id.Path]meta.Entry{p: r.Want})[p]; got[p] != want {
+			if want := fx.treeOf(map[id.Path]entry.Entry{p: r.Want})[p]; got[p] != want {
 				fx.t.Errorf("%q is recorded as %q, but the disk has %q", p, want, got[p])
 			}
 		}
 		if r.State != Done && st.Same(r.Expect) {
-			if was := fx.treeOf(map[id.Path]meta.Entry{p: r.Was})[p]; got[p] != was {
+			if was := fx.treeOf(map[id.Path]entry.Entry{p: r.Was})[p]; got[p] != was {
 				fx.t.Errorf("%q (%v) is still recorded as %q, but the disk has %q", p, r.State, was, got[p])
 			}
 		}
@@ -320,9 +320,9 @@ func (fx *fixture) checkResults(res map[id.Path]Result) {
 }
 
 // checkConverges rescans the disk and checks that a second commit produces want.
-func (fx *fixture) checkConverges(want map[id.Path]meta.Entry) {
+func (fx *fixture) checkConverges(want map[id.Path]entry.Entry) {
 	fx.t.Helper()
-	now := map[id.Path]meta.Entry{}
+	now := map[id.Path]entry.Entry{}
 	walk(fx.t, fx.user, "", func(p id.Path, st vfs.Stat) {
 		if p.Within(reserved) {
 			return
@@ -379,7 +379,7 @@ func (r race) firstEvents(w visit) (out []event) {
 			out = append(out, event{w.window, w.nth, action, p})
 		}
 	}
-	if r.hasLeases() && r.change.old[r.change.paths[0]].Kind == meta.File && slices.Contains(displacedWindows, w.window) {
+	if r.hasLeases() && r.change.old[r.change.paths[0]].Kind == entry.File && slices.Contains(displacedWindows, w.window) {
 		for _, action := range writeActions {
 			out = append(out, event{w.window, w.nth, action, displacedPath})
 		}
@@ -433,7 +433,7 @@ func TestRaceMatrix(t *testing.T) {
 			if m.inShard() {
 				m.runAll(race{system: system, change: c})
 			}
-			if c.old[c.paths[0]].Kind != meta.File || strings.HasPrefix(system, "mem") {
+			if c.old[c.paths[0]].Kind != entry.File || strings.HasPrefix(system, "mem") {
 				continue
 			}
 			for _, hold := range openModes {

@@ -4,12 +4,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // hasKindOf reports whether a staged file or symlink can take over the metadata of the entry with the stat st.
 func (it *Item) hasKindOf(st vfs.Stat) bool {
-	return it.Want.Kind == meta.File && st.Kind == vfs.File || it.Want.Kind == meta.Symlink && st.Kind == vfs.Symlink
+	return it.Want.Kind == entry.File && st.Kind == vfs.File || it.Want.Kind == entry.Symlink && st.Kind == vfs.Symlink
 }
 
 // findDefaults determines what each new entry inherits, and whether the staging directory provides it.
@@ -23,12 +23,12 @@ func (s *Staged) findDefaults(fsys vfs.FS) {
 	}
 	for i, r := range s.plan.roles {
 		it, st := &s.plan.items[i], &s.entries[i]
-		if r.stage == meta.Absent || it.hasKindOf(it.Expect) {
+		if r.stage == entry.Absent || it.hasKindOf(it.Expect) {
 			continue
 		}
 		st.defaults = of(s.plan.items[r.owner].Path.Dir())
 		st.inherited = st.defaults == of(s.dir) && st.path == st.treePath
-		if r.stage == meta.Dir {
+		if r.stage == entry.Dir {
 			it.Want.Mode |= st.defaults.DirMode
 		}
 	}
@@ -44,7 +44,7 @@ func (s *Staged) stageMetadata(fsys vfs.FS, i int) error {
 		modelStat, _ = fsys.Lstat(model)
 		preserve = it.hasKindOf(modelStat)
 	}
-	if !preserve && st.inherited && it.Adjust == nil && it.Want.Kind != meta.Symlink {
+	if !preserve && st.inherited && it.Adjust == nil && it.Want.Kind != entry.Symlink {
 		return nil
 	}
 	return attrs.With(fsys, st.path, func(n vfs.Inode) (err error) {
@@ -62,8 +62,8 @@ func (s *Staged) stageMetadata(fsys vfs.FS, i int) error {
 		if it.Adjust != nil {
 			it.Adjust(n)
 		}
-		if it.Want.Kind == meta.Symlink && !it.Want.MTime.IsZero() {
-			_ = n.SetMTime(it.Want.MTime) // Not every filesystem can do this.
+		if it.Want.Kind == entry.Symlink && !it.Want.ModTime.IsZero() {
+			_ = n.SetMTime(it.Want.ModTime) // Not every filesystem can do this.
 		}
 		return err
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // A write to a mapped page that is already dirty changes no timestamp. Sweep must not lose such
@@ -31,7 +31,7 @@ func TestSweepPreservesMappedWrite(t *testing.T) {
 			fx := newRealFixture(t, t.TempDir()) // Avoid tmpfs, where mapped writes may never update timestamps.
 			old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 			fx.create("f", old)
-			res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}))
+			res := fx.run(fx.diff(map[id.Path]entry.Entry{"f": old}, map[id.Path]entry.Entry{"f": now}))
 			f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Displaced)), os.O_RDWR, 0)
 			fx.must(err)
 			page, err := unix.Mmap(int(f.Fd()), 0, 64, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -61,7 +61,7 @@ func TestSweepRescuesOpenFile(t *testing.T) {
 	fx := newRealFixture(t, t.TempDir())
 	old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 	fx.create("f", old)
-	res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}))
+	res := fx.run(fx.diff(map[id.Path]entry.Entry{"f": old}, map[id.Path]entry.Entry{"f": now}))
 	f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Displaced)), os.O_RDWR, 0)
 	fx.must(err)
 	defer f.Close()
@@ -104,7 +104,7 @@ func TestRestartDoesNotPostponeSweep(t *testing.T) {
 	fx.clock = time.Now()
 	old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 	fx.create("f", old)
-	fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}))
+	fx.run(fx.diff(map[id.Path]entry.Entry{"f": old}, map[id.Path]entry.Entry{"f": now}))
 	for _, left := range []int{1, 1, 0} {
 		fx.advance(25 * time.Second)
 		fx.restart()
@@ -185,7 +185,7 @@ func (h killableHandle) SetMTime(t filetime.Time) error {
 // existingFile returns a regular file that exists before the change, or "" if there is none.
 func (c change) existingFile() id.Path {
 	for _, p := range []id.Path{c.paths[0], c.paths[0].Join("c")} {
-		if c.old[p].Kind == meta.File {
+		if c.old[p].Kind == entry.File {
 			return p
 		}
 	}

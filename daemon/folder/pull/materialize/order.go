@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // priority orders installs so that data appears before references to it. Programs such as git,
@@ -26,11 +26,11 @@ const (
 func (p *plan) priority(i int) priority {
 	it := &p.items[i]
 	switch {
-	case it.Want.Kind == meta.Dir && (it.Expect.Kind == vfs.Absent || it.Expect.Kind == vfs.Dir):
+	case it.Want.Kind == entry.Dir && (it.Expect.Kind == vfs.Absent || it.Expect.Kind == vfs.Dir):
 		return priorityData // sortByRank accounts for its contents.
 	case it.Expect.Kind != vfs.Absent:
 		return priorityReplaced
-	case it.Want.Kind == meta.File && it.Want.Mode&0o222 == 0:
+	case it.Want.Kind == entry.File && it.Want.Mode&0o222 == 0:
 		return priorityData
 	}
 	return priorityNew
@@ -60,11 +60,11 @@ func (p *plan) sortByRank(steps []step) {
 		}
 	}
 	for _, i := range p.order {
-		if p.items[i].Want.Kind != meta.Absent {
-			atLeast(p.roles[i].owner, rank{p.priority(i), p.items[i].Want.MTime.UnixNano()})
+		if p.items[i].Want.Kind != entry.Absent {
+			atLeast(p.roles[i].owner, rank{p.priority(i), p.items[i].Want.ModTime.UnixNano()})
 		}
 	}
-	wanted := func(i int) bool { return p.items[i].Want.Kind != meta.Absent }
+	wanted := func(i int) bool { return p.items[i].Want.Kind != entry.Absent }
 	for _, i := range p.order {
 		atLeast(i, ranks[p.roles[i].owner])
 		if d, ok := p.findAncestor(p.items[i].Path, wanted); ok {

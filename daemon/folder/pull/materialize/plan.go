@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // ErrBadPlan indicates invalid or contradictory items, such as a duplicate path or an entry
@@ -35,7 +35,7 @@ type step struct {
 
 // role describes how an item is staged and how it depends on other items.
 type role struct {
-	stage meta.Kind // kind of entry to stage, or Absent for none
+	stage entry.Kind // kind of entry to stage, or Absent for none
 	// owner is the index of the item whose outcome this item shares: the root of its staged
 	// subtree. An independent item is its own owner.
 	owner int
@@ -77,14 +77,14 @@ func (p *plan) index() error {
 		if _, dup := p.byPath[it.Path]; dup {
 			return fmt.Errorf("%w: duplicate path %q", ErrBadPlan, it.Path)
 		}
-		if it.Want.Kind > meta.Symlink {
+		if it.Want.Kind > entry.Symlink {
 			return fmt.Errorf("%w: %q has unknown kind %d", ErrBadPlan, it.Path, it.Want.Kind)
 		}
 		p.byPath[it.Path] = i
 		p.roles[i].owner = i
 	}
 	for i := range p.items {
-		if p.items[i].Want.Kind == meta.Absent {
+		if p.items[i].Want.Kind == entry.Absent {
 			continue
 		}
 		if a, ok := p.findAncestor(p.items[i].Path, p.notDir); ok {
@@ -94,7 +94,7 @@ func (p *plan) index() error {
 	return nil
 }
 
-func (p *plan) notDir(i int) bool { return p.items[i].Want.Kind != meta.Dir }
+func (p *plan) notDir(i int) bool { return p.items[i].Want.Kind != entry.Dir }
 
 // findAncestor returns the item of the nearest ancestor of path that satisfies ok.
 func (p *plan) findAncestor(path id.Path, ok func(int) bool) (int, bool) {
@@ -111,7 +111,7 @@ func (p *plan) findAncestor(path id.Path, ok func(int) bool) (int, bool) {
 func (p *plan) obstructsAncestor(path id.Path) bool {
 	_, ok := p.findAncestor(path, func(i int) bool {
 		k := p.items[i].Want.Kind
-		return k == meta.File || k == meta.Symlink
+		return k == entry.File || k == entry.Symlink
 	})
 	return ok
 }
@@ -119,7 +119,7 @@ func (p *plan) obstructsAncestor(path id.Path) bool {
 // planVacate plans the first phase.
 func (p *plan) planVacate() {
 	for _, i := range slices.Backward(p.order) {
-		if it := &p.items[i]; it.Want.Kind == meta.Absent && p.obstructsAncestor(it.Path) {
+		if it := &p.items[i]; it.Want.Kind == entry.Absent && p.obstructsAncestor(it.Path) {
 			p.remove(i)
 		}
 	}
@@ -138,7 +138,7 @@ func (p *plan) remove(i int) {
 func (p *plan) planInstalls() {
 	begin := len(p.steps)
 	for _, i := range p.order {
-		if p.items[i].Want.Kind != meta.Absent {
+		if p.items[i].Want.Kind != entry.Absent {
 			p.install(i)
 		}
 	}
@@ -150,18 +150,18 @@ func (p *plan) install(i int) {
 	r := &p.roles[i]
 	expect := it.Expect
 	switch {
-	case it.Want.Kind == meta.Dir && expect.Kind == vfs.Dir:
+	case it.Want.Kind == entry.Dir && expect.Kind == vfs.Dir:
 		return // The last phase sets its mode.
 	case (expect.Kind == vfs.File || expect.Kind == vfs.Symlink) && it.WasVersion.ID == it.Version.ID && it.Was.SameContent(it.Want) && !it.Replace:
 		p.add(step{op: opAttr, item: i, path: it.Path, expect: expect})
 		return
 	}
 	r.stage = it.Want.Kind
-	if d, ok := p.byPath[it.Path.Dir()]; ok && p.roles[d].stage == meta.Dir && expect.Kind == vfs.Absent {
+	if d, ok := p.byPath[it.Path.Dir()]; ok && p.roles[d].stage == entry.Dir && expect.Kind == vfs.Absent {
 		r.owner = p.roles[d].owner
 		return
 	}
-	if r.stage == meta.Dir && !writable(it.Want.Mode) {
+	if r.stage == entry.Dir && !writable(it.Want.Mode) {
 		r.lateMode = true // Moving a directory requires write permission on it.
 	}
 	p.add(step{op: opInstall, item: i, path: it.Path, expect: expect})
@@ -174,12 +174,12 @@ func (p *plan) planCleanup() {
 		it := &p.items[i]
 		r := &p.roles[i]
 		switch {
-		case it.Want.Kind == meta.Absent && !p.obstructsAncestor(it.Path):
+		case it.Want.Kind == entry.Absent && !p.obstructsAncestor(it.Path):
 			p.remove(i)
-		case it.Want.Kind != meta.Dir:
+		case it.Want.Kind != entry.Dir:
 		case r.lateMode:
 			p.add(step{op: opDirMode, item: i, path: it.Path})
-		case r.stage == meta.Absent:
+		case r.stage == entry.Absent:
 			p.add(step{op: opDirMode, item: i, path: it.Path, expect: it.Expect})
 		}
 	}
@@ -190,6 +190,6 @@ func (p *plan) add(s step) { p.steps = append(p.steps, s) }
 func writable(mode uint32) bool { return mode&0o300 == 0o300 }
 
 // attrsMatch reports whether s already has the mode and mtime of e.
-func attrsMatch(s vfs.Stat, e meta.Entry) bool {
-	return vfs.WithoutSetID(s.Mode) == vfs.WithoutSetID(e.Mode) && s.MTime == e.MTime
+func attrsMatch(s vfs.Stat, e entry.Entry) bool {
+	return vfs.WithoutSetID(s.Mode) == vfs.WithoutSetID(e.Mode) && s.MTime == e.ModTime
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestPlanRefusesContradictions(t *testing.T) {
 	t.Parallel()
-	file := meta.Entry{Kind: meta.File}
+	file := entry.Entry{Kind: entry.File}
 	for name, items := range map[string][]Item{
 		"twice":                {{Path: "a", Want: file}, {Path: "a"}},
 		"reserved":             {{Path: ".lockstep/x", Want: file}},
 		"outside":              {{Path: "../x", Want: file}},
 		"below a file":         {{Path: "a", Want: file}, {Path: "a/b", Want: file}},
 		"below a deleted path": {{Path: "a"}, {Path: "a/b/c", Want: file}},
-		"unknown kind":         {{Path: "a", Want: meta.Entry{Kind: 9}}},
+		"unknown kind":         {{Path: "a", Want: entry.Entry{Kind: 9}}},
 	} {
 		if _, err := newPlan(items); !errors.Is(err, ErrBadPlan) {
 			t.Errorf("%s: got %v, want ErrBadPlan", name, err)
@@ -35,10 +35,22 @@ func TestPlanRefusesContradictions(t *testing.T) {
 
 func TestPlanSteps(t *testing.T) {
 	t.Parallel()
-	file := func(c string) meta.Entry { return meta.Entry{Kind: meta.File, Content: id.Sum([]byte(c))} }
-	refTo := func(c string) meta.Entry { return meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum([]byte(c))} }
-	dir := meta.Entry{Kind: meta.Dir, Mode: 0o755}
-	data := meta.Entry{Kind: meta.File, Mode: 0o444, Content: id.Sum([]byte("data"))}
+	file := func(c string) entry.Entry {
+		return entry.Entry{Kind: entry.File, Content: entry.Content{Hash: id.Sum([]byte(c))}}
+	}
+	refTo := func(c string) entry.Entry {
+		return entry.Entry{
+			Kind:       entry.File,
+			Content:    entry.Content{Hash: id.Sum([]byte(c))},
+			Attributes: entry.Attributes{Mode: 0o644},
+		}
+	}
+	dir := entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}
+	data := entry.Entry{
+		Kind:       entry.File,
+		Content:    entry.Content{Hash: id.Sum([]byte("data"))},
+		Attributes: entry.Attributes{Mode: 0o444},
+	}
 	onDisk := func(k vfs.Kind, ino uint64) vfs.Stat {
 		st := vfs.Stat{Kind: k, Ino: ino}
 		if k == vfs.Dir {
@@ -64,7 +76,7 @@ func TestPlanSteps(t *testing.T) {
 			{Path: "z", Want: data},
 		}, "install z; install b; install d; install a; remove c/y; rmdir c; "},
 		"older mtime first": {[]Item{
-			{Path: "info/graph", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: filetime.Unix(0, 2)}}, {Path: "pack/1", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: filetime.Unix(0, 1)}},
+			{Path: "info/graph", Want: entry.Entry{Kind: entry.File, Attributes: entry.Attributes{Mode: 0o444, ModTime: filetime.Unix(0, 2)}}}, {Path: "pack/1", Want: entry.Entry{Kind: entry.File, Attributes: entry.Attributes{Mode: 0o444, ModTime: filetime.Unix(0, 1)}}},
 		}, "install pack/1; install info/graph; "},
 	} {
 		p, err := newPlan(tc.items)
@@ -85,13 +97,13 @@ func TestPlanSteps(t *testing.T) {
 
 // model is a directory tree.
 type model struct {
-	entries map[id.Path]meta.Entry
+	entries map[id.Path]entry.Entry
 }
 
 func (m *model) paths(dirs bool) []id.Path {
 	var out []id.Path
 	for p, e := range m.entries {
-		if !dirs || e.Kind == meta.Dir {
+		if !dirs || e.Kind == entry.Dir {
 			out = append(out, p)
 		}
 	}
@@ -153,10 +165,10 @@ func (m *model) mutate(rt *rapid.T, s *store) {
 			}
 		}
 	case "chmod", "touch":
-		if e, ok := m.entries[p]; ok && e.Kind != meta.Symlink {
+		if e, ok := m.entries[p]; ok && e.Kind != entry.Symlink {
 			e.Mode ^= 0o050
-			if e.Kind == meta.File {
-				e.MTime.Seconds++
+			if e.Kind == entry.File {
+				e.ModTime.Seconds++
 			}
 			m.entries[p] = e
 		}
@@ -173,12 +185,12 @@ func TestAnyTreeToAnyTree(t *testing.T) {
 			NoLeases: rapid.Bool().Draw(rt, "noleases"), Umask: 0o077,
 		})
 		fx.t = rapidTB{t, rt}
-		before := &model{entries: map[id.Path]meta.Entry{}}
+		before := &model{entries: map[id.Path]entry.Entry{}}
 		for range rapid.IntRange(0, 12).Draw(rt, "before") {
 			before.mutate(rt, fx.store)
 		}
 		for _, p := range before.paths(false) {
-			if e := before.entries[p]; e.Kind == meta.Dir {
+			if e := before.entries[p]; e.Kind == entry.Dir {
 				fx.create(p, dirEntry(0o700))
 			} else {
 				fx.create(p, e)

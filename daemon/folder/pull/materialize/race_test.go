@@ -15,13 +15,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // scenario is a fixture with items that exercise every kind of step.
 type scenario struct {
 	*fixture
-	old, want map[id.Path]meta.Entry
+	old, want map[id.Path]entry.Entry
 	items     []Item
 }
 
@@ -29,15 +29,15 @@ const oldPrefix = "old bytes of the file "
 
 func newScenario(t testing.TB, o memfs.Options) *scenario {
 	fx := newFixture(t, o)
-	f := func(name string) meta.Entry { return fx.file(oldPrefix+name, 0o644, 1000) }
-	g := func(name string) meta.Entry { return fx.file("new bytes of "+name, 0o600, 2000) }
+	f := func(name string) entry.Entry { return fx.file(oldPrefix+name, 0o644, 1000) }
+	g := func(name string) entry.Entry { return fx.file("new bytes of "+name, 0o600, 2000) }
 	s := &scenario{fixture: fx,
-		old: map[id.Path]meta.Entry{
+		old: map[id.Path]entry.Entry{
 			"f": f("f"), "g": f("g"), "d": dirEntry(0o755), "d/x": f("dx"), "m": f("m"), "p": dirEntry(0o755), "p/q": f("pq"),
 			"s1": f("s1"), "s2": f("s2"), "k": f("k"), "j": dirEntry(0o755), "j/a": f("ja"), "l": linkEntry("old"), "t": f("t"),
 			"out": dirEntry(0o755), "out/x": f("out"), "out/q": f("outq"),
 		},
-		want: map[id.Path]meta.Entry{
+		want: map[id.Path]entry.Entry{
 			"f": g("f"), "h": g("h"), "d": dirEntry(0o755), "d/x": g("dx"), "d/y": g("dy"), "n": f("m"), "r": dirEntry(0o755), "r/q": f("pq"),
 			"s1": f("s2"), "s2": f("s1"), "k": dirEntry(0o755), "k/z": g("kz"), "j": g("j"), "l": linkEntry("new"), "t": fx.file(oldPrefix+"t", 0o755, 1500),
 			"out": dirEntry(0o755), "out/x": f("out"), "out/q": f("outq"),
@@ -201,11 +201,11 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 		st := s.stat(p)
 		switch {
 		case r.State == Done && !r.Dirty && st.Same(r.Stat):
-			if want := s.treeOf(map[id.Path]meta.Entry{p: r.Want})[p]; got[p] != want {
+			if want := s.treeOf(map[id.Path]entry.Entry{p: r.Want})[p]; got[p] != want {
 				s.t.Errorf("%q is recorded as %q, but the disk has %q", p, want, got[p])
 			}
 		case r.State != Done && st.Same(r.Expect):
-			if was := s.treeOf(map[id.Path]meta.Entry{p: r.Was})[p]; got[p] != was {
+			if was := s.treeOf(map[id.Path]entry.Entry{p: r.Was})[p]; got[p] != was {
 				s.t.Errorf("%q (%v) is still recorded as %q, but the disk has %q", p, r.State, was, got[p])
 			}
 		}

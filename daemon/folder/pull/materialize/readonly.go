@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // modeOverride describes a read-only directory that is writable for the current batch.
@@ -39,7 +39,7 @@ func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, f func() error) er
 		open.Mode |= 0o300
 		for _, p := range []id.Path{d, to} { // d itself may be what is renamed.
 			in := intent{op: opDirMode, path: p, expect: open, new: st}
-			if i, ok := c.staged.plan.byPath[p]; ok && c.res[i].Want.Kind == meta.Dir {
+			if i, ok := c.staged.plan.byPath[p]; ok && c.res[i].Want.Kind == entry.Dir {
 				in.new.Mode = c.res[i].Want.Mode
 			}
 			list = append(list, in)

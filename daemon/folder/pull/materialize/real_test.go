@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // newRealFixture returns a fixture for the real directory dir.
@@ -52,7 +52,7 @@ func TestRealRaceWithWriter(t *testing.T) {
 	fx := newRealFixture(t, dir)
 	was := fx.file("old", 0o644, 1)
 	fx.create("f", was)
-	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)})
+	items := fx.diff(map[id.Path]entry.Entry{"f": was}, map[id.Path]entry.Entry{"f": fx.file("new", 0o644, 2)})
 	wr, err := os.OpenFile(filepath.Join(dir, "f"), os.O_WRONLY, 0)
 	fx.must(err)
 	res := fx.run(items)
@@ -105,14 +105,14 @@ func BenchmarkThousandFiles(b *testing.B) {
 			for range b.N {
 				b.StopTimer()
 				fx := newRealFixture(b, b.TempDir())
-				old := map[id.Path]meta.Entry{}
+				old := map[id.Path]entry.Entry{}
 				for d := range 10 {
 					dir := id.Path(fmt.Sprint("d", d))
 					old[dir] = dirEntry(0o755)
 					fx.create(dir, old[dir])
 				}
-				next := func(gen string) map[id.Path]meta.Entry {
-					out := map[id.Path]meta.Entry{}
+				next := func(gen string) map[id.Path]entry.Entry {
+					out := map[id.Path]entry.Entry{}
 					for d := range 10 {
 						dir := id.Path(fmt.Sprint("d", d))
 						out[dir] = old[dir]

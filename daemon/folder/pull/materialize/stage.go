@@ -22,7 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -168,7 +168,7 @@ func (x *Executor) open() (vfs.FS, error) {
 
 // needsStaging reports whether any item has an entry to stage.
 func (s *Staged) needsStaging() bool {
-	return slices.ContainsFunc(s.plan.roles, func(r role) bool { return r.stage != meta.Absent })
+	return slices.ContainsFunc(s.plan.roles, func(r role) bool { return r.stage != entry.Absent })
 }
 
 // stageAll creates the directories and symlinks, fills the files and sets the directory modes.
@@ -183,17 +183,17 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 	for _, i := range s.plan.order {
 		it, st := &s.plan.items[i], &s.entries[i]
 		switch s.plan.roles[i].stage {
-		case meta.Dir:
+		case entry.Dir:
 			dirs = append(dirs, i)
 			st.err = fsys.Mkdir(st.path, 0o700)
-		case meta.Symlink:
+		case entry.Symlink:
 			if st.err = fsys.Symlink(it.Want.Target, st.path); st.err == nil {
 				st.err = s.stageMetadata(fsys, i)
 			}
 			if st.err == nil {
 				st.stat, st.err = fsys.Lstat(st.path)
 			}
-		case meta.File:
+		case entry.File:
 			files = append(files, i)
 		}
 		if isFatal(st.err) {
@@ -240,7 +240,7 @@ func (x *Executor) assignPaths(s *Staged) {
 	defer x.mu.Unlock()
 	for n, i := range s.plan.order {
 		it, r, st := &s.plan.items[i], &s.plan.roles[i], &s.entries[i]
-		if r.stage == meta.Absent {
+		if r.stage == entry.Absent {
 			continue
 		}
 		if r.owner == i {
@@ -249,10 +249,10 @@ func (x *Executor) assignPaths(s *Staged) {
 			st.path = s.entries[r.owner].treePath + it.Path[len(s.plan.items[r.owner].Path):]
 		}
 		st.treePath = st.path
-		if r.stage != meta.File || it.Want.Size < bigFile {
+		if r.stage != entry.File || it.Want.Size < bigFile {
 			continue
 		}
-		if b := bigPath(it.Want.Content); !x.inUse[b] {
+		if b := bigPath(it.Want.Hash); !x.inUse[b] {
 			x.inUse[b] = true
 			x.noLeftovers = false
 			st.path = b
@@ -388,7 +388,7 @@ func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int, sync bool) error {
 	}
 	want := s.plan.items[i].Want
 	want.Mode = vfs.WithoutSetID(want.Mode)
-	if err := h.SetMTime(want.MTime); err != nil {
+	if err := h.SetMTime(want.ModTime); err != nil {
 		return err
 	}
 	st, err := h.Stat()
@@ -515,12 +515,12 @@ func (x *Executor) ensureSpace(fsys vfs.FS, need uint64, items []Item) error {
 func (s *Staged) bytesNeeded(fsys vfs.FS) (bytes uint64) {
 	counted := make(map[id.Path]bool)
 	for i, r := range s.plan.roles {
-		if r.stage != meta.File {
+		if r.stage != entry.File {
 			continue
 		}
 		want := s.plan.items[i].Want
 		size := uint64(max(0, want.Size))
-		if p := bigPath(want.Content); want.Size >= bigFile && !counted[p] {
+		if p := bigPath(want.Hash); want.Size >= bigFile && !counted[p] {
 			counted[p] = true
 			if st, err := fsys.Lstat(p); err == nil && st.Kind == vfs.File {
 				size -= min(size, st.Allocated)

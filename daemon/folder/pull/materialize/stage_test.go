@@ -16,16 +16,16 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestMissingContent(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, memfs.Options{})
 	gone := fx.file("nobody has it", 0o644, 1)
-	fx.missing[gone.Content] = true
+	fx.missing[gone.Hash] = true
 	fx.create("old", fx.file("old", 0o644, 1))
-	items := fx.diff(map[id.Path]meta.Entry{"old": fx.file("old", 0o644, 1)}, map[id.Path]meta.Entry{
+	items := fx.diff(map[id.Path]entry.Entry{"old": fx.file("old", 0o644, 1)}, map[id.Path]entry.Entry{
 		"old": gone, "d": dirEntry(0o755), "d/gone": gone, "d/there": fx.file("there", 0o644, 1), "d/e": dirEntry(0o555), "d/e/gone": gone,
 	})
 	res := fx.run(items)
@@ -34,7 +34,7 @@ func TestMissingContent(t *testing.T) {
 			t.Errorf("%q: %v %v, want %v", p, r.State, r.Err, want)
 		}
 	}
-	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]meta.Entry{
+	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]entry.Entry{
 		"old": fx.file("old", 0o644, 1), "d": dirEntry(0o755), "d/e": dirEntry(0o555), "d/there": fx.file("there", 0o644, 1),
 	}))
 	fx.checkClean()
@@ -123,13 +123,13 @@ func TestStagedBigFileSurvivesRestart(t *testing.T) {
 	restart()
 	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
 	items := []Item{{Path: "d", Want: dirEntry(0o755)}, {Path: "d/big", Want: big}, {Path: "e", Want: big}}
-	fx.missing[big.Content] = true
+	fx.missing[big.Hash] = true
 	for _, step := range []string{"partial", "whole"} {
 		s, err := fx.x.Stage(context.Background(), items)
 		fx.must(err)
 		fx.x.Discard(s)
 		restart()
-		delete(fx.missing, big.Content)
+		delete(fx.missing, big.Hash)
 		if step == "whole" && !bytes.HasPrefix(seen.old, []byte("part")) {
 			t.Errorf("Fill saw %d bytes, want the partial content", len(seen.old))
 		}
@@ -139,7 +139,7 @@ func TestStagedBigFileSurvivesRestart(t *testing.T) {
 	if got := fx.fills - fills; got != 1 { // Only one of the two paths can reuse the staged file.
 		t.Errorf("filled %d times, want 1", got)
 	}
-	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/big": big, "e": big}))
+	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]entry.Entry{"d": dirEntry(0o755), "d/big": big, "e": big}))
 	fx.checkClean()
 }
 
@@ -154,17 +154,17 @@ func TestBigFileIsClonedFromOldVersion(t *testing.T) {
 	st, err := fx.user.Lstat("big")
 	fx.must(err)
 	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: now, Expect: st, Was: old}}))
-	if string(seen.old) != fx.bytes[old.Content] {
+	if string(seen.old) != fx.bytes[old.Hash] {
 		t.Errorf("Fill saw %d bytes, want the old content", len(seen.old))
 	}
-	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]meta.Entry{"big": now}))
+	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]entry.Entry{"big": now}))
 }
 
 // A large plan uses syncfs instead of syncing each file.
 func TestManyFiles(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, memfs.Options{EnforceModes: true, Umask: 0o077})
-	want := map[id.Path]meta.Entry{}
+	want := map[id.Path]entry.Entry{}
 	for d := range 20 {
 		dir := id.Path(fmt.Sprintf("dir%d", d))
 		want[dir] = dirEntry(0o555)
@@ -178,9 +178,9 @@ func TestManyFiles(t *testing.T) {
 		t.Errorf("got %d fsyncs, want at most 30", n)
 	}
 	// Replace every file and check that the result survives a power loss.
-	next := map[id.Path]meta.Entry{}
+	next := map[id.Path]entry.Entry{}
 	for p, e := range want {
-		if next[p] = e; e.Kind == meta.File {
+		if next[p] = e; e.Kind == entry.File {
 			next[p] = fx.file("new "+string(p), 0o600, 5)
 		}
 	}
@@ -224,11 +224,11 @@ func TestConfirm(t *testing.T) {
 func TestNonEmptyDirectoryIsNotRemoved(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, memfs.Options{})
-	old := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/x": fx.file("x", 0o644, 1), "e": dirEntry(0o755)}
+	old := map[id.Path]entry.Entry{"d": dirEntry(0o755), "d/x": fx.file("x", 0o644, 1), "e": dirEntry(0o755)}
 	for _, p := range []id.Path{"d", "d/x", "e"} {
 		fx.create(p, old[p])
 	}
-	want := map[id.Path]meta.Entry{"e": fx.file("e", 0o644, 1)}
+	want := map[id.Path]entry.Entry{"e": fx.file("e", 0o644, 1)}
 	items := fx.diff(old, want)
 	fx.create("d/mine", fx.file("mine", 0o644, 1))
 	fx.create("e/mine", fx.file("mine", 0o644, 1))
@@ -317,5 +317,5 @@ func TestBigFileIsDiscardedAfterSyncError(t *testing.T) {
 	fx.mem.ClearFaults()
 	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: big}}))
 	after := fx.mem.Crash(memfs.PowerLoss, 0)
-	sameTree(t, tree(t, after), fx.treeOf(map[id.Path]meta.Entry{"big": big}))
+	sameTree(t, tree(t, after), fx.treeOf(map[id.Path]entry.Entry{"big": big}))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // runStep executes one step and updates the result of its item. If the result is not Done, the
@@ -140,7 +140,7 @@ func (c *commit) verifyDisplaced(g *guard, in *intent, p id.Path) error {
 	if !c.withOriginalMode(p, st).SameIgnoringCTime(in.expect) {
 		return ErrChanged
 	}
-	if st.Kind == vfs.Symlink && in.was.Kind == meta.Symlink {
+	if st.Kind == vfs.Symlink && in.was.Kind == entry.Symlink {
 		if target, err := c.fs.Readlink(p); err != nil || target != in.was.Target {
 			return errors.Join(ErrChanged, err)
 		}

@@ -148,7 +148,7 @@ func (l *leader) start() *run {
 func change(p string) meta.CommitCmd {
 	sum := id.Sum([]byte(p))
 	return meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []entry.Change{
-		{ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), New: meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{Name: p})},
+		{ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), New: entry.Entry{Kind: entry.Dir, Attributes: entry.Attributes{Mode: 0o755}}.At(entry.Location{Name: p})},
 	}}
 }
 

@@ -88,7 +88,7 @@ func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs
 	view := g.ws.Machine.View()
 	defer view.Close()
 	head, modTime := view.Entries(g.ws.ID), reconcile.AttributesOf(file.Stat).ModTime
-	known := file.Stat.MTime == file.Was.MTime
+	known := file.Stat.MTime == file.Was.ModTime
 	for v := range head.Versions(file.WasVersion.ID) {
 		known = known || modTime == v.ModTime
 	}
