@@ -98,9 +98,9 @@ func (a *app) reportBackup(w io.Writer, name string, res api.BackupResult) error
 	if len(res.Uncommitted) > 0 {
 		fmt.Fprintf(a.Err, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
 	}
-	if res.Missing > 0 {
+	if res.Incomplete > 0 {
 		return api.Errorf(api.CodeProblems, "the backup is missing %s that no online node has, including %s",
-			plural(res.Missing, "version", "versions"), printable(strings.Join(res.Names, ", "))).
+			plural(res.Incomplete, "version", "versions"), printable(strings.Join(res.IncompleteNames, ", "))).
 			WithHint("everything else was backed up; run the command again when more nodes are online")
 	}
 	return nil
@@ -278,7 +278,7 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	}
 	if err == nil && res.Incomplete > 0 {
 		return api.Errorf(api.CodeProblems, "restore-backup: the backup is missing %s, including %s",
-			plural(res.Incomplete, "version", "versions"), printable(strings.Join(res.Names, ", "))).
+			plural(res.Incomplete, "version", "versions"), printable(strings.Join(res.IncompleteNames, ", "))).
 			WithHint("all other versions are present")
 	}
 	return err
@@ -301,7 +301,7 @@ func (a *app) printRestored(res node.RestoreResult) error {
 		return err
 	}
 	fmt.Fprintf(a.Out, "restored the node to %s\n", printable(res.Home))
-	if res.Alone {
+	if res.SoleMember {
 		fmt.Fprintln(a.Out, "it is the only member of its cluster")
 	} else {
 		fmt.Fprintf(a.Out, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))

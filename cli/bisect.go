@@ -69,7 +69,7 @@ The exit code is 1 if untestable revisions leave more than one candidate. See
 type bisectStep struct {
 	Revision uint64         `json:"revision"`
 	Verdict  bisect.Verdict `json:"verdict"`
-	Exit     int            `json:"exit"`
+	ExitCode int            `json:"exit_code"`
 }
 
 // bisectResult is what `bisect --json` prints.
@@ -79,9 +79,9 @@ type bisectResult struct {
 	Good uint64 `json:"good"`
 	Bad  uint64 `json:"bad"`
 	// Suspects lists the candidates for the first bad revision: Bad and the skipped revisions
-	// just before it. Dropped counts the pruned revisions between Good and Bad.
+	// just before it. Pruned counts the pruned revisions between Good and Bad.
 	Suspects []uint64     `json:"suspects"`
-	Dropped  uint64       `json:"dropped"`
+	Pruned   uint64       `json:"pruned"`
 	Steps    []bisectStep `json:"steps"`
 }
 
@@ -233,7 +233,7 @@ func (b *bisector) search(s *bisect.Search) error {
 		b.printStep(s)
 		if v != end.want {
 			last := b.res.Steps[len(b.res.Steps)-1]
-			return api.Errorf(api.CodeFailed, "bisect: expected %s@%d to be %s, but the command exited with code %d", b.res.Folder, end.rev, end.want, last.Exit).
+			return api.Errorf(api.CodeFailed, "bisect: expected %s@%d to be %s, but the command exited with code %d", b.res.Folder, end.rev, end.want, last.ExitCode).
 				WithHint("check that the command works in a copy of the folder, or choose another --%s revision", end.want)
 		}
 	}
@@ -251,7 +251,7 @@ func (b *bisector) search(s *bisect.Search) error {
 	}
 	b.res.Good, b.res.Bad = s.Bounds()
 	b.res.Suspects = s.Suspects()
-	b.res.Dropped = s.Pruned()
+	b.res.Pruned = s.Pruned()
 	return nil
 }
 
@@ -281,7 +281,7 @@ func (b *bisector) printStep(s *bisect.Search) {
 	if n := uint64(s.Remaining()); n > 0 {
 		left = fmt.Sprintf("; %s left, about %s", plural(n, "revision", "revisions"), plural(uint64(bits.Len64(n)), "step", "steps"))
 	}
-	fmt.Fprintf(b.a.Err, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.Exit, left)
+	fmt.Fprintf(b.a.Err, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.ExitCode, left)
 }
 
 // killAfter is the grace period between asking the command to stop and killing it.
@@ -341,9 +341,9 @@ func (b *bisector) printCulprit() error {
 	if err := runShow(b.ctx, b.a, api.ShowRequest{Target: api.Target{Folder: r.Folder}, Rev: revNumber(r.Bad)}); err != nil {
 		return err
 	}
-	if r.Dropped > 0 {
+	if r.Pruned > 0 {
 		_, err := fmt.Fprintf(b.a.Out, "\nthe cause may also be in %s pruned just before it; `lockstep diff %s@%d @%d` shows the combined changes\n",
-			plural(r.Dropped, "revision", "revisions"), r.Folder, r.Good, r.Bad)
+			plural(r.Pruned, "revision", "revisions"), r.Folder, r.Good, r.Bad)
 		return err
 	}
 	return nil

@@ -119,10 +119,10 @@ func abortTransaction(ctx context.Context, a *app, svc api.Service, r api.Transa
 }
 
 func describeDiscard(res api.TransactionResult) string {
-	if res.Where == "" {
+	if res.DiscardedDir == "" {
 		return "the path returns to the latest revision"
 	}
-	return "the path returns to the latest revision, and the discarded files are in " + printable(res.Where)
+	return "the path returns to the latest revision, and the discarded files are in " + printable(res.DiscardedDir)
 }
 
 // reportTransaction prints a result. If that is a failure, it returns an error that ends with consequence.

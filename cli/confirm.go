@@ -59,7 +59,7 @@ func (a *app) confirmMerge(ctx context.Context, svc api.Service, r api.FolderAdd
 	if err != nil || res.Plan == nil {
 		return err
 	}
-	if res.Plan.Stops {
+	if res.Plan.NeedsPreference {
 		return nil // the daemon refuses the merge and explains why
 	}
 	fmt.Fprintf(a.Err, "the cluster already has a folder %s, and %s is not empty\n", res.Name, printable(res.Path))

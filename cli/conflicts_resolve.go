@@ -34,7 +34,8 @@ func newConflictsResolveCommand(a *app) *cobra.Command {
 
 Local changes are committed first, and every version stays in history. The
 command fails if another node has changed the file or the copy since you ran
-"lockstep conflicts show" on this node, or since the revision given by --seen.
+"lockstep conflicts show" on this node, or since the revision given by
+--if-unchanged-since.
 
 ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 		Args: cobra.ExactArgs(1),
@@ -45,7 +46,7 @@ ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 	f := cmd.Flags()
 	f.StringVar(&o.keep, "keep", "", "`SIDE` to keep: current, other or both")
 	f.StringVar(&o.with, "with", "", "resolve the conflict with the contents of `FILE`")
-	f.Uint64Var(&o.seen, "seen", 0, "fail if the file or its copy changed after revision `N`")
+	f.Uint64Var(&o.seen, "if-unchanged-since", 0, "fail if the file or its copy changed after revision `N`")
 	f.StringVarP(&o.message, "message", "m", "", "use `TEXT` as the commit message")
 	return cmd
 }
@@ -63,7 +64,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	if err != nil {
 		return err
 	}
-	r := api.ResolveRequest{Keep: o.keep, Seen: o.seen, Message: o.message}
+	r := api.ResolveRequest{Keep: o.keep, IfUnchangedSince: o.seen, Message: o.message}
 	if r.ConflictRequest, err = a.conflictID(ctx, svc, "conflicts resolve", id); err != nil {
 		return err
 	}

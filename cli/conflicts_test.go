@@ -167,10 +167,10 @@ func TestConflictsResolve(t *testing.T) {
 		res.State, res.Resolution = "resolved", r.Keep
 		return res, nil
 	}
-	if out := w.run(t, 0, "conflicts", "resolve", "docs#1", "--keep", "other", "--seen", "5", "-m", "why"); out != "resolved docs#1 (a.txt): kept the other version (revision 7)\n" {
+	if out := w.run(t, 0, "conflicts", "resolve", "docs#1", "--keep", "other", "--if-unchanged-since", "5", "-m", "why"); out != "resolved docs#1 (a.txt): kept the other version (revision 7)\n" {
 		t.Error(out)
 	}
-	if got.ID() != "docs#1" || got.Keep != "other" || got.Seen != 5 || got.Message != "why" || got.With != nil {
+	if got.ID() != "docs#1" || got.Keep != "other" || got.IfUnchangedSince != 5 || got.Message != "why" || got.With != nil {
 		t.Errorf("%+v", got)
 	}
 	dir := t.TempDir()

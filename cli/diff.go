@@ -155,7 +155,7 @@ func (d *differ) change(x api.PathChange) error {
 }
 
 func (d *differ) addStat(x api.PathChange) error {
-	if x.Carried {
+	if x.MovedWithParent {
 		return nil
 	}
 	p, err := d.patch(x)
@@ -328,7 +328,7 @@ func patchLabel(side, path, b64 string) string {
 }
 
 func (d *differ) printPatch(x api.PathChange, p patch) error {
-	if x.Carried {
+	if x.MovedWithParent {
 		return nil
 	}
 	var sb strings.Builder

@@ -135,9 +135,9 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 		format = "stopped syncing %s on all nodes; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
 	_, err = fmt.Fprintf(a.Out, format, res.Name)
-	if res.HistoryLeft != "" {
+	if res.HistoryDir != "" {
 		fmt.Fprintf(a.Err, "warning: part of this node's history could not be moved and remains in %s\n"+
-			"hint: keep that directory if you may need the history\n", printable(res.HistoryLeft))
+			"hint: keep that directory if you may need the history\n", printable(res.HistoryDir))
 	}
 	if n := res.NotPacked; n > 0 {
 		fmt.Fprintf(a.Err, "warning: could not read %s in %s, so this node's history is incomplete\n"+
@@ -222,7 +222,7 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 		return printJSON(a.Out, res)
 	}
 	fmt.Fprintf(a.Out, "%s is now at %s\n", res.Name, printable(res.Path))
-	if res.Left {
+	if res.PreviousExists {
 		fmt.Fprintf(a.Out, "%s still exists but is no longer synced\n", printable(res.Previous))
 	}
 	return nil
@@ -244,7 +244,7 @@ Deleted files remain in history. A file that another node has edited in the
 meantime is restored rather than deleted.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderAllow(cmd.Context(), a, api.FolderAllowRequest{Name: args[0], By: userName(), DryRun: dryRun})
+			return runFolderAllow(cmd.Context(), a, api.FolderAllowRequest{Name: args[0], User: userName(), DryRun: dryRun})
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
@@ -277,23 +277,23 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		sent = "%s: would send %s held after a power loss\n"
 		deleted = "%s: would delete %s on all nodes (still available in history)\n"
 	}
-	if res.Sent > 0 {
-		fmt.Fprintf(a.Out, sent, res.Name, plural(uint64(res.Sent), "file", "files"))
-		if res.Deletes+res.Stay == 0 {
+	if res.SuspectFiles > 0 {
+		fmt.Fprintf(a.Out, sent, res.Name, plural(uint64(res.SuspectFiles), "file", "files"))
+		if res.Deletes+res.Restored == 0 {
 			return nil
 		}
 	}
 	_, err = fmt.Fprintf(a.Out, deleted, res.Name, plural(uint64(res.Deletes), "file", "files"))
 	if res.DryRun {
-		for _, p := range res.Missing.First {
+		for _, p := range res.Missing.Sample {
 			fmt.Fprintf(a.Out, "  %q\n", p.Path)
 		}
-		if more := res.Missing.Count - len(res.Missing.First); more > 0 {
+		if more := res.Missing.Count - len(res.Missing.Sample); more > 0 {
 			fmt.Fprintf(a.Out, "  and %d more\n", more)
 		}
 	}
-	if err == nil && res.Stay > 0 {
-		_, err = fmt.Fprintf(a.Out, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Stay), "file", "files"))
+	if err == nil && res.Restored > 0 {
+		_, err = fmt.Fprintf(a.Out, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Restored), "file", "files"))
 	}
 	return err
 }
@@ -335,10 +335,10 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	}
 	fmt.Fprintf(a.Out, format, res.Name, plural(uint64(res.Restored), "path", "paths"))
 	switch {
-	case res.SetAside > 0 && res.DryRun:
-		fmt.Fprintf(a.Out, "%s: would move %s with local changes to .lockstep/reverted\n", res.Name, plural(uint64(res.SetAside), "path", "paths"))
-	case res.SetAside > 0:
-		fmt.Fprintf(a.Out, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.SetAside), "path", "paths"), printable(res.Where))
+	case res.Displaced > 0 && res.DryRun:
+		fmt.Fprintf(a.Out, "%s: would move %s with local changes to .lockstep/reverted\n", res.Name, plural(uint64(res.Displaced), "path", "paths"))
+	case res.Displaced > 0:
+		fmt.Fprintf(a.Out, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
 	}
 	return nil
 }

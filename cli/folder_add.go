@@ -120,20 +120,20 @@ func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 		"mine":    "use your version; the cluster's stays in history",
 	}[p.Prefer]
 	localOnly := "upload"
-	if p.Stops {
+	if p.NeedsPreference {
 		differ = fmt.Sprintf("more than %d: choose with --prefer", p.Limit)
 	}
-	if p.Stops && p.MayBeOld {
+	if p.NeedsPreference && p.MayBeOutdated {
 		differ, localOnly = "may be outdated: choose with --prefer", "may have been deleted: upload only with --prefer"
 	}
 	rows := []planRow{
 		{"identical", "none", p.Equal},
-		{"outdated", "update", p.Older},
-		{"deleted in cluster", "delete locally (still available in history)", p.DeletedThere},
-		{"cluster only", "download", p.OnlyThere},
-		{"local only", localOnly, p.OnlyHere},
+		{"outdated", "update", p.Outdated},
+		{"deleted in cluster", "delete locally (still available in history)", p.DeletedRemotely},
+		{"cluster only", "download", p.RemoteOnly},
+		{"local only", localOnly, p.LocalOnly},
 		{"different", differ, p.Different},
-		{"not read", "compare later", p.Unread},
+		{"not read", "compare later", p.Unreadable},
 	}
 	t := newTable("FILES", "STATUS", "ACTION")
 	t.right = map[int]bool{0: true}
@@ -157,12 +157,12 @@ func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 		if _, err := fmt.Fprintf(w, "\n%s:\n", r.status); err != nil {
 			return err
 		}
-		for _, f := range r.paths.First {
+		for _, f := range r.paths.Sample {
 			if _, err := fmt.Fprintf(w, "  %s\n", printable(f.Path)); err != nil {
 				return err
 			}
 		}
-		if more := r.paths.Count - len(r.paths.First); more > 0 {
+		if more := r.paths.Count - len(r.paths.Sample); more > 0 {
 			if _, err := fmt.Fprintf(w, "  and %s more\n", count(uint64(more))); err != nil {
 				return err
 			}

@@ -12,7 +12,7 @@ func planPaths(n int, first ...string) (out api.PlanPaths) {
 	out.Count = n
 	for _, p := range first {
 		text, b64 := api.EncodePath(p)
-		out.First = append(out.First, api.PlanPath{Path: text, PathB64: b64})
+		out.Sample = append(out.Sample, api.PlanPath{Path: text, PathB64: b64})
 	}
 	return out
 }
@@ -22,12 +22,12 @@ func TestFolderAddPlan(t *testing.T) {
 	w := newFixture(t)
 	var req api.FolderAddRequest
 	plan := api.FolderPlan{
-		Equal: planPaths(9200, "e"), Older: planPaths(1, "o\nld"), Different: planPaths(150, "x", "y"), OnlyHere: planPaths(0), Limit: 100, Stops: true,
+		Equal: planPaths(9200, "e"), Outdated: planPaths(1, "o\nld"), Different: planPaths(150, "x", "y"), LocalOnly: planPaths(0), Limit: 100, NeedsPreference: true,
 	}
 	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
 		req = r
 		p := plan
-		p.Prefer, p.Stops = r.Prefer, r.Prefer == ""
+		p.Prefer, p.NeedsPreference = r.Prefer, r.Prefer == ""
 		res := api.FolderAddResult{Name: "docs", Path: string(r.Path), Joined: true, DryRun: r.DryRun, Plan: &p}
 		if r.Prefer == "cluster" && !r.DryRun {
 			res.Saved = &api.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 150}
@@ -76,7 +76,7 @@ saved your version of 150 files in history; to recover, run:
 	if err := json.Unmarshal([]byte(w.run(t, 0, "folder", "add", "d", "--prefer", "mine", "--json")), &res); err != nil {
 		t.Fatal(err)
 	}
-	if res.Plan == nil || res.Plan.Equal.Count != 9200 || res.Plan.Prefer != "mine" || res.Plan.Stops {
+	if res.Plan == nil || res.Plan.Equal.Count != 9200 || res.Plan.Prefer != "mine" || res.Plan.NeedsPreference {
 		t.Errorf("json: %+v", res)
 	}
 	// An empty plan prints no table.

@@ -96,29 +96,29 @@ func TestFolderOperations(t *testing.T) {
 		return api.FolderPauseResult{Name: r.Name, Paused: r.Paused}, nil
 	}
 	w.fake.OnFolderMove = func(r api.FolderMoveRequest) (api.FolderMoveResult, error) {
-		return api.FolderMoveResult{Name: r.Name, Path: string(r.Path), Previous: "/old", Left: true}, nil
+		return api.FolderMoveResult{Name: r.Name, Path: string(r.Path), Previous: "/old", PreviousExists: true}, nil
 	}
 	w.fake.OnFolderAllow = func(r api.FolderAllowRequest) (api.FolderAllowResult, error) {
-		if r.By == "" {
+		if r.User == "" {
 			t.Error("the allow request has no user name")
 		}
 		return api.FolderAllowResult{Name: r.Name, Deletes: 812, DryRun: r.DryRun}, nil
 	}
 	w.fake.OnFolderRevert = func(r api.FolderRevertRequest) (api.FolderRevertResult, error) {
-		return api.FolderRevertResult{Name: r.Name, Restored: 1, SetAside: 2, Where: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
+		return api.FolderRevertResult{Name: r.Name, Restored: 1, Displaced: 2, DisplacedDir: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
 	}
 	for _, c := range []struct{ args, want string }{
 		{"pause docs", "paused docs on this node; run `lockstep folder resume docs` to continue\n"},
 		{"pause docs --json", `{"name":"docs","id":"","paused":true}` + "\n"},
 		{"resume docs", "resumed docs\n"},
 		{"move docs new", "docs is now at /w/new\n/old still exists but is no longer synced\n"},
-		{"move docs new --json", `{"name":"docs","id":"","path":"/w/new","previous":"/old","left":true}` + "\n"},
+		{"move docs new --json", `{"name":"docs","id":"","path":"/w/new","previous":"/old","previous_exists":true}` + "\n"},
 		{"allow docs", "docs: deleted 812 files on all nodes (still available in history)\n"},
 		{"allow docs --dry-run", "docs: would delete 812 files on all nodes (still available in history)\n"},
-		{"allow docs --json", `{"name":"docs","id":"","deletes":812,"stay":0,"dry_run":false}` + "\n"},
+		{"allow docs --json", `{"name":"docs","id":"","deletes":812,"restored":0,"dry_run":false}` + "\n"},
 		{"revert docs", "docs: restored 1 path from history\ndocs: moved 2 paths with local changes to /w/.lockstep/reverted/x\n"},
 		{"revert docs --dry-run", "docs: would restore 1 path from history\ndocs: would move 2 paths with local changes to .lockstep/reverted\n"},
-		{"revert docs --json", `{"name":"docs","id":"","restored":1,"set_aside":2,"where":"/w/.lockstep/reverted/x","dry_run":false}` + "\n"},
+		{"revert docs --json", `{"name":"docs","id":"","restored":1,"displaced":2,"displaced_dir":"/w/.lockstep/reverted/x","dry_run":false}` + "\n"},
 	} {
 		if got := w.run(t, 0, append([]string{"folder"}, strings.Fields(c.args)...)...); got != c.want {
 			t.Errorf("folder %s printed:\n%swant:\n%s", c.args, got, c.want)

@@ -27,9 +27,9 @@ only after every node has confirmed that it has no copy.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGC(cmd.Context(), a, r) },
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
-	cmd.Flags().BoolVar(&r.Ended, "ended", false, "first destroy all removed folders, on every node")
+	cmd.Flags().BoolVar(&r.DestroyRemoved, "destroy-removed", false, "first destroy all removed folders, on every node")
 	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
-	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation of --ended")
+	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation of --destroy-removed")
 	return cmd
 }
 
@@ -44,7 +44,7 @@ func confirmEnded(ctx context.Context, a *app, svc api.PurgeService) (bool, erro
 		names = append(names, f.Name)
 	}
 	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every node and bucket?", strings.Join(names, ", "))
-	return true, a.confirmDestruction(ctx, "gc --ended", question)
+	return true, a.confirmDestruction(ctx, "gc --destroy-removed", question)
 }
 
 func runGC(ctx context.Context, a *app, r api.GCRequest) error {
@@ -52,8 +52,8 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	if err != nil {
 		return err
 	}
-	if r.Ended && !r.DryRun && !a.yes {
-		if r.Ended, err = confirmEnded(ctx, a, svc); err != nil {
+	if r.DestroyRemoved && !r.DryRun && !a.yes {
+		if r.DestroyRemoved, err = confirmEnded(ctx, a, svc); err != nil {
 			return err
 		}
 	}
@@ -81,7 +81,7 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 		}
 	}
 	for _, x := range res.Retention {
-		if _, err := fmt.Fprintf(a.Out, pruned, x.Folder, plural(x.Dropped, "revision", "revisions"), x.Policy); err != nil {
+		if _, err := fmt.Fprintf(a.Out, pruned, x.Folder, plural(x.Pruned, "revision", "revisions"), x.Policy); err != nil {
 			return err
 		}
 	}
@@ -118,7 +118,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	ended := false
 	for _, f := range s.Folders {
 		name := f.Name
-		if f.Ended {
+		if f.Removed {
 			name, ended = name+" (removed)", true
 		}
 		t.add(name, size(f.Working), size(f.History), size(f.DedupSaved), size(f.CompressionSaved), size(f.Stored))

@@ -30,7 +30,7 @@ func TestGC(t *testing.T) {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
 	res.Kept = 0
-	res.Retention = []api.RetentionResult{{Folder: "docs", Policy: "last=3", Dropped: 7}}
+	res.Retention = []api.RetentionResult{{Folder: "docs", Policy: "last=3", Pruned: 7}}
 	res.NotApplied, res.Notice = []api.NotApplied{{Folder: "work", Reason: "no quorum"}}, "the clock may be wrong"
 	if got, want := w.run(t, 0, "gc"), "docs: pruned 7 revisions (retention=last=3)\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -64,7 +64,7 @@ func TestStatusSpace(t *testing.T) {
 	if err := json.Unmarshal([]byte(w.run(t, 0, "status", "--space", "--json")), &decoded); err != nil || len(decoded.Folders) != 1 || decoded.Folders[0] != s.Folders[0] {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
-	s.Folders[0].Ended = true
+	s.Folders[0].Removed = true
 	if got := w.run(t, 0, "status", "--space"); !strings.Contains(got, "docs (removed)") || !strings.Contains(got, "folder destroy") {
 		t.Errorf("output for a removed folder: %s", got)
 	}

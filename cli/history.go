@@ -96,7 +96,7 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		if t == nil {
 			t = logTable(e)
 		}
-		if err := t.addTo(a.Out, logRow(e)...); err != nil || e.Commit == nil || e.Commit.DroppedBefore == 0 {
+		if err := t.addTo(a.Out, logRow(e)...); err != nil || e.Commit == nil || e.Commit.PrunedBefore == 0 {
 			return err
 		}
 		return t.addTo(a.Out, prunedRow(*e.Commit)...)
@@ -186,7 +186,7 @@ func withSaved(cell string, s api.Save) string {
 
 // prunedRow returns a placeholder row for the pruned revisions just before c.
 func prunedRow(c api.LogCommit) []string {
-	which := revisionRange(c.Revision-c.DroppedBefore, c.Revision-1)
+	which := revisionRange(c.Revision-c.PrunedBefore, c.Revision-1)
 	return []string{which, "-", "-", "pruned", "-", "-", "by the retention policy"}
 }
 
@@ -272,7 +272,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "list the changes without making them")
-	cmd.Flags().Uint64Var(&r.Seen, "seen", 0, "fail if PATH has changed after revision number `N`")
+	cmd.Flags().Uint64Var(&r.IfUnchangedSince, "if-unchanged-since", 0, "fail if PATH has changed after revision number `N`")
 	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "use `TEXT` as the commit message")
 	return cmd
 }

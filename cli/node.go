@@ -113,11 +113,11 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 		format = "would remove node %s (%s)\n"
 	}
 	fmt.Fprintf(a.Out, format, res.Name, short(res.ID))
-	if len(res.Only) > 0 {
-		fmt.Fprintf(a.Out, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.Only, ", "))
+	if len(res.FilesAtRisk) > 0 {
+		fmt.Fprintf(a.Out, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
 	}
-	if len(res.History) > 0 {
-		fmt.Fprintf(a.Out, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.History, ", "))
+	if len(res.HistoryAtRisk) > 0 {
+		fmt.Fprintf(a.Out, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))
 	}
 	if !res.DryRun {
 		fmt.Fprintf(a.Out, "the cluster now rejects its connections; its files were not deleted\n")

@@ -120,7 +120,7 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 	for _, p := range res.Identical {
 		fmt.Fprintf(a.Err, "warning: identical content remains in %s; purge that path too\n", purgeName(p))
 	}
-	for _, p := range res.Elsewhere {
+	for _, p := range res.OutsidePath {
 		fmt.Fprintf(a.Err, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
 	}
 	return err

@@ -139,10 +139,10 @@ func (a *app) printRecovered(res node.RestoreResult, readOnly bool) error {
 	for _, name := range res.Corruption {
 		fmt.Fprintf(&b, "corrupt object: %s\n", name)
 	}
-	for _, name := range res.Names {
+	for _, name := range res.IncompleteNames {
 		fmt.Fprintf(&b, "lost: %s\n", printable(name))
 	}
-	if more := res.Incomplete - uint64(len(res.Names)); more > 0 {
+	if more := res.Incomplete - uint64(len(res.IncompleteNames)); more > 0 {
 		fmt.Fprintf(&b, "lost: %d more\n", more)
 	}
 	next := "next: run `lockstep up` to start syncing and to add other machines"

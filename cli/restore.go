@@ -79,7 +79,7 @@ func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Option
 
 	res, err := restore.Run(ctx, a.Service(o.Home), r, o)
 	bar.stop()
-	for _, dir := range res.SetAsideIn {
+	for _, dir := range res.DisplacedDirs {
 		a.notice(fmt.Sprintf("moved the replaced files to %s; delete them when you no longer need them", dir))
 	}
 	if err != nil {
@@ -125,8 +125,8 @@ func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
 	if r.Replaced > 0 {
 		counts = append(counts, count(r.Replaced)+" replaced")
 	}
-	if r.Same > 0 {
-		counts = append(counts, count(r.Same)+" already up to date")
+	if r.Unchanged > 0 {
+		counts = append(counts, count(r.Unchanged)+" already up to date")
 	}
 	_, err := fmt.Fprintf(w, format, source, api.FormatRevision(r.Revision), printable(r.To), strings.Join(counts, ", "))
 	return err

@@ -613,8 +613,8 @@ func TestRestoreIntoSyncedFolder(t *testing.T) {
 			}
 			checkReverted(t, folder, want)
 			resolved, _ := filepath.EvalSymlinks(folder)
-			if len(res.SetAsideIn) != 1 || filepath.Dir(res.SetAsideIn[0]) != filepath.Join(resolved, ".lockstep/reverted") || !strings.Contains(w.err.String(), res.SetAsideIn[0]) {
-				t.Errorf("SetAsideIn = %q, stderr = %q", res.SetAsideIn, w.err.String())
+			if len(res.DisplacedDirs) != 1 || filepath.Dir(res.DisplacedDirs[0]) != filepath.Join(resolved, ".lockstep/reverted") || !strings.Contains(w.err.String(), res.DisplacedDirs[0]) {
+				t.Errorf("SetAsideIn = %q, stderr = %q", res.DisplacedDirs, w.err.String())
 			}
 			checkNoTempFiles(t, to)
 		})

@@ -36,7 +36,7 @@ with open conflicts are always retained.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Folder = args[0]
 			r.Apply = r.Apply && !dryRun
-			r.Each = list || a.json
+			r.List = list || a.json
 			return runRetention(cmd.Context(), a, r)
 		},
 	}
@@ -81,7 +81,7 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	t := newTable("RULE", "REVISIONS", "OLDEST", "OLDEST DATE")
 	t.right = map[int]bool{1: true, 2: true}
 	for _, x := range res.Rules {
-		t.add(printable(x.Rule), count(x.Keeps), fmt.Sprint(x.Oldest), formatTime(x.OldestTime))
+		t.add(printable(x.Rule), count(x.Kept), fmt.Sprint(x.Oldest), formatTime(x.OldestTime))
 	}
 	if len(res.Rules) > 0 {
 		if err := t.print(a.Out); err != nil {
@@ -93,7 +93,7 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 		format = "%s, retention=%s: %s retained, %s would be pruned, %s pruned earlier\n"
 	}
 	_, err = fmt.Fprintf(a.Out, format, res.Folder, res.Policy,
-		plural(res.Kept, "revision", "revisions"), count(res.Dropped), count(res.Gone))
+		plural(res.Kept, "revision", "revisions"), count(res.Pruned), count(res.AlreadyPruned))
 	return err
 }
 

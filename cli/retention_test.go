@@ -16,13 +16,13 @@ func TestFolderRetention(t *testing.T) {
 		if r.Folder != "docs" || r.Policy != "last=2" || r.Apply {
 			t.Errorf("%+v", r)
 		}
-		if r.Each {
+		if r.List {
 			if err := emit(api.RevisionDecision{Revision: 9, KeptBy: []string{"head", "last=2"}}); err != nil {
 				return api.RetentionResult{}, err
 			}
 		}
-		return api.RetentionResult{Folder: "docs", Policy: "last=2", Head: 9, Kept: 2, Dropped: 4, Gone: 3, DryRun: true,
-			Rules: []api.RetentionRule{{Rule: "head", Keeps: 1, Oldest: 9}, {Rule: "last=2", Keeps: 2, Oldest: 8}}}, nil
+		return api.RetentionResult{Folder: "docs", Policy: "last=2", Head: 9, Kept: 2, Pruned: 4, AlreadyPruned: 3, DryRun: true,
+			Rules: []api.RetentionRule{{Rule: "head", Kept: 1, Oldest: 9}, {Rule: "last=2", Kept: 2, Oldest: 8}}}, nil
 	}
 	out := w.run(t, 0, "folder", "retention", "docs", "--policy", "last=2", "--apply", "--dry-run")
 	if !strings.Contains(out, "last=2          2       8  ") || !strings.HasSuffix(out, "\ndocs, retention=last=2: 2 revisions retained, 4 would be pruned, 3 pruned earlier\n") {
@@ -44,14 +44,14 @@ func TestFolderRetentionList(t *testing.T) {
 			{Revision: 12, KeptBy: []string{"head", "last=3"}}, {Revision: 11, KeptBy: []string{"last=3"}}, {Revision: 10, KeptBy: []string{"last=3"}},
 			{Revision: 9}, {Revision: 8}, {Revision: 7, KeptBy: []string{"tag a\nb"}}, {Revision: 6}, {Revision: 2},
 		} {
-			if x.Time = at(x.Revision); !r.Each {
+			if x.Time = at(x.Revision); !r.List {
 				t.Error("the request does not set Each")
 			} else if err := emit(x); err != nil {
 				return api.RetentionResult{}, err
 			}
 		}
-		return api.RetentionResult{Folder: "docs", Policy: "last=3", Head: 12, Kept: 4, Dropped: 4, Gone: 4, DryRun: true,
-			Rules: []api.RetentionRule{{Rule: "last=3", Keeps: 3, Oldest: 10, OldestTime: at(10)}}}, nil
+		return api.RetentionResult{Folder: "docs", Policy: "last=3", Head: 12, Kept: 4, Pruned: 4, AlreadyPruned: 4, DryRun: true,
+			Rules: []api.RetentionRule{{Rule: "last=3", Kept: 3, Oldest: 10, OldestTime: at(10)}}}, nil
 	}
 	want := `REVISIONS  FROM                 TO                   RETAINED BY
 12         2026-12-12 10:00:00  2026-12-12 10:00:00  head, last=3

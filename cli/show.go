@@ -128,7 +128,7 @@ func newChangeTable() *changeTable {
 }
 
 func (c *changeTable) add(w io.Writer, x api.PathChange) error {
-	if x.Carried {
+	if x.MovedWithParent {
 		c.carried++
 		return nil
 	}

@@ -35,7 +35,7 @@ func TestShow(t *testing.T) {
 		for _, x := range []api.PathChange{
 			{Action: "create", Path: "a\nb", New: fileState(2048, "0644", 12)},
 			{Action: "rename", Path: "new", From: "old", Old: dirState(), New: dirState()},
-			{Action: "rename", Path: "new/x", From: "old/x", Carried: true, Old: fileState(1, "0644", 3), New: fileState(1, "0644", 12)},
+			{Action: "rename", Path: "new/x", From: "old/x", MovedWithParent: true, Old: fileState(1, "0644", 3), New: fileState(1, "0644", 12)},
 			{Action: "attributes", Path: "run.sh", Old: fileState(1, "0644", 3), New: fileState(1, "0755", 12)},
 			{Action: "delete", Path: "z", Old: fileState(9, "0644", 3)},
 		} {
@@ -65,7 +65,7 @@ func TestShow(t *testing.T) {
 		Tags     []string
 		List     []api.PathChange
 	}
-	if err := json.Unmarshal([]byte(w.run(t, 0, "show", "docs@12", "--json")), &doc); err != nil || doc.Folder != "docs" || doc.Revision != 12 || len(doc.List) != 5 || !doc.List[2].Carried {
+	if err := json.Unmarshal([]byte(w.run(t, 0, "show", "docs@12", "--json")), &doc); err != nil || doc.Folder != "docs" || doc.Revision != 12 || len(doc.List) != 5 || !doc.List[2].MovedWithParent {
 		t.Errorf("%+v, %v", doc, err)
 	}
 	w.run(t, 2, "show", "docs")

@@ -118,7 +118,7 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Folders = st.Folders[i : i+1]
-	st.Elsewhere = nil
+	st.Unsubscribed = nil
 	return st, nil
 }
 
@@ -210,7 +210,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 			return err
 		}
 	}
-	if len(st.Folders) == 0 && len(st.Elsewhere) == 0 {
+	if len(st.Folders) == 0 && len(st.Unsubscribed) == 0 {
 		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
 	}
 	for _, f := range st.Folders {
@@ -232,8 +232,8 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		writeFolderDetails(w, f)
 		writePeerDetails(w, f)
 	}
-	if len(st.Elsewhere) > 0 {
-		fmt.Fprintf(w, "\nfolders not on this node: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Elsewhere, ", "), st.Elsewhere[0])
+	if len(st.Unsubscribed) > 0 {
+		fmt.Fprintf(w, "\nfolders not on this node: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Unsubscribed, ", "), st.Unsubscribed[0])
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func TestStatusFolderFilter(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
-		return api.Status{Elsewhere: []string{"music", "photos"}, Folders: []api.FolderStatus{
+		return api.Status{Unsubscribed: []string{"music", "photos"}, Folders: []api.FolderStatus{
 			{Name: "docs", State: api.StateIdle, Summary: "in sync"}, {Name: "notes", State: api.StatePaused, Summary: "paused"},
 		}}, nil
 	}

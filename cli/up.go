@@ -343,13 +343,13 @@ type upReport struct {
 	listedOthers bool // the folders not synced on this node have been listed
 
 	api.FolderAddResult
-	Home    string         `json:"home"`
-	Node    string         `json:"node"`
-	Address string         `json:"address"`
-	Line    string         `json:"line,omitempty"`
-	Expires time.Time      `json:"expires,omitzero"`
-	Join    api.JoinResult `json:"join,omitzero"`
-	LogFile string         `json:"log_file,omitempty"`
+	Home        string         `json:"home"`
+	Node        string         `json:"node"`
+	Address     string         `json:"address"`
+	JoinCommand string         `json:"join_command,omitempty"`
+	Expires     time.Time      `json:"expires,omitzero"`
+	Join        api.JoinResult `json:"join,omitzero"`
+	LogFile     string         `json:"log_file,omitempty"`
 }
 
 func (u *upReport) printLine(format string, args ...any) error {
@@ -430,11 +430,11 @@ func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 		fmt.Fprintf(a.Err, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
 		return
 	}
-	u.Line = "lockstep up --join " + inv.Token
+	u.JoinCommand = "lockstep up --join " + inv.Token
 	u.Expires = inv.Expires
 	if u.Name != "" {
 		// Without --name, changing the path would create a separate folder.
-		u.Line += " --name " + u.Name + " " + a.portablePath(u.Path)
+		u.JoinCommand += " --name " + u.Name + " " + a.portablePath(u.Path)
 	}
 }
 
@@ -470,8 +470,8 @@ func (u *upReport) printNextSteps() error {
 	if u.json {
 		return printJSON(u.out, u)
 	}
-	if u.Line != "" {
-		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s", u.Expires.Local().Format("15:04"), u.Line, fullAccessNotice); err != nil {
+	if u.JoinCommand != "" {
+		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s", u.Expires.Local().Format("15:04"), u.JoinCommand, fullAccessNotice); err != nil {
 			return err
 		}
 	} else if u.state.joined {
@@ -499,14 +499,14 @@ func (u *upReport) MarshalJSON() ([]byte, error) {
 		return json.Marshal((*doc)(u))
 	}
 	return json.Marshal(struct {
-		Home    string         `json:"home"`
-		Node    string         `json:"node"`
-		Address string         `json:"address"`
-		Line    string         `json:"line,omitempty"`
-		Expires time.Time      `json:"expires,omitzero"`
-		Join    api.JoinResult `json:"join,omitzero"`
-		LogFile string         `json:"log_file,omitempty"`
-	}{u.Home, u.Node, u.Address, u.Line, u.Expires, u.Join, u.LogFile})
+		Home        string         `json:"home"`
+		Node        string         `json:"node"`
+		Address     string         `json:"address"`
+		JoinCommand string         `json:"join_command,omitempty"`
+		Expires     time.Time      `json:"expires,omitzero"`
+		Join        api.JoinResult `json:"join,omitzero"`
+		LogFile     string         `json:"log_file,omitempty"`
+	}{u.Home, u.Node, u.Address, u.JoinCommand, u.Expires, u.Join, u.LogFile})
 }
 
 // upPollInterval is the polling interval during the initial sync.

@@ -150,7 +150,7 @@ func verifySummary(v api.VerifyResult) string {
 		line("checked only the commit headers of %s, because some versions are not on this node",
 			plural(uint64(v.HeadersOnly), "revision", "revisions"))
 	}
-	for _, e := range v.Elsewhere {
+	for _, e := range v.OnPeers {
 		versions := plural(uint64(e.Versions), "old version", "old versions")
 		if e.Online {
 			line("node %s has %s not fully stored on this node", e.Node, versions)
@@ -187,7 +187,7 @@ func writeScrub(w *strings.Builder, s api.ScrubStatus) {
 	var text string
 	switch {
 	case s.Running:
-		text = fmt.Sprintf("integrity check running since %s: %d%%", formatTime(*s.Started), int(100*s.Share))
+		text = fmt.Sprintf("integrity check running since %s: %d%%", formatTime(*s.Started), int(100*s.Progress))
 	case s.Last != nil:
 		text = "last integrity check: " + formatTime(*s.Last)
 	}

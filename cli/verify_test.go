@@ -14,8 +14,8 @@ func TestVerify(t *testing.T) {
 	w := newFixture(t)
 	var req api.VerifyRequest
 	res := api.VerifyResult{Files: 2, Bytes: 3 << 20, Packs: 1, Objects: 9, Revisions: 4, Versions: 5, Changed: 1,
-		Elsewhere: []api.VerifyElsewhere{{Node: "b", Online: true, Versions: 3}},
-		Behind:    []api.VerifyBehind{{Folder: "docs", Paths: 2, OnDisk: 3, Head: 4}, {Folder: "pics", OnDisk: 5, Head: 9}}}
+		OnPeers: []api.VerifyElsewhere{{Node: "b", Online: true, Versions: 3}},
+		Behind:  []api.VerifyBehind{{Folder: "docs", Paths: 2, OnDisk: 3, Head: 4}, {Folder: "pics", OnDisk: 5, Head: 9}}}
 	var found []api.VerifyProblem
 	w.fake.OnVerify = func(r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 		req = r
@@ -67,7 +67,7 @@ func TestWriteScrub(t *testing.T) {
 	for want, s := range map[string]api.ScrubStatus{
 		"": {},
 		"         last integrity check: 2026-12-01 10:00:00\n":              {Last: &last},
-		"         integrity check running since 2026-12-01 10:00:00: 40%\n": {Running: true, Started: &last, Share: 0.4},
+		"         integrity check running since 2026-12-01 10:00:00: 40%\n": {Running: true, Started: &last, Progress: 0.4},
 		"         1 corrupt item (run `lockstep verify --repair`):\n           file docs:f: bad\n": {
 			Problems: 1, Found: []api.VerifyProblem{{Part: api.PartFile, Folder: "docs", Path: "f", Message: "bad"}}},
 	} {

@@ -71,8 +71,8 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 		fmt.Fprintln(a.Err, "these paths are never synced:")
 		printPaths(a.Err, res.Warnings)
 	}
-	if len(res.Dropped) > 0 {
-		fmt.Fprintf(a.Err, "stopped waiting for nodes that went offline: %s\n", strings.Join(res.Dropped, ", "))
+	if len(res.Disconnected) > 0 {
+		fmt.Fprintf(a.Err, "stopped waiting for nodes that went offline: %s\n", strings.Join(res.Disconnected, ", "))
 	}
 	if a.json {
 		return printJSON(a.Out, res)

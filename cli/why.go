@@ -41,18 +41,18 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	}
 	now := a.Now()
 	name, text := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
-	wholeFolder := w.Path == "" && w.Step == "in-sync"
+	wholeFolder := w.Path == "" && w.Step == "in_sync"
 	if wholeFolder {
 		text = w.Summary
 	}
 	fmt.Fprintf(a.Out, "%s  %s\n", printable(name), printable(text))
-	for _, b := range w.Below {
+	for _, b := range w.WaitingPaths {
 		fmt.Fprintf(a.Out, "  %s  %s\n", printable(b.Path), printable(render.Text(b.Explain(now)...)))
 	}
-	if more := w.Waiting - len(w.Below); more > 0 {
+	if more := w.Waiting - len(w.WaitingPaths); more > 0 {
 		fmt.Fprintf(a.Out, "  and %s more\n", count(uint64(more)))
 	}
-	for _, r := range w.Elsewhere {
+	for _, r := range w.PeerReasons {
 		if wholeFolder && r.Is(reason.PathOnPeer) { // the summary has the other reasons
 			fmt.Fprintf(a.Out, "  %s\n", printable(render.Text(r)))
 		}

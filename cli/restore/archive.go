@@ -85,7 +85,7 @@ func (w *restorer) closeArchives() (err error) {
 		}
 		if a.count > 0 {
 			dir := filepath.Join(a.root, filepath.FromSlash(string(a.dir.Rebase(a.folder, ""))))
-			w.res.SetAsideIn = append(w.res.SetAsideIn, dir)
+			w.res.DisplacedDirs = append(w.res.DisplacedDirs, dir)
 		}
 		err = errors.Join(err, a.fs.Close())
 	}

@@ -13,24 +13,24 @@ type Result struct {
 	To       string `json:"to"`
 	DryRun   bool   `json:"dry_run"`
 	// Files, Dirs, Symlinks and Bytes count what was written. Replaced counts the entries that
-	// replaced something, and Same those skipped because they already matched.
-	Files    uint64 `json:"files"`
-	Dirs     uint64 `json:"directories"`
-	Symlinks uint64 `json:"symlinks"`
-	Bytes    int64  `json:"bytes"`
-	Replaced uint64 `json:"replaced"`
-	Same     uint64 `json:"same"`
+	// replaced something, and Unchanged those skipped because they already matched.
+	Files     uint64 `json:"files"`
+	Dirs      uint64 `json:"directories"`
+	Symlinks  uint64 `json:"symlinks"`
+	Bytes     int64  `json:"bytes"`
+	Replaced  uint64 `json:"replaced"`
+	Unchanged uint64 `json:"unchanged"`
 	// Failed counts the paths that could not be restored. Problems lists the first 100.
 	Failed   uint64            `json:"failed"`
 	Problems []api.BlockedPath `json:"problems"`
-	// SetAsideIn lists the directories that hold the files displaced from synced folders.
-	SetAsideIn []string       `json:"set_aside_in"`
-	List       []PlannedEntry `json:"list,omitempty"` // for the caller to fill from Options.Planned
+	// DisplacedDirs lists the directories that hold the files displaced from synced folders.
+	DisplacedDirs []string       `json:"displaced_dirs"`
+	List          []PlannedEntry `json:"list,omitempty"` // for the caller to fill from Options.Planned
 }
 
 // PlannedEntry describes what a dry run would do with one path.
 type PlannedEntry struct {
-	Action  string `json:"action"` // "write", "replace" or "same"
+	Action  string `json:"action"` // "write", "replace" or "unchanged"
 	Kind    string `json:"kind"`
 	Size    int64  `json:"size"`
 	Path    string `json:"path"`
@@ -45,8 +45,8 @@ func (w *restorer) recordProblem(x *staged, err error) {
 }
 
 func (w *restorer) recordSame(x *staged) {
-	w.plan("same", x)
-	w.res.Same++
+	w.plan("unchanged", x)
+	w.res.Unchanged++
 	w.addProgress(x.state.Size, 1)
 }
 

@@ -87,7 +87,7 @@ func newRestorer(ctx context.Context, svc Source, opts Options) *restorer {
 		opts:       opts,
 		archives:   map[string]*archive{},
 		failedDirs: map[id.Path]bool{},
-		res:        Result{DryRun: opts.DryRun, Problems: []api.BlockedPath{}, SetAsideIn: []string{}},
+		res:        Result{DryRun: opts.DryRun, Problems: []api.BlockedPath{}, DisplacedDirs: []string{}},
 	}
 }
 
@@ -199,7 +199,7 @@ func (w *restorer) restoreDir(x *staged, existing vfs.Stat) error {
 			x.stat = existing
 			w.modes = append(w.modes, *x)
 		}
-		w.plan("same", x)
+		w.plan("unchanged", x)
 		delete(w.failedDirs, x.path)
 		return nil
 	case existing.Kind != vfs.Absent && (!w.opts.Force || existing.Kind == vfs.Other):

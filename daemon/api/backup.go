@@ -28,10 +28,10 @@ type BackupResult struct {
 	// Uncommitted names the folders with uncommitted local changes, which are not in the
 	// backup.
 	Uncommitted []string `json:"uncommitted"`
-	// Missing counts the versions whose content no online member has. Names lists the first
+	// Incomplete counts the versions whose content no online member has. IncompleteNames lists the first
 	// few.
-	Missing uint64   `json:"lacking"`
-	Names   []string `json:"lacking_names"`
+	Incomplete      uint64   `json:"incomplete"`
+	IncompleteNames []string `json:"incomplete_names"`
 }
 
 // BackupFolder describes one folder in a backup.
@@ -78,7 +78,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	res.Bytes = sent.n
-	res.Folders, res.Uncommitted, res.Names = nonNil(res.Folders), nonNil(res.Uncommitted), nonNil(res.Names)
+	res.Folders, res.Uncommitted, res.IncompleteNames = nonNil(res.Folders), nonNil(res.Uncommitted), nonNil(res.IncompleteNames)
 	end := backupTrailer{Result: &res}
 	if err != nil {
 		end = backupTrailer{Error: asError(err)}

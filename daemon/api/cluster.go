@@ -20,13 +20,13 @@ type NodeRemoveResult struct {
 	ID   string `json:"id"`
 	// Voter is true if the node was a voter. Another node is promoted if possible.
 	Voter bool `json:"voter"`
-	// Only names the folders for which no other online node is known to be as up to date.
-	Only []string `json:"only"`
-	// History names the folders for which it may have the only copy of old versions, because
+	// FilesAtRisk names the folders for which no other online node is known to be as up to date.
+	FilesAtRisk []string `json:"files_at_risk"`
+	// HistoryAtRisk names the folders for which it may have the only copy of old versions, because
 	// nodes that join or catch up fetch only current ones. They are copied to this node before
 	// the removal.
-	History []string `json:"history"`
-	DryRun  bool     `json:"dry_run"`
+	HistoryAtRisk []string `json:"history_at_risk"`
+	DryRun        bool     `json:"dry_run"`
 	// Voters names the voters that remain after a member's removal. It is omitted in a dry run.
 	Voters []string `json:"voters,omitempty"`
 }

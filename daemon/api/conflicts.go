@@ -59,11 +59,11 @@ const (
 type ResolveRequest struct {
 	ConflictRequest
 	Keep string `json:"keep"`
-	// Seen is the revision that the user reviewed. The request fails if another node has
+	// IfUnchangedSince is the revision that the user reviewed. The request fails if another node has
 	// changed the files since. Zero means the revision of the last ConflictShow on this node,
 	// or else the head.
-	Seen    uint64 `json:"seen,omitempty"`
-	Message string `json:"message,omitempty"`
+	IfUnchangedSince uint64 `json:"if_unchanged_since,omitempty"`
+	Message          string `json:"message,omitempty"`
 	// With describes the uploaded file. It is set only for KeepWith.
 	With *WithFile `json:"with,omitempty"`
 }

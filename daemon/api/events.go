@@ -23,8 +23,8 @@ type Event struct {
 	Seq   uint64    `json:"seq"`
 	Epoch string    `json:"epoch"`
 	Time  time.Time `json:"time"`
-	// Kind is one of started, commit, on-disk, state, conflicts, held, blocked, unblocked,
-	// folder-added, folder-removed, node-joined, node-removed, node-online, node-offline,
+	// Kind is one of started, commit, applied, state, conflicts, held, blocked, unblocked,
+	// folder_added, folder_removed, node_joined, node_removed, node_online, node_offline,
 	// leader, quorum, gap.
 	Kind     string `json:"kind"`
 	Folder   string `json:"folder,omitempty"`

@@ -28,7 +28,7 @@ type FolderAddResult struct {
 	// Plan compares the directory with the existing folder. It is nil for a new folder.
 	Plan *FolderPlan `json:"plan,omitempty"`
 	// Saved locates the local files replaced because of --prefer cluster.
-	Saved *SavedFiles `json:"kept,omitempty"`
+	Saved *SavedFiles `json:"saved,omitempty"`
 }
 
 // Folder summarizes a folder of the cluster.
@@ -63,8 +63,8 @@ type FolderRemoveResult struct {
 	// NotPacked counts files whose committed content could not be copied into history
 	// because they had changed or were unreadable.
 	NotPacked int `json:"not_packed,omitempty"`
-	// HistoryLeft is the directory inside Path that still holds history, if there is one.
-	HistoryLeft string `json:"history_left,omitempty"`
+	// HistoryDir is the directory inside Path that still holds history, if there is one.
+	HistoryDir string `json:"history_dir,omitempty"`
 }
 
 // FolderPlan compares a local directory with the existing folder that it is about to join. It
@@ -73,30 +73,30 @@ type FolderRemoveResult struct {
 type FolderPlan struct {
 	// Equal paths match the folder's head.
 	Equal PlanPaths `json:"equal"`
-	// Older paths match an earlier version and will be updated.
-	Older PlanPaths `json:"older"`
-	// DeletedThere paths match a version that was later deleted or moved, and will be removed.
-	DeletedThere PlanPaths `json:"deleted_there"`
-	// OnlyThere paths will be downloaded, and OnlyHere paths committed.
-	OnlyThere PlanPaths `json:"only_there"`
-	OnlyHere  PlanPaths `json:"only_here"`
+	// Outdated paths match an earlier version and will be updated.
+	Outdated PlanPaths `json:"outdated"`
+	// DeletedRemotely paths match a version that was later deleted or moved, and will be removed.
+	DeletedRemotely PlanPaths `json:"deleted_remotely"`
+	// RemoteOnly paths will be downloaded, and LocalOnly paths committed.
+	RemoteOnly PlanPaths `json:"remote_only"`
+	LocalOnly  PlanPaths `json:"local_only"`
 	// Different paths match no version in history. Prefer decides which side wins.
 	Different PlanPaths `json:"different"`
-	// Unread paths were unreadable or changing, and will be compared later.
-	Unread PlanPaths `json:"unread"`
-	// MayBeOld is true if OnlyHere or Different paths might match pruned revisions.
-	MayBeOld bool `json:"may_be_old,omitempty"`
-	// Limit is the number of paths that may differ without a preference. Stops is true if a
-	// preference is required but missing, because of Limit or MayBeOld.
-	Limit  int    `json:"limit"`
-	Stops  bool   `json:"stops"`
-	Prefer string `json:"prefer,omitempty"`
+	// Unreadable paths were unreadable or changing, and will be compared later.
+	Unreadable PlanPaths `json:"unreadable"`
+	// MayBeOutdated is true if LocalOnly or Different paths might match pruned revisions.
+	MayBeOutdated bool `json:"may_be_outdated,omitempty"`
+	// Limit is the number of paths that may differ without a preference. NeedsPreference is true if a
+	// preference is required but missing, because of Limit or MayBeOutdated.
+	Limit           int    `json:"limit"`
+	NeedsPreference bool   `json:"needs_preference"`
+	Prefer          string `json:"prefer,omitempty"`
 }
 
 // PlanPaths counts the paths in one category of a plan and lists the first few.
 type PlanPaths struct {
-	Count int        `json:"count"`
-	First []PlanPath `json:"first"`
+	Count  int        `json:"count"`
+	Sample []PlanPath `json:"sample"`
 }
 
 // PlanPath is a path encoded with EncodePath.
@@ -138,15 +138,15 @@ type FolderMoveResult struct {
 	ID       string `json:"id"`
 	Path     string `json:"path"`
 	Previous string `json:"previous"`
-	// Left is true if the previous root still exists and has this folder's marker.
-	Left bool `json:"left"`
+	// PreviousExists is true if the previous root still exists and has this folder's marker.
+	PreviousExists bool `json:"previous_exists"`
 }
 
 // FolderAllowRequest approves held changes.
 type FolderAllowRequest struct {
 	Name string `json:"name"`
-	// By names the approving user in the commit message.
-	By     string `json:"by"`
+	// User names the approving user in the commit message.
+	User   string `json:"user"`
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
@@ -155,12 +155,12 @@ type FolderAllowResult struct {
 	Name    string `json:"name"`
 	ID      string `json:"id"`
 	Deletes int    `json:"deletes"`
-	// Stay counts files that are restored instead of deleted because another node has changed
+	// Restored counts files that are restored instead of deleted because another node has changed
 	// them.
-	Stay int `json:"stay"`
-	// Sent counts files that are committed even though a power loss may have damaged them.
-	Sent   int  `json:"sent,omitempty"`
-	DryRun bool `json:"dry_run"`
+	Restored int `json:"restored"`
+	// SuspectFiles counts files that are committed even though a power loss may have damaged them.
+	SuspectFiles int  `json:"suspect_files,omitempty"`
+	DryRun       bool `json:"dry_run"`
 	// Missing describes the deleted paths. A directory counts as one path.
 	Missing PlanPaths `json:"missing,omitzero"`
 }
@@ -177,10 +177,10 @@ type FolderRevertResult struct {
 	ID   string `json:"id"`
 	// Restored counts paths that are reset to their committed version.
 	Restored int `json:"restored"`
-	// SetAside counts paths that are moved into the directory Where.
-	SetAside int    `json:"set_aside"`
-	Where    string `json:"where,omitempty"`
-	DryRun   bool   `json:"dry_run"`
+	// Displaced counts paths that are moved into the directory DisplacedDir.
+	Displaced    int    `json:"displaced"`
+	DisplacedDir string `json:"displaced_dir,omitempty"`
+	DryRun       bool   `json:"dry_run"`
 }
 
 // FolderForgetRequest stops tracking a path.

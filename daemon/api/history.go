@@ -32,7 +32,7 @@ type TreeRequest struct {
 	Rev    Rev    `json:"rev"`
 	// Lease protects the listed versions from pruning and garbage collection until emit returns
 	// from a final item with End set.
-	Lease bool `json:"hold,omitempty"`
+	Lease bool `json:"lease,omitempty"`
 }
 
 // TagRequest creates or removes a tag.
@@ -96,10 +96,10 @@ type PathChange struct {
 	// From is the source of a rename, or the original path of a conflict copy.
 	From    string `json:"from,omitempty"`
 	FromB64 string `json:"from_b64,omitempty"`
-	// Edited marks a rename that also changed the content. Carried marks an unchanged path that
+	// Edited marks a rename that also changed the content. MovedWithParent marks an unchanged path that
 	// moved with a parent directory.
-	Edited  bool `json:"edited,omitempty"`
-	Carried bool `json:"carried,omitempty"`
+	Edited          bool `json:"edited,omitempty"`
+	MovedWithParent bool `json:"moved_with_parent,omitempty"`
 	// Old and New are nil if the path does not exist on that side.
 	Old *PathState `json:"old"`
 	New *PathState `json:"new"`
@@ -144,7 +144,7 @@ type TreeInfo struct {
 	// because that one was pruned.
 	Notice string `json:"notice,omitempty"`
 	// Lease identifies the requested lease. Pass it in CatRequest.
-	Lease string `json:"hold,omitempty"`
+	Lease string `json:"lease,omitempty"`
 }
 
 // TreeItem is one item of a tree listing. The first has only Info. The entries follow, with
@@ -228,8 +228,8 @@ type LogCommit struct {
 	Previous uint64 `json:"previous,omitempty"`
 	// Target is the revision that a rollback restored.
 	Target uint64 `json:"target,omitempty"`
-	// DroppedBefore counts the pruned revisions that immediately precede this one.
-	DroppedBefore uint64 `json:"dropped_before,omitempty"`
+	// PrunedBefore counts the pruned revisions that immediately precede this one.
+	PrunedBefore uint64 `json:"pruned_before,omitempty"`
 	// Sample has the commit's first changes if LogRequest.Sample is set. It omits paths that only
 	// moved with their directory, and may end early after the rename of a large directory.
 	Sample []PathChange `json:"sample,omitempty"`
@@ -267,7 +267,7 @@ type CatRequest struct {
 	Linearizable bool   `json:"linearizable,omitempty"`
 	// Lease is a value from TreeInfo. It allows reading a version of that tree even if it has
 	// since been pruned.
-	Lease string `json:"hold,omitempty"`
+	Lease string `json:"lease,omitempty"`
 }
 
 // CatInfo precedes a version's content.
@@ -290,10 +290,10 @@ type RollbackRequest struct {
 	Rev     Rev    `json:"rev"`
 	Message string `json:"message,omitempty"`
 	DryRun  bool   `json:"dry_run,omitempty"`
-	// Seen, if not zero, is the head that the user previewed: the Previous of a dry run. The
+	// IfUnchangedSince, if not zero, is the head that the user previewed: the Previous of a dry run. The
 	// rollback fails if a path within Target has changed since. A change that is committed between
 	// that check and the rollback is reported in RollbackResult.Notice.
-	Seen uint64 `json:"seen,omitempty"`
+	IfUnchangedSince uint64 `json:"if_unchanged_since,omitempty"`
 }
 
 // RollbackChange is one path that a rollback changes.

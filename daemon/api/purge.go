@@ -47,8 +47,8 @@ type PurgeResult struct {
 	Current int `json:"current"`
 	// Identical lists other files, in any folder, that keep some of the same content in history.
 	Identical []PurgePath `json:"identical"`
-	// Elsewhere lists conflict copies and moved entries that exist outside the path and are not purged.
-	Elsewhere []PurgePath `json:"elsewhere"`
+	// OutsidePath lists conflict copies and moved entries that exist outside the path and are not purged.
+	OutsidePath []PurgePath `json:"outside_path"`
 }
 
 // PurgePath is a path and the number of its versions that are concerned.

@@ -98,7 +98,7 @@ func (s *Server) routes() {
 	})
 	s.mux.HandleFunc("POST /v1/node/rm", unary(s, func(ctx context.Context, r NodeRemoveRequest) (NodeRemoveResult, error) {
 		v, err := s.svc.NodeRemove(ctx, r)
-		v.Only, v.History = nonNil(v.Only), nonNil(v.History)
+		v.FilesAtRisk, v.HistoryAtRisk = nonNil(v.FilesAtRisk), nonNil(v.HistoryAtRisk)
 		return v, err
 	}))
 	s.mux.HandleFunc("POST /v1/node/set", unary(s, func(ctx context.Context, r NodeSetRequest) (NodeSetResult, error) {

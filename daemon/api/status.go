@@ -24,9 +24,9 @@ type Status struct {
 	Cluster ClusterStatus  `json:"cluster"`
 	Folders []FolderStatus `json:"folders"`
 	Remotes []Remote       `json:"remotes,omitempty"`
-	// Elsewhere names the cluster's folders that this node does not sync.
-	Elsewhere []string  `json:"elsewhere"`
-	Freshness Freshness `json:"freshness"`
+	// Unsubscribed names the cluster's folders that this node does not sync.
+	Unsubscribed []string  `json:"unsubscribed"`
+	Freshness    Freshness `json:"freshness"`
 	// NoticeReasons describes recent damage to this node's data and its repair.
 	NoticeReasons []*reason.Reason `json:"notice_reasons,omitempty"`
 	// Notices holds the text of each of NoticeReasons.
@@ -179,9 +179,9 @@ type FolderStatus struct {
 	Only string `json:"only,omitempty"`
 	// LocalOnly lists changes that are not committed, either because the node is receive-only
 	// or because a power loss may have damaged the files.
-	LocalOnly []BlockedPath `json:"kept"`
+	LocalOnly []BlockedPath `json:"local_only"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
-	Skipped int `json:"not_brought"`
+	Skipped int `json:"skipped"`
 	// Transactions lists the paths of the open transactions for display. Each counts as a local change.
 	Transactions []string `json:"transactions,omitempty"`
 	// AwaitingClose lists for display up to 100 of the pending paths that wait for a database to be closed.
@@ -192,9 +192,9 @@ type FolderStatus struct {
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
 	// until the resulting full scan completes.
 	EventsLost time.Time `json:"events_lost,omitzero"`
-	Rescanning bool      `json:"unseen,omitempty"`
-	// Storing counts the versions that no keeper holds, while this node fails to store them.
-	Storing int `json:"storing,omitempty"`
+	Rescanning bool      `json:"rescanning,omitempty"`
+	// UnstoredVersions counts the versions that no keeper holds, while this node fails to store them.
+	UnstoredVersions int `json:"unstored_versions,omitempty"`
 	// UnprotectedBytes is the size of committed content that exists only in this node's working
 	// files.
 	UnprotectedBytes  int64        `json:"unprotected_bytes"`
@@ -287,8 +287,8 @@ type WaitRequest struct {
 // WaitResult describes a successful wait.
 type WaitResult struct {
 	Folders []WaitFolder `json:"folders"`
-	// Dropped names the members that went offline during a wait with All.
-	Dropped []string `json:"dropped"`
+	// Disconnected names the members that went offline during a wait with All.
+	Disconnected []string `json:"disconnected"`
 	// Warnings lists paths that are never synced: FIFOs, sockets, devices and mount points.
 	Warnings []BlockedPath `json:"warnings"`
 	ElapsedS float64       `json:"elapsed_s"`
@@ -300,7 +300,7 @@ type WaitFolder struct {
 	Revision uint64       `json:"revision"`
 	Nodes    []FolderNode `json:"nodes"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
-	Skipped int `json:"not_brought"`
+	Skipped int `json:"skipped"`
 	// InSync is true if every online, unpaused node holds the part of Revision that it receives,
 	// and Caveat is nil.
 	InSync bool `json:"in_sync"`
@@ -352,7 +352,7 @@ func (c *Client) Trace(ctx context.Context, r TraceRequest) (v []Step, err error
 func completeStatus(st Status) Status {
 	now := time.Now()
 	st.Cluster.Nodes = nonNil(st.Cluster.Nodes)
-	st.Folders, st.Elsewhere, st.Scrub.Found = nonNil(st.Folders), nonNil(st.Elsewhere), nonNil(st.Scrub.Found)
+	st.Folders, st.Unsubscribed, st.Scrub.Found = nonNil(st.Folders), nonNil(st.Unsubscribed), nonNil(st.Scrub.Found)
 	for i := range st.Folders {
 		f := &st.Folders[i]
 		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
@@ -373,7 +373,7 @@ func (s *Server) wait(ctx context.Context, r WaitRequest) (WaitResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout+waitGrace)
 	defer cancel()
 	v, err := s.svc.Wait(ctx, r)
-	v.Folders, v.Dropped, v.Warnings = nonNil(v.Folders), nonNil(v.Dropped), nonNil(v.Warnings)
+	v.Folders, v.Disconnected, v.Warnings = nonNil(v.Folders), nonNil(v.Disconnected), nonNil(v.Warnings)
 	for i := range v.Folders {
 		f := &v.Folders[i]
 		f.InSync = f.Caveat == nil && IsInSync(SyncVerdict(f.Revision, f.Nodes))

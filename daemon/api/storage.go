@@ -22,8 +22,8 @@ type Space struct {
 // uses them.
 type FolderSpace struct {
 	Name string `json:"name"`
-	// Ended is true if the folder was removed from the cluster but some of its data remains.
-	Ended bool `json:"ended,omitempty"`
+	// Removed is true if the folder was removed from the cluster but some of its data remains.
+	Removed bool `json:"removed,omitempty"`
 	// Working is the size of the current files. History is the size of all other versions,
 	// before deduplication.
 	Working int64 `json:"working_bytes"`
@@ -43,8 +43,8 @@ type RetentionRequest struct {
 	Policy string `json:"policy,omitempty"`
 	// Apply prunes the revisions that the policy does not retain.
 	Apply bool `json:"apply,omitempty"`
-	// Each requests a RevisionDecision for every remaining revision.
-	Each bool `json:"each,omitempty"`
+	// List requests a RevisionDecision for every remaining revision.
+	List bool `json:"list,omitempty"`
 }
 
 // RevisionDecision reports whether a revision is retained.
@@ -60,8 +60,8 @@ type RevisionDecision struct {
 type RetentionRule struct {
 	// Rule is a rule of the policy, or "head", "tags" or "open conflict".
 	Rule string `json:"rule"`
-	// Keeps counts the revisions, including those that other rules also retain.
-	Keeps uint64 `json:"keeps"`
+	// Kept counts the revisions, including those that other rules also retain.
+	Kept uint64 `json:"kept"`
 	// Oldest and OldestTime identify the oldest of them.
 	Oldest     uint64    `json:"oldest"`
 	OldestTime time.Time `json:"oldest_time"`
@@ -71,13 +71,13 @@ type RetentionRule struct {
 type RetentionResult struct {
 	Folder string `json:"folder"`
 	Policy string `json:"policy"`
-	// Head is the newest revision. Kept and Dropped count the revisions that this run retains
-	// and prunes. Gone counts those that were pruned earlier.
-	Head    uint64 `json:"head"`
-	Kept    uint64 `json:"kept"`
-	Dropped uint64 `json:"dropped"`
-	Gone    uint64 `json:"gone"`
-	DryRun  bool   `json:"dry_run"`
+	// Head is the newest revision. Kept and Pruned count the revisions that this run retains
+	// and prunes. AlreadyPruned counts those that were pruned earlier.
+	Head          uint64 `json:"head"`
+	Kept          uint64 `json:"kept"`
+	Pruned        uint64 `json:"pruned"`
+	AlreadyPruned uint64 `json:"already_pruned"`
+	DryRun        bool   `json:"dry_run"`
 	// Rules are in the order of the policy.
 	Rules []RetentionRule `json:"rules"`
 	// Notice is set if revisions were treated as younger than they appear because this
@@ -94,8 +94,8 @@ type GCRequest struct {
 	// AcceptLoss abandons versions whose chunk lists are lost and not available from any online
 	// member. Such versions otherwise prevent collection.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
-	// Ended first destroys all removed folders, on every node.
-	Ended bool `json:"ended,omitempty"`
+	// DestroyRemoved first destroys all removed folders, on every node.
+	DestroyRemoved bool `json:"destroy_removed,omitempty"`
 }
 
 // GCResult reports what was freed, or would be in a dry run.
@@ -118,7 +118,7 @@ type GCResult struct {
 	// Needed is the size of the live data.
 	Needed int64 `json:"needed_bytes"`
 	// Abandoned lists the first few versions abandoned under AcceptLoss, as FOLDER:PATH@REV.
-	Abandoned []string `json:"given_up"`
+	Abandoned []string `json:"abandoned"`
 }
 
 // NotApplied says why a folder's policy was not applied.

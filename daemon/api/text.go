@@ -60,8 +60,8 @@ func (st *Status) renderText() {
 func (w *WhyResult) renderText() {
 	setText(&w.Summary, w.Reasons...)
 	setText(&w.Reason, w.Cause)
-	for i := range w.Below {
-		setText(&w.Below[i].Reason, w.Below[i].Cause)
+	for i := range w.WaitingPaths {
+		setText(&w.WaitingPaths[i].Reason, w.WaitingPaths[i].Cause)
 	}
 }
 

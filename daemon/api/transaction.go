@@ -32,8 +32,8 @@ type TransactionResult struct {
 	// Error says why nothing was published. Conflict is true if another node was first.
 	Error    string `json:"error,omitempty"`
 	Conflict bool   `json:"conflict"`
-	// Where is the absolute path of the directory that has the discarded files, if there are any.
-	Where string `json:"where,omitempty"`
+	// DiscardedDir is the absolute path of the directory that has the discarded files, if there are any.
+	DiscardedDir string `json:"discarded_dir,omitempty"`
 }
 
 // BeginTransaction implements Service.

@@ -23,7 +23,7 @@ type VerifyItem struct {
 
 // VerifyProgress reports progress in bytes.
 type VerifyProgress struct {
-	Phase string `json:"doing"`
+	Phase string `json:"phase"`
 	Done  int64  `json:"done"`
 	Total int64  `json:"total"` // estimated
 }
@@ -49,7 +49,7 @@ type VerifyProblem struct {
 	Pack     string `json:"pack,omitempty"`
 	Message  string `json:"message"`
 	// Repaired is true if the problem was fixed. Note says how, or why it was not.
-	Repaired bool   `json:"mended"`
+	Repaired bool   `json:"repaired"`
 	Note     string `json:"note,omitempty"`
 }
 
@@ -68,13 +68,13 @@ type VerifyResult struct {
 	// their versions are not on this node.
 	HeadersOnly int `json:"headers_only"`
 	Versions    int `json:"versions"`
-	// Elsewhere counts, by member, the versions whose content is stored there but is incomplete
+	// OnPeers counts, by member, the versions whose content is stored there but is incomplete
 	// on this node.
-	Elsewhere []VerifyElsewhere `json:"elsewhere"`
+	OnPeers []VerifyElsewhere `json:"on_peers"`
 	// InRemotes counts the other incomplete versions, which a bucket holds.
 	InRemotes int `json:"in_remotes,omitempty"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
-	Abandoned int `json:"given_up,omitempty"`
+	Abandoned int `json:"abandoned,omitempty"`
 	// UnderReplicated lists the folders in which some versions have too few copies. That is not
 	// counted as a problem.
 	UnderReplicated []UnderReplicated `json:"under_replicated"`
@@ -82,7 +82,7 @@ type VerifyResult struct {
 	// because files are compared with the local index.
 	Behind     []VerifyBehind `json:"behind"`
 	Problems   int            `json:"problems"`
-	Unrepaired int            `json:"left"` // problems that were not repaired
+	Unrepaired int            `json:"unrepaired"` // problems that were not repaired
 }
 
 // VerifyBehind describes a folder that is not up to date on this node.
@@ -111,9 +111,9 @@ type ScrubStatus struct {
 	// disabled.
 	Next    *time.Time `json:"next,omitempty"`
 	Running bool       `json:"running"`
-	Started *time.Time `json:"begun,omitempty"`
-	// Share is the completed fraction of a running scrub, from 0 to 1.
-	Share float64 `json:"share,omitempty"`
+	Started *time.Time `json:"started,omitempty"`
+	// Progress is the completed fraction of a running scrub, from 0 to 1.
+	Progress float64 `json:"progress,omitempty"`
 	// Problems counts unrepaired problems. Found lists the first few.
 	Problems int             `json:"problems"`
 	Found    []VerifyProblem `json:"found"`
@@ -128,7 +128,7 @@ func (c *Client) Verify(ctx context.Context, r VerifyRequest, emit func(VerifyIt
 func (s *Server) verify() http.HandlerFunc {
 	return stream(s, func(ctx context.Context, r VerifyRequest, emit func(VerifyItem) error) (VerifyResult, error) {
 		v, err := s.svc.Verify(ctx, r, emit)
-		v.Elsewhere, v.Behind, v.UnderReplicated = nonNil(v.Elsewhere), nonNil(v.Behind), nonNil(v.UnderReplicated)
+		v.OnPeers, v.Behind, v.UnderReplicated = nonNil(v.OnPeers), nonNil(v.Behind), nonNil(v.UnderReplicated)
 		return v, err
 	})
 }

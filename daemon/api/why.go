@@ -16,7 +16,7 @@ type WhyRequest struct {
 type WhyPath struct {
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
-	// Step is one of in-sync, unknown, open, ignored, settling, hashing, queued, missing, receiving,
+	// Step is one of in_sync, unknown, open, ignored, settling, hashing, queued, missing, receiving,
 	// staging, blocked.
 	Step string `json:"step"`
 	// Cause is set if Step alone does not explain the state. Reason is its text.
@@ -38,9 +38,9 @@ type WhyPath struct {
 	// Sources names the members that recently supplied data for the folder, if Step is
 	// "receiving".
 	Sources []string `json:"sources,omitempty"`
-	// Elsewhere lists the reasons why a path that needs no work on this node may still not be in
+	// PeerReasons lists the reasons why a path that needs no work on this node may still not be in
 	// sync. Step describes only this node.
-	Elsewhere []*reason.Reason `json:"elsewhere,omitempty"`
+	PeerReasons []*reason.Reason `json:"peer_reasons,omitempty"`
 	// Explanation describes the state in full. See Explain.
 	Explanation []*reason.Reason `json:"explanation"`
 }
@@ -60,9 +60,9 @@ type WhyResult struct {
 	Summary string           `json:"summary"`
 	Reasons []*reason.Reason `json:"reasons"`
 	WhyPath
-	// Waiting counts the descendants that are not in sync. Below lists the first few.
-	Waiting int       `json:"waiting"`
-	Below   []WhyPath `json:"below"`
+	// Waiting counts the descendants that are not in sync. WaitingPaths lists the first few.
+	Waiting      int       `json:"waiting"`
+	WaitingPaths []WhyPath `json:"waiting_paths"`
 	// Steps is the trace of the path's most recent sync, oldest first.
 	Steps []Step `json:"steps"`
 }
@@ -74,11 +74,11 @@ func (c *Client) Why(ctx context.Context, r WhyRequest) (v WhyResult, err error)
 
 func (s *Server) why(ctx context.Context, r WhyRequest) (WhyResult, error) {
 	v, err := s.svc.Why(ctx, r)
-	v.Below, v.Steps = nonNil(v.Below), nonNil(v.Steps)
+	v.WaitingPaths, v.Steps = nonNil(v.WaitingPaths), nonNil(v.Steps)
 	now := time.Now()
 	v.Reasons, v.Explanation = nonNil(v.Reasons), v.Explain(now)
-	for i := range v.Below {
-		v.Below[i].Explanation = v.Below[i].Explain(now)
+	for i := range v.WaitingPaths {
+		v.WaitingPaths[i].Explanation = v.WaitingPaths[i].Explain(now)
 	}
 	v.renderText()
 	return v, err
@@ -89,8 +89,8 @@ func (s *Server) why(ctx context.Context, r WhyRequest) (WhyResult, error) {
 func (w WhyPath) Explain(now time.Time) []*reason.Reason {
 	step := w.stepReason()
 	out := reasonList{step}
-	if w.Step == "in-sync" || w.Step == "unknown" {
-		return append(out, w.Elsewhere...)
+	if w.Step == "in_sync" || w.Step == "unknown" {
+		return append(out, w.PeerReasons...)
 	}
 	if cause := causeOrText(w.Cause, w.Reason); cause != nil && step.Cause == nil {
 		out = append(out, cause)
@@ -116,15 +116,15 @@ func (w WhyPath) stepReason() *reason.Reason {
 		return &reason.Reason{Code: code, Revision: w.Revision, Nodes: []string{w.Node}}
 	}
 	switch w.Step {
-	case "in-sync", "unknown":
+	case "in_sync", "unknown":
 		switch {
 		case w.Kind == "absent":
 			return version(reason.PathDeleted)
 		case w.Step == "unknown":
 			return reason.New(reason.PathUnknown)
-		case len(w.Elsewhere) > 0 && w.Kind == "":
+		case len(w.PeerReasons) > 0 && w.Kind == "":
 			return reason.New(reason.PathUnchanged)
-		case len(w.Elsewhere) > 0:
+		case len(w.PeerReasons) > 0:
 			return version(reason.PathHere)
 		case w.Kind == "":
 			return reason.New(reason.PathInSync)

@@ -13,7 +13,7 @@ func TestExplain(t *testing.T) {
 	ago := now.Add(-3 * time.Minute)
 	for want, w := range map[string]WhyPath{
 		`in sync at revision 12, committed by "b"`: {
-			Step: "in-sync", Kind: "file", Revision: 12, Node: "b",
+			Step: "in_sync", Kind: "file", Revision: 12, Node: "b",
 		},
 		`deleted in revision 12 by "b"`: {
 			Step: "unknown", Kind: "absent", Revision: 12, Node: "b",

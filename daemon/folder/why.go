@@ -24,7 +24,7 @@ type Step string
 
 // Steps.
 const (
-	InSync    Step = "in-sync"
+	InSync    Step = "in_sync"
 	Unknown   Step = "unknown" // neither on disk nor in the head
 	Ignored   Step = "ignored"
 	Open      Step = "open" // a program has it open for writing

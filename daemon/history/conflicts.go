@@ -293,7 +293,7 @@ func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r api.R
 	if err != nil {
 		return err
 	}
-	shown := id.Revision(r.Seen)
+	shown := id.Revision(r.IfUnchangedSince)
 	if shown == 0 {
 		shown = s.lastShown.get(conflictKey{cmd.Folder, cmd.Conflict})
 	}

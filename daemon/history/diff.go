@@ -193,7 +193,7 @@ func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.Dif
 		x := pathChange(v, oldFolder.ID, newFolder.ID, old, cur, from)
 		if x.Action == "rename" {
 			parent, ok := movedDirs[cur.Path.Dir()]
-			x.Carried = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry.Equivalent(cur.Entry)
+			x.MovedWithParent = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry.Equivalent(cur.Entry)
 			if cur.Entry.Kind == entry.Dir {
 				movedDirs[cur.Path] = old.Path
 			}

@@ -113,7 +113,7 @@ func (l *logQuery) listCommits() error {
 			return l.emit(c, func() (api.LogEntry, error) {
 				x := l.s.logCommit(l.v, c)
 				if c.Revision == run.Last+1 && i >= 0 {
-					x.DroppedBefore = uint64(run.Last - run.First + 1)
+					x.PrunedBefore = uint64(run.Last - run.First + 1)
 				}
 				var err error
 				x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample)

@@ -140,7 +140,7 @@ func TestLogSkipsPrunedRevisions(t *testing.T) {
 	fx := prunedSample(t)
 	var got []string
 	_, err := fx.Log(t.Context(), api.LogRequest{Target: docs("")}, func(e api.LogEntry) error {
-		got = append(got, fmt.Sprint(e.Commit.Revision, " ", e.Commit.DroppedBefore))
+		got = append(got, fmt.Sprint(e.Commit.Revision, " ", e.Commit.PrunedBefore))
 		return nil
 	})
 	if want := []string{"8 2", "5 3", "1 0"}; err != nil || !slices.Equal(got, want) {

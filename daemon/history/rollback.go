@@ -51,7 +51,7 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err := checkKnown(v, f, p); err != nil {
 		return res, err
 	}
-	if err := checkSeen(v, f, p, r.Seen, head.Revision); err != nil {
+	if err := checkSeen(v, f, p, r.IfUnchangedSince, head.Revision); err != nil {
 		return res, err
 	}
 	source, err := rollbackSource(v, f, c.path, c.Revision, head.Revision)
@@ -112,7 +112,7 @@ func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r api.R
 	if offline, err = s.saveChanges(ctx, e); err != nil {
 		return false, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
 	}
-	if r.Seen != 0 && !offline {
+	if r.IfUnchangedSince != 0 && !offline {
 		_, err = s.quorum.Freshness(ctx, true)
 	}
 	return offline, err

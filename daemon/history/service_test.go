@@ -62,7 +62,7 @@ func formatChange(x api.PathChange) string {
 	if x.Edited {
 		s += " edited"
 	}
-	if x.Carried {
+	if x.MovedWithParent {
 		s += " carried"
 	}
 	return s

@@ -187,7 +187,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if res.DryRun {
 		return res, nil
 	}
-	if res.Plan.Stops {
+	if res.Plan.NeedsPreference {
 		return res, needsPreferenceError(res)
 	}
 	if res.Plan.Different.Count > 0 {
@@ -259,21 +259,21 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 // pruned.
 func planOf(r adopt.Report, prefer string, pruned bool) *api.FolderPlan {
 	out := &api.FolderPlan{
-		Equal: planPaths(r.Equal), Older: planPaths(r.Older), DeletedThere: planPaths(r.Gone),
-		OnlyThere: planPaths(r.OnlyThere), OnlyHere: planPaths(r.OnlyHere),
-		Different: planPaths(r.Different), Unread: planPaths(r.Unread),
+		Equal: planPaths(r.Equal), Outdated: planPaths(r.Older), DeletedRemotely: planPaths(r.Gone),
+		RemoteOnly: planPaths(r.OnlyThere), LocalOnly: planPaths(r.OnlyHere),
+		Different: planPaths(r.Different), Unreadable: planPaths(r.Unread),
 		Limit: PlanLimit, Prefer: prefer,
 	}
-	out.MayBeOld = pruned && out.Different.Count+out.OnlyHere.Count > 0
-	out.Stops = prefer == "" && (out.Different.Count > PlanLimit || out.MayBeOld)
+	out.MayBeOutdated = pruned && out.Different.Count+out.LocalOnly.Count > 0
+	out.NeedsPreference = prefer == "" && (out.Different.Count > PlanLimit || out.MayBeOutdated)
 	return out
 }
 
 func planPaths(paths adopt.Paths) api.PlanPaths {
-	out := api.PlanPaths{Count: paths.Count, First: []api.PlanPath{}}
+	out := api.PlanPaths{Count: paths.Count, Sample: []api.PlanPath{}}
 	for _, p := range paths.First {
 		text, b64 := api.EncodePath(string(p))
-		out.First = append(out.First, api.PlanPath{Path: text, PathB64: b64})
+		out.Sample = append(out.Sample, api.PlanPath{Path: text, PathB64: b64})
 	}
 	return out
 }
@@ -283,25 +283,25 @@ func needsPreferenceError(res api.FolderAddResult) error {
 	p := res.Plan
 	var paths []api.BlockedPath
 	add := func(of api.PlanPaths, what string) {
-		for _, f := range of.First {
+		for _, f := range of.Sample {
 			paths = append(paths, api.BlockedPath{Path: f.Path, PathB64: f.PathB64, Reason: what})
 		}
 	}
 	add(p.Different, "differs from every version in history")
-	add(p.OnlyHere, "only on this node")
-	add(p.OnlyThere, "only in the cluster")
-	add(p.DeletedThere, "deleted in the cluster")
-	add(p.Older, "an older version")
-	if p.MayBeOld && p.Different.Count <= PlanLimit {
+	add(p.LocalOnly, "only on this node")
+	add(p.RemoteOnly, "only in the cluster")
+	add(p.DeletedRemotely, "deleted in the cluster")
+	add(p.Outdated, "an older version")
+	if p.MayBeOutdated && p.Different.Count <= PlanLimit {
 		return api.Errorf(api.CodeFailed,
 			"add folder: %d paths in %s are not in the history of folder %q; the history has been pruned, so they may be old versions or deleted files; nothing was changed",
-			p.Different.Count+p.OnlyHere.Count, res.Path, res.Name).
+			p.Different.Count+p.LocalOnly.Count, res.Path, res.Name).
 			WithHint("move outdated files away, then choose --prefer cluster (your versions go to history), mine (yours win) or both (create conflict copies); files that exist only here are synced in each case").
 			WithPaths(paths)
 	}
 	return api.Errorf(api.CodeFailed,
 		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted in the cluster, %d only in the cluster, %d only here); nothing was changed",
-		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count).
+		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Outdated.Count, p.DeletedRemotely.Count, p.RemoteOnly.Count, p.LocalOnly.Count).
 		WithHint("if this is the right directory, choose --prefer cluster (your versions go to history), mine (the cluster's stay in history) or both (create conflict copies)").
 		WithPaths(paths)
 }

@@ -69,7 +69,7 @@ func (s *Service) AddPending(ctx context.Context) error {
 				res, err := s.addPending(ctx, *p)
 				switch {
 				case err == nil || ctx.Err() != nil:
-				case res.Plan != nil && res.Plan.Stops: // a retry would read every file again
+				case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
 					p.Error = fmt.Sprintf("%v; if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; otherwise give it another --name", err)
 				default:
 					p.Error = err.Error()

@@ -165,7 +165,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 			return res, api.Errorf(api.CodeFailed, "remove folder: %w", err)
 		}
 	}
-	res.HistoryLeft = s.manager.HistoryLeft(rec.ID)
+	res.HistoryDir = s.manager.HistoryLeft(rec.ID)
 	return res, nil
 }
 
@@ -241,7 +241,7 @@ func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.
 		}
 		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err)
 	}
-	res.Left = folder.CheckRoot(res.Previous, rec.ID) == nil
+	res.PreviousExists = folder.CheckRoot(res.Previous, rec.ID) == nil
 	return res, nil
 }
 
@@ -255,14 +255,14 @@ func (s *Service) FolderAllow(ctx context.Context, r api.FolderAllowRequest) (ap
 		return res, err
 	}
 	res.ID = rec.ID.String()
-	by := r.By
+	by := r.User
 	if by == "" {
 		by = "the user"
 	}
 	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
 	res.Deletes = out.Deletes
-	res.Stay = out.Stay
-	res.Sent = out.Sent
+	res.Restored = out.Stay
+	res.SuspectFiles = out.Sent
 	res.Missing = planPaths(adopt.Paths{Count: len(out.Missing), First: out.Missing[:min(len(out.Missing), maxListed)]})
 	return res, heldError(action, r.Name, err)
 }
@@ -278,9 +278,9 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 	res.ID = rec.ID.String()
 	out, err := e.Revert(ctx, r.DryRun)
 	res.Restored = out.Restored
-	res.SetAside = out.SetAside
+	res.Displaced = out.SetAside
 	if out.Where != "" {
-		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
+		res.DisplacedDir = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
 	}
 	return res, heldError(action, r.Name, err)
 }

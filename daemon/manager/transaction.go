@@ -62,7 +62,7 @@ func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) 
 		res.Conflict = errors.Is(out.Failure, folder.ErrStale)
 	}
 	if out.Where != "" {
-		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
+		res.DiscardedDir = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
 	}
 	return res, nil
 }

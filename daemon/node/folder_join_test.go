@@ -170,7 +170,7 @@ func (r *joinFixture) cat(p string, rev uint64) string {
 
 func counts(p *api.FolderPlan) string {
 	return fmt.Sprintf("equal %d older %d deleted %d there %d here %d different %d unread %d",
-		p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count, p.Different.Count, p.Unread.Count)
+		p.Equal.Count, p.Outdated.Count, p.DeletedRemotely.Count, p.RemoteOnly.Count, p.LocalOnly.Count, p.Different.Count, p.Unreadable.Count)
 }
 
 // populate creates a history and a joining directory that cover every category of the join
@@ -355,7 +355,7 @@ func TestJoinFolderRequiresPreference(t *testing.T) {
 	}
 	dry, err := r.add(r.joining, "", true)
 	r.ok(dry, err)
-	if !dry.Plan.Stops || len(dry.Plan.Different.First) != adopt.SampleSize {
+	if !dry.Plan.NeedsPreference || len(dry.Plan.Different.Sample) != adopt.SampleSize {
 		t.Errorf("dry run: %+v", dry.Plan)
 	}
 	r.ok(r.add(r.joining, "both", false))

@@ -101,7 +101,7 @@ func TestFolderOperations(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := c.FolderMove(ctx, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(moved)})
-	if err != nil || r.Path != moved || r.Previous != root || r.Left {
+	if err != nil || r.Path != moved || r.Previous != root || r.PreviousExists {
 		t.Errorf("move: %+v, %v", r, err)
 	}
 	stop()

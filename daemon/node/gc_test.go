@@ -99,7 +99,7 @@ func TestGCOfRemovedFolder(t *testing.T) {
 	space := func(want int) {
 		t.Helper()
 		s, err := c.Space(ctx, api.SpaceRequest{})
-		if err != nil || len(s.Folders) != want || want > 0 && (!s.Folders[0].Ended || s.Folders[0].Stored < int64(len(old))) {
+		if err != nil || len(s.Folders) != want || want > 0 && (!s.Folders[0].Removed || s.Folders[0].Stored < int64(len(old))) {
 			t.Errorf("%+v, %v", s, err)
 		}
 	}
@@ -109,7 +109,7 @@ func TestGCOfRemovedFolder(t *testing.T) {
 	}
 	space(1)
 	for _, dry := range []bool{true, false} {
-		if res, err := c.GC(ctx, api.GCRequest{Ended: true, DryRun: dry}); err != nil || res.Freed < int64(len(old)) {
+		if res, err := c.GC(ctx, api.GCRequest{DestroyRemoved: true, DryRun: dry}); err != nil || res.Freed < int64(len(old)) {
 			t.Errorf("dry run %v: %+v, %v", dry, res, err)
 		}
 	}

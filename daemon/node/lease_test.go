@@ -43,7 +43,7 @@ func TestLeaseProtectsPrunedRevision(t *testing.T) {
 		if !it.End {
 			return nil
 		}
-		if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Dropped == 0 {
+		if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Pruned == 0 {
 			t.Errorf("%+v, %v", res, err)
 		}
 		go func() {

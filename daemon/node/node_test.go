@@ -120,7 +120,7 @@ func TestFoldersVisibleWhenReady(t *testing.T) {
 	}
 }
 
-// A new folder's first commit produces exactly one event, after folder-added.
+// A new folder's first commit produces exactly one event, after folder_added.
 func TestFirstCommitIsAnEvent(t *testing.T) {
 	t.Parallel()
 	base, h := newHome(t)
@@ -141,7 +141,7 @@ func TestFirstCommitIsAnEvent(t *testing.T) {
 	err := c.Events(ctx, api.EventsRequest{Since: &since}, func(list []api.Event) error {
 		for _, e := range list {
 			kinds = append(kinds, e.Kind)
-			if e.Kind == "on-disk" {
+			if e.Kind == "applied" {
 				cancel()
 			}
 		}
@@ -151,7 +151,7 @@ func TestFirstCommitIsAnEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	commits := slices.DeleteFunc(slices.Clone(kinds), func(k string) bool { return k != "commit" })
-	if added := slices.Index(kinds, "folder-added"); len(commits) != 1 || added < 0 || added > slices.Index(kinds, "commit") {
+	if added := slices.Index(kinds, "folder_added"); len(commits) != 1 || added < 0 || added > slices.Index(kinds, "commit") {
 		t.Errorf("events %v", kinds)
 	}
 }

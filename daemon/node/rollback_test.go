@@ -23,7 +23,7 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.DryRun, r.Seen = false, res.Previous
+		r.DryRun, r.IfUnchangedSince = false, res.Previous
 		return r
 	}
 	r := preview()
@@ -41,7 +41,7 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 	if res, err := c.Rollback(ctx, r, nil); err != nil || res.Changes != 1 || res.Notice != "" {
 		t.Errorf("rollback after an unrelated edit: %+v, %v", res, err)
 	}
-	r.Seen = 1000
+	r.IfUnchangedSince = 1000
 	if _, err := c.Rollback(ctx, r, nil); err == nil || !strings.Contains(err.Error(), "no revision 1000") {
 		t.Errorf("rollback with a future preview: %v", err)
 	}

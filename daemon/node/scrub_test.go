@@ -55,7 +55,7 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		}
 		return saved
 	}
-	before := interrupt(func(s api.ScrubStatus) bool { return s.Share > 0 })
+	before := interrupt(func(s api.ScrubStatus) bool { return s.Progress > 0 })
 	after := interrupt(func(s api.ScrubStatus) bool { return s.Running })
 	if after != before || after.At.Step != "files" || after.At.Path == "" {
 		t.Errorf("progress is %+v after the restart and was %+v before; want the same position among the files", after, before)

@@ -99,7 +99,7 @@ func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
 		t.Fatal(err)
 	}
-	if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Dropped == 0 {
+	if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Pruned == 0 {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	stop()

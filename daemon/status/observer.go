@@ -246,22 +246,22 @@ func (o *Observer) diff(cur snapshot) (out []events.Event, err error) {
 		before, known := prev.nodes[name]
 		switch online := cur.nodes[name]; {
 		case !known:
-			out = append(out, events.Event{Kind: "node-joined", Node: name})
+			out = append(out, events.Event{Kind: "node_joined", Node: name})
 		case online && !before:
-			out = append(out, events.Event{Kind: "node-online", Node: name})
+			out = append(out, events.Event{Kind: "node_online", Node: name})
 		case !online && before:
-			out = append(out, events.Event{Kind: "node-offline", Node: name})
+			out = append(out, events.Event{Kind: "node_offline", Node: name})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(prev.nodes)) {
 		if _, ok := cur.nodes[name]; !ok {
-			out = append(out, events.Event{Kind: "node-removed", Node: name})
+			out = append(out, events.Event{Kind: "node_removed", Node: name})
 		}
 	}
 	for _, f := range sortedFolders(cur.folders) {
 		before, known := prev.folders[f]
 		if !known {
-			out = append(out, events.Event{Kind: "folder-added", Folder: cur.folders[f].name})
+			out = append(out, events.Event{Kind: "folder_added", Folder: cur.folders[f].name})
 			before = folderSnapshot{head: prev.heads[f]} // include commits made since the folder was added
 		}
 		list, err := o.diffFolder(f, before, cur.folders[f])
@@ -272,7 +272,7 @@ func (o *Observer) diff(cur snapshot) (out []events.Event, err error) {
 	}
 	for _, f := range sortedFolders(prev.folders) {
 		if _, ok := cur.folders[f]; !ok {
-			out = append(out, events.Event{Kind: "folder-removed", Folder: prev.folders[f].name})
+			out = append(out, events.Event{Kind: "folder_removed", Folder: prev.folders[f].name})
 		}
 	}
 	return out, nil
@@ -288,7 +288,7 @@ func (o *Observer) diffFolder(f id.Folder, prev, cur folderSnapshot) (out []even
 		out = append(out, e)
 	}
 	if cur.onDisk != prev.onDisk {
-		add(events.Event{Kind: "on-disk", Revision: uint64(cur.onDisk)})
+		add(events.Event{Kind: "applied", Revision: uint64(cur.onDisk)})
 	}
 	if cur.state != prev.state {
 		detail := cur.state

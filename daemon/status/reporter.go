@@ -107,7 +107,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if err != nil {
 			return st, err
 		}
-		if fst.Storing, err = r.Unstored(v, f, copies); err != nil {
+		if fst.UnstoredVersions, err = r.Unstored(v, f, copies); err != nil {
 			return st, err
 		}
 		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
@@ -122,10 +122,10 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	all, err := v.Folders()
 	for _, rec := range all {
 		if !rec.Removed && engines[rec.ID] == nil {
-			st.Elsewhere = append(st.Elsewhere, rec.Name)
+			st.Unsubscribed = append(st.Unsubscribed, rec.Name)
 		}
 	}
-	slices.Sort(st.Elsewhere)
+	slices.Sort(st.Unsubscribed)
 	return st, err
 }
 
@@ -257,10 +257,10 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	if res.WhyPath, err = r.whyPath(v, rec, c, target); err != nil {
 		return res, err
 	}
-	if res.Step == "in-sync" || res.Step == "unknown" {
-		res.Elsewhere = pathOnPeers(path, res.Revision, st.Nodes)
+	if res.Step == "in_sync" || res.Step == "unknown" {
+		res.PeerReasons = pathOnPeers(path, res.Revision, st.Nodes)
 		if caveat := c.HeadUnknown(); caveat != nil {
-			res.Elsewhere = append(res.Elsewhere, caveat)
+			res.PeerReasons = append(res.PeerReasons, caveat)
 		}
 	}
 	res.Waiting = waiting
@@ -269,7 +269,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		if err != nil {
 			return res, err
 		}
-		res.Below = append(res.Below, w)
+		res.WaitingPaths = append(res.WaitingPaths, w)
 	}
 	for _, step := range e.Trace(path) {
 		res.Steps = append(res.Steps, api.Step{Name: step.Name, Time: step.Time})

@@ -98,8 +98,8 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 		}
 	}
 	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
-	slices.Sort(res.Dropped)
-	res.Dropped = slices.Compact(res.Dropped)
+	slices.Sort(res.Disconnected)
+	res.Disconnected = slices.Compact(res.Disconnected)
 	res.ElapsedS = time.Since(start).Seconds()
 	return res, w.checkSuperseded() // The node may have found out during the wait.
 }
@@ -159,7 +159,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 		if err != nil {
 			return err
 		}
-		res.Dropped = append(res.Dropped, dropped...)
+		res.Disconnected = append(res.Disconnected, dropped...)
 	}
 	info, err := e.Info()
 	if err != nil {

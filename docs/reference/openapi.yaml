@@ -559,23 +559,23 @@ components:
           type: string
         joined:
           type: boolean
-        kept:
-          $ref: "#/components/schemas/SavedFiles"
         name:
           type: string
         path:
           type: string
         plan:
           $ref: "#/components/schemas/FolderPlan"
+        saved:
+          $ref: "#/components/schemas/SavedFiles"
       type: object
     FolderAllowRequest:
       additionalProperties: false
       properties:
-        by:
-          type: string
         dry_run:
           type: boolean
         name:
+          type: string
+        user:
           type: string
       type: object
     FolderAllowResult:
@@ -592,10 +592,10 @@ components:
           $ref: "#/components/schemas/PlanPaths"
         name:
           type: string
-        sent:
+        restored:
           format: int64
           type: integer
-        stay:
+        suspect_files:
           format: int64
           type: integer
       type: object
@@ -621,14 +621,14 @@ components:
       properties:
         id:
           type: string
-        left:
-          type: boolean
         name:
           type: string
         path:
           type: string
         previous:
           type: string
+        previous_exists:
+          type: boolean
       type: object
     FolderNode:
       additionalProperties: false
@@ -701,7 +701,7 @@ components:
     FolderPlan:
       additionalProperties: false
       properties:
-        deleted_there:
+        deleted_remotely:
           $ref: "#/components/schemas/PlanPaths"
         different:
           $ref: "#/components/schemas/PlanPaths"
@@ -710,19 +710,19 @@ components:
         limit:
           format: int64
           type: integer
-        may_be_old:
+        local_only:
+          $ref: "#/components/schemas/PlanPaths"
+        may_be_outdated:
           type: boolean
-        older:
-          $ref: "#/components/schemas/PlanPaths"
-        only_here:
-          $ref: "#/components/schemas/PlanPaths"
-        only_there:
+        needs_preference:
+          type: boolean
+        outdated:
           $ref: "#/components/schemas/PlanPaths"
         prefer:
           type: string
-        stops:
-          type: boolean
-        unread:
+        remote_only:
+          $ref: "#/components/schemas/PlanPaths"
+        unreadable:
           $ref: "#/components/schemas/PlanPaths"
       type: object
     FolderRemoveRequest:
@@ -742,7 +742,7 @@ components:
           type: boolean
         everywhere:
           type: boolean
-        history_left:
+        history_dir:
           type: string
         id:
           type: string
@@ -765,6 +765,11 @@ components:
     FolderRevertResult:
       additionalProperties: false
       properties:
+        displaced:
+          format: int64
+          type: integer
+        displaced_dir:
+          type: string
         dry_run:
           type: boolean
         id:
@@ -774,11 +779,6 @@ components:
         restored:
           format: int64
           type: integer
-        set_aside:
-          format: int64
-          type: integer
-        where:
-          type: string
       type: object
     FolderSetRequest:
       additionalProperties: false
@@ -873,15 +873,15 @@ components:
           type: string
         in_sync:
           type: boolean
-        kept:
+        local_changes:
+          format: int64
+          type: integer
+        local_only:
           items:
             $ref: "#/components/schemas/BlockedPath"
           type:
             - array
             - "null"
-        local_changes:
-          format: int64
-          type: integer
         mode:
           type: string
         name:
@@ -892,9 +892,6 @@ components:
           type:
             - array
             - "null"
-        not_brought:
-          format: int64
-          type: integer
         only:
           type: string
         path:
@@ -919,6 +916,11 @@ components:
           type: integer
         replication:
           $ref: "#/components/schemas/Replication"
+        rescanning:
+          type: boolean
+        skipped:
+          format: int64
+          type: integer
         sources:
           items:
             type: string
@@ -927,9 +929,6 @@ components:
             - "null"
         state:
           type: string
-        storing:
-          format: int64
-          type: integer
         summary:
           type: string
         symlinks:
@@ -945,8 +944,9 @@ components:
         unprotected_bytes:
           format: int64
           type: integer
-        unseen:
-          type: boolean
+        unstored_versions:
+          format: int64
+          type: integer
         unwatched:
           format: int64
           type: integer
@@ -1210,10 +1210,6 @@ components:
           format: int64
           minimum: 0
           type: integer
-        dropped_before:
-          format: int64
-          minimum: 0
-          type: integer
         hash:
           type: string
         message:
@@ -1223,6 +1219,10 @@ components:
         origin:
           type: string
         previous:
+          format: int64
+          minimum: 0
+          type: integer
+        pruned_before:
           format: int64
           minimum: 0
           type: integer
@@ -1375,7 +1375,13 @@ components:
       properties:
         dry_run:
           type: boolean
-        history:
+        files_at_risk:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        history_at_risk:
           items:
             type: string
           type:
@@ -1385,12 +1391,6 @@ components:
           type: string
         name:
           type: string
-        only:
-          items:
-            type: string
-          type:
-            - array
-            - "null"
         voter:
           type: boolean
         voters:
@@ -1469,14 +1469,14 @@ components:
       properties:
         action:
           type: string
-        carried:
-          type: boolean
         edited:
           type: boolean
         from:
           type: string
         from_b64:
           type: string
+        moved_with_parent:
+          type: boolean
         new:
           anyOf:
             - $ref: "#/components/schemas/PathState"
@@ -1539,7 +1539,7 @@ components:
         count:
           format: int64
           type: integer
-        first:
+        sample:
           items:
             $ref: "#/components/schemas/PlanPath"
           type:
@@ -1608,12 +1608,6 @@ components:
           type: integer
         dry_run:
           type: boolean
-        elsewhere:
-          items:
-            $ref: "#/components/schemas/PurgePath"
-          type:
-            - array
-            - "null"
         folder:
           type: string
         identical:
@@ -1623,6 +1617,12 @@ components:
             - array
             - "null"
         list:
+          items:
+            $ref: "#/components/schemas/PurgePath"
+          type:
+            - array
+            - "null"
+        outside_path:
           items:
             $ref: "#/components/schemas/PurgePath"
           type:
@@ -1786,15 +1786,15 @@ components:
       properties:
         folder:
           type: string
+        if_unchanged_since:
+          format: int64
+          minimum: 0
+          type: integer
         keep:
           type: string
         message:
           type: string
         number:
-          format: int64
-          minimum: 0
-          type: integer
-        seen:
           format: int64
           minimum: 0
           type: integer
@@ -1889,14 +1889,14 @@ components:
       properties:
         dry_run:
           type: boolean
+        if_unchanged_since:
+          format: int64
+          minimum: 0
+          type: integer
         message:
           type: string
         rev:
           $ref: "#/components/schemas/Rev"
-        seen:
-          format: int64
-          minimum: 0
-          type: integer
         target:
           $ref: "#/components/schemas/Target"
       type: object
@@ -1956,9 +1956,6 @@ components:
     ScrubStatus:
       additionalProperties: false
       properties:
-        begun:
-          format: date-time
-          type: string
         found:
           items:
             $ref: "#/components/schemas/VerifyProblem"
@@ -1974,11 +1971,14 @@ components:
         problems:
           format: int64
           type: integer
-        running:
-          type: boolean
-        share:
+        progress:
           format: double
           type: number
+        running:
+          type: boolean
+        started:
+          format: date-time
+          type: string
       type: object
     SetIgnoreRulesRequest:
       additionalProperties: false
@@ -2118,12 +2118,6 @@ components:
           type: integer
         cluster:
           $ref: "#/components/schemas/ClusterStatus"
-        elsewhere:
-          items:
-            type: string
-          type:
-            - array
-            - "null"
         folders:
           items:
             $ref: "#/components/schemas/FolderStatus"
@@ -2162,6 +2156,12 @@ components:
             - "null"
         scrub:
           $ref: "#/components/schemas/ScrubStatus"
+        unsubscribed:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     Tag:
       additionalProperties: false
@@ -2289,8 +2289,6 @@ components:
       properties:
         folder:
           type: string
-        mended:
-          type: boolean
         message:
           type: string
         note:
@@ -2303,6 +2301,8 @@ components:
           type: string
         path_b64:
           type: string
+        repaired:
+          type: boolean
         revision:
           format: int64
           minimum: 0

@@ -51,14 +51,14 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil && !r.DryRun {
 		return none, err
 	}
-	if res.Only, err = s.checkFiles(ctx, action, r, rec); err != nil {
+	if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
 		return none, err
 	}
 	if res.Voter && !s.hasSuccessor(rec.ID) {
 		return none, s.noSuccessorError(action, rec.Name)
 	}
 	if r.DryRun {
-		res.History, err = s.checkHistory(ctx, action, r, rec)
+		res.HistoryAtRisk, err = s.checkHistory(ctx, action, r, rec)
 	} else {
 		err = s.remove(ctx, action, r, rec, &res)
 	}
@@ -105,10 +105,10 @@ func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveR
 	for range maxRounds {
 		before, err := s.proposals(ctx, rec.ID)
 		if err = cmp.Or(err, failpoint.Hit("node/handover")); err == nil {
-			res.Only, err = s.checkFiles(ctx, action, r, rec)
+			res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec)
 		}
 		if err == nil {
-			res.History, err = s.checkHistory(ctx, action, r, rec)
+			res.HistoryAtRisk, err = s.checkHistory(ctx, action, r, rec)
 		}
 		if err != nil || r.Force {
 			return 0, err

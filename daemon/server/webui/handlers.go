@@ -136,9 +136,9 @@ func (h handlers) folders(ctx context.Context, _ foldersRequest) (*list[api.Fold
 }
 
 func (h handlers) folderAllow(ctx context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
-	r.By = ""
+	r.User = ""
 	if u, err := user.Current(); err == nil {
-		r.By = u.Username
+		r.User = u.Username
 	}
 	return h.node.FolderAllow(ctx, r)
 }

@@ -128,8 +128,8 @@ func (s *Service) Backup(ctx context.Context, _ api.BackupRequest, start func(ap
 	if err := b.write(ctx, start(api.BackupInfo{Bytes: max(b.packs.Size(), current)})); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Missing = b.trailer.Incomplete
-	res.Names = b.trailer.Names
+	res.Incomplete = b.trailer.Incomplete
+	res.IncompleteNames = b.trailer.Names
 	return res, nil
 }
 

@@ -51,8 +51,25 @@ type RecoverOptions struct {
 
 // recoveryNote is the content of home.Dir.BucketRecoveryFile.
 type recoveryNote struct {
-	URL    string        `json:"url"`
-	Result RestoreResult `json:"result"`
+	URL    string       `json:"url"`
+	Result storedResult `json:"result"`
+}
+
+// storedResult is a RestoreResult with the keys that it has on disk.
+type storedResult struct {
+	Created         time.Time        `json:"time"`
+	Node            string           `json:"node"`
+	Home            string           `json:"home"`
+	DryRun          bool             `json:"dry_run"`
+	Folders         []RestoredFolder `json:"folders"`
+	Objects         uint64           `json:"objects"`
+	Bytes           int64            `json:"bytes"`
+	Versions        uint64           `json:"versions"`
+	Incomplete      uint64           `json:"lacking"`
+	IncompleteNames []string         `json:"lacking_names"`
+	Corruption      []string         `json:"damage"`
+	SoleMember      bool             `json:"alone"`
+	Members         []string         `json:"members"`
 }
 
 // Recover creates the only member of a cluster in an empty home directory from a bucket, and makes it
@@ -68,17 +85,17 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
 			return r.result, recoverError(o.Remote.URL, err)
 		}
-		note.Result = r.result
+		note.Result = storedResult(r.result)
 	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
 		err = errors.Join(h.ClearRestore(), rejoin.Resume(ctx, h))
 		if release(); err != nil {
-			return note.Result, err
+			return RestoreResult(note.Result), err
 		}
 	}
-	if err := o.WriteFiles(note.Result); err != nil {
-		return note.Result, err
+	if err := o.WriteFiles(RestoreResult(note.Result)); err != nil {
+		return RestoreResult(note.Result), err
 	}
-	return note.Result, atomicfile.Remove(h.BucketRecoveryFile())
+	return RestoreResult(note.Result), atomicfile.Remove(h.BucketRecoveryFile())
 }
 
 func recoverError(url string, err error) error {
@@ -161,7 +178,7 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 	if err := home.WriteJSON(r.home.PendingFoldersFile(), b.folders); err != nil {
 		return err
 	}
-	return home.WriteJSON(r.home.BucketRecoveryFile(), recoveryNote{remote.URL, r.result})
+	return home.WriteJSON(r.home.BucketRecoveryFile(), recoveryNote{remote.URL, storedResult(r.result)})
 }
 
 // loadMetadata loads the newest snapshot and returns the writer's folder paths. The bucket has no
@@ -177,7 +194,7 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	r.info = archive.Info{Created: snapshot.Created, Cluster: repo.Owner().Cluster, Node: archive.Member{Name: snapshot.Node}}
 	r.result.Created = snapshot.Created
 	r.result.Node = snapshot.Node
-	r.result.Alone = true
+	r.result.SoleMember = true
 	b.skipped = skipped
 	r.result.Corruption = append(r.result.Corruption, skipped...)
 	c, err := r.config()

@@ -71,7 +71,7 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	r.membership = &membership{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
 	if r.opts.Alone || len(r.info.Members) == 0 {
 		r.membership.remedy = cluster.Recover
-		r.result.Alone = true
+		r.result.SoleMember = true
 		return nil
 	}
 	for _, m := range r.info.Members {

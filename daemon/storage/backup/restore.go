@@ -45,15 +45,15 @@ type RestoreResult struct {
 	Folders []RestoredFolder `json:"folders"`
 	Objects uint64           `json:"objects"`
 	Bytes   int64            `json:"bytes"` // archive bytes read
-	// Versions counts file versions, and Incomplete those with missing content. Names lists the
+	// Versions counts file versions, and Incomplete those with missing content. IncompleteNames lists the
 	// first few of the latter.
-	Versions   uint64   `json:"versions"`
-	Incomplete uint64   `json:"lacking"`
-	Names      []string `json:"lacking_names"`
-	Corruption []string `json:"damage"` // the first few corrupt parts of the archive
-	// Alone is true if the node is now the only member. Otherwise Members lists its peers.
-	Alone   bool     `json:"alone"`
-	Members []string `json:"members"`
+	Versions        uint64   `json:"versions"`
+	Incomplete      uint64   `json:"incomplete"`
+	IncompleteNames []string `json:"incomplete_names"`
+	Corruption      []string `json:"corruption"` // the first few corrupt parts of the archive
+	// SoleMember is true if the node is now the only member. Otherwise Members lists its peers.
+	SoleMember bool     `json:"sole_member"`
+	Members    []string `json:"members"`
 }
 
 // RestoredFolder describes a folder in the backup. Path is its former location. No files are
@@ -80,7 +80,7 @@ type restoreJob struct {
 
 func newRestoreJob(o RestoreOptions) *restoreJob {
 	return &restoreJob{opts: o, home: home.Dir(o.Home), maxNamed: maxNamed, result: RestoreResult{
-		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Corruption: []string{}, Members: []string{},
+		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, IncompleteNames: []string{}, Corruption: []string{}, Members: []string{},
 	}}
 }
 
@@ -117,7 +117,7 @@ func (r *restoreJob) check(ctx context.Context) error {
 		return api.Errorf(api.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
 	}
 	r.result.Incomplete = r.trailer.Incomplete
-	r.result.Names = append(r.result.Names, r.trailer.Names...)
+	r.result.IncompleteNames = append(r.result.IncompleteNames, r.trailer.Names...)
 	return nil
 }
 

@@ -148,7 +148,7 @@ func (s *staging) finish(ctx context.Context) (err error) {
 		s.job.noteCorruption(errors.New("the metadata is incomplete"))
 		s.job.result.Versions = 0
 		s.job.result.Incomplete = 0
-		s.job.result.Names = []string{}
+		s.job.result.IncompleteNames = []string{}
 		return os.RemoveAll(s.path("meta"))
 	}
 	return err
@@ -198,8 +198,8 @@ func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Versio
 		s.job.result.Versions++
 	}
 	if !complete {
-		if s.job.result.Incomplete++; len(s.job.result.Names) < s.job.maxNamed {
-			s.job.result.Names = append(s.job.result.Names, versionName(f, x))
+		if s.job.result.Incomplete++; len(s.job.result.IncompleteNames) < s.job.maxNamed {
+			s.job.result.IncompleteNames = append(s.job.result.IncompleteNames, versionName(f, x))
 		}
 	}
 	return context.Cause(ctx)

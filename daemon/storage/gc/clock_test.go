@@ -28,8 +28,8 @@ func TestClockAhead(t *testing.T) {
 	check := func(when string, pruned uint64, due int) {
 		t.Helper()
 		res, err := fx.Retention(context.Background(), api.RetentionRequest{Folder: "docs"}, nil)
-		if err != nil || res.Dropped != pruned || strings.Contains(res.Notice, "clock is 17") != (pruned == 0) {
-			t.Errorf("%s: would prune %d, notice %q, error %v", when, res.Dropped, res.Notice, err)
+		if err != nil || res.Pruned != pruned || strings.Contains(res.Notice, "clock is 17") != (pruned == 0) {
+			t.Errorf("%s: would prune %d, notice %q, error %v", when, res.Pruned, res.Notice, err)
 		}
 		result := api.GCResult{DryRun: true}
 		if err := fx.applyPolicies(context.Background(), &result); err != nil || (result.Notice == "") != (res.Notice == "") || len(result.Retention) != due {

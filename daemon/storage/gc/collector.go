@@ -105,7 +105,7 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 		return res, err
 	}
 	defer c.running.Release(1)
-	if r.Ended && !r.DryRun {
+	if r.DestroyRemoved && !r.DryRun {
 		if err := destroyRemoved(); err != nil {
 			return res, err
 		}
@@ -177,7 +177,7 @@ func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Fo
 		for _, f := range evict {
 			exempt[f] = liveset.Exemption{EvictFrom: c.self}
 		}
-		if r.Ended && r.DryRun {
+		if r.DestroyRemoved && r.DryRun {
 			if err := c.exemptRemoved(exempt); err != nil {
 				return err
 			}

@@ -72,9 +72,9 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		return job, err
 	}
 	job.res.Head = uint64(head.Revision)
-	job.res.Gone = history.CountRevisions(h.Dropped)
+	job.res.AlreadyPruned = history.CountRevisions(h.Dropped)
 	if job.policy.Everything() && each == nil { // no need to read every revision
-		job.res.Kept = job.res.Head - job.res.Gone
+		job.res.Kept = job.res.Head - job.res.AlreadyPruned
 		return job, nil
 	}
 	if err := job.loadHistory(ctx, v, head.Revision, &h); err != nil {
@@ -90,7 +90,7 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		return each(api.RevisionDecision{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
 	})
 	job.res.Kept = job.plan.Keeps
-	job.res.Dropped = job.plan.Drops
+	job.res.Pruned = job.plan.Drops
 	return job, err
 }
 
@@ -167,7 +167,7 @@ func (job *pruneJob) count(x retention.Verdict) {
 			job.res.Rules = append(job.res.Rules, api.RetentionRule{Rule: reason})
 		}
 		rule := &job.res.Rules[i]
-		rule.Keeps++
+		rule.Kept++
 		rule.Oldest = uint64(x.Revision)
 		rule.OldestTime = x.Time
 	}
@@ -177,7 +177,7 @@ func (job *pruneJob) count(x retention.Verdict) {
 // fails.
 func (job *pruneJob) apply(ctx context.Context) (err error) {
 	job.res.DryRun = false
-	job.res.Dropped = 0
+	job.res.Pruned = 0
 	if err := job.sweep(ctx); err != nil || len(job.plan.Drop) == 0 { // finish any interrupted prune first
 		return err
 	}
@@ -247,7 +247,7 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 func (job *pruneJob) updateResult() error {
 	v := job.pruner.machine.View()
 	pruned, err := v.PrunedRanges(job.folder.ID)
-	job.res.Dropped = history.CountRevisions(pruned) - job.res.Gone
+	job.res.Pruned = history.CountRevisions(pruned) - job.res.AlreadyPruned
 	job.res.Kept = job.res.Head - history.CountRevisions(pruned)
 	return errors.Join(err, v.Close())
 }

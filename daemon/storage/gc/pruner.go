@@ -78,7 +78,7 @@ func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit fun
 	if err != nil {
 		return api.RetentionResult{}, err
 	}
-	if !r.Each {
+	if !r.List {
 		emit = nil
 	}
 	if r.Apply {
@@ -118,7 +118,7 @@ func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult) error {
 		if got.Notice != "" {
 			res.Notice = got.Notice // the clock notice is the same for all folders
 		}
-		if got.Dropped > 0 {
+		if got.Pruned > 0 {
 			res.Retention = append(res.Retention, got)
 		}
 	}
@@ -167,8 +167,8 @@ func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 			p.log.Warn("could not apply retention policy", "folder", f.Name, "policy", policyOf(f), "error", err)
 			continue
 		}
-		if res.Dropped > 0 {
-			p.log.Info("pruned old revisions", "folder", f.Name, "policy", res.Policy, "pruned", res.Dropped, "retained", res.Kept)
+		if res.Pruned > 0 {
+			p.log.Info("pruned old revisions", "folder", f.Name, "policy", res.Policy, "pruned", res.Pruned, "retained", res.Kept)
 		}
 	}
 	return nil

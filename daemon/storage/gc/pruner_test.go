@@ -52,7 +52,7 @@ func TestRetentionReport(t *testing.T) {
 	fx.Prune(6, 7)
 	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v1", Revision: 1})
 	var each []string
-	r := api.RetentionRequest{Folder: "docs", Policy: "last=1", Each: true}
+	r := api.RetentionRequest{Folder: "docs", Policy: "last=1", List: true}
 	res, err := fx.Retention(context.Background(), r, func(x api.RevisionDecision) error {
 		each = append(each, fmt.Sprint(x.Revision, x.KeptBy))
 		return nil
@@ -60,7 +60,7 @@ func TestRetentionReport(t *testing.T) {
 	if want := []string{"8 [head last=1]", "5 []", "1 [tag v1]"}; err != nil || !slices.Equal(each, want) {
 		t.Errorf("%q, %v; want %q", each, err, want)
 	}
-	if res.Head != 8 || res.Kept != 2 || res.Dropped != 1 || res.Gone != 5 || !res.DryRun || len(res.Rules) != 3 || res.Rules[2].Rule != "tags" || res.Rules[2].Oldest != 1 {
+	if res.Head != 8 || res.Kept != 2 || res.Pruned != 1 || res.AlreadyPruned != 5 || !res.DryRun || len(res.Rules) != 3 || res.Rules[2].Rule != "tags" || res.Rules[2].Oldest != 1 {
 		t.Errorf("%+v", res)
 	}
 	for _, bad := range []api.RetentionRequest{{Folder: "docs", Policy: "daily=30"}, {Folder: "docs", Policy: "last=1", Apply: true}} {

@@ -130,7 +130,7 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 			continue
 		}
 		out.Folders = append(out.Folders, api.FolderSpace{
-			Name: f.Name, Ended: f.Removed, Working: int64(now.Bytes), History: max(0, t.Files-int64(now.Bytes)),
+			Name: f.Name, Removed: f.Removed, Working: int64(now.Bytes), History: max(0, t.Files-int64(now.Bytes)),
 			DedupSaved: max(0, t.Files-t.Distinct), CompressionSaved: t.Packed - t.Stored, Stored: t.Stored,
 		})
 	}

@@ -146,7 +146,7 @@ func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) api.PurgeResult {
 	}
 	res := api.PurgeResult{
 		PurgePath: purgePath(f.Name, p, len(plan.Versions)), Plan: id.Sum(selected).String(), Current: len(plan.Current),
-		Paths: len(plan.Paths), List: appendPaths(nil, f.Name, plan.Paths), Elsewhere: appendPaths(nil, f.Name, elsewhere),
+		Paths: len(plan.Paths), List: appendPaths(nil, f.Name, plan.Paths), OutsidePath: appendPaths(nil, f.Name, elsewhere),
 	}
 	for _, size := range plan.Contents {
 		res.Bytes += size

@@ -453,13 +453,13 @@ func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, t
 func (c *contentCheck) reportRemote() {
 	add := func(n id.Node, online bool, count int) {
 		name := c.v.s.members.Name(n)
-		for i := range c.v.res.Elsewhere {
-			if e := &c.v.res.Elsewhere[i]; e.Node == name && e.Online == online {
+		for i := range c.v.res.OnPeers {
+			if e := &c.v.res.OnPeers[i]; e.Node == name && e.Online == online {
 				e.Versions += count
 				return
 			}
 		}
-		c.v.res.Elsewhere = append(c.v.res.Elsewhere, api.VerifyElsewhere{Node: name, Online: online, Versions: count})
+		c.v.res.OnPeers = append(c.v.res.OnPeers, api.VerifyElsewhere{Node: name, Online: online, Versions: count})
 	}
 	for n, count := range c.remote {
 		add(n, true, count)
@@ -467,5 +467,5 @@ func (c *contentCheck) reportRemote() {
 	for n, count := range c.offline {
 		add(n, false, count)
 	}
-	slices.SortFunc(c.v.res.Elsewhere, func(a, b api.VerifyElsewhere) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(c.v.res.OnPeers, func(a, b api.VerifyElsewhere) int { return strings.Compare(a.Node, b.Node) })
 }

@@ -286,7 +286,7 @@ func (s *Scrubber) Status() (out api.ScrubStatus) {
 		out.Problems = out.Problems + st.NewCount
 		out.Found = append(out.Found[:len(out.Found):len(out.Found)], st.New...)
 		if s.total > 0 {
-			out.Share = min(1, float64(st.At.Read)/float64(s.total))
+			out.Progress = min(1, float64(st.At.Read)/float64(s.total))
 		}
 	}
 	out.Found = out.Found[:min(len(out.Found), maxShown)]

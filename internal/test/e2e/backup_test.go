@@ -404,7 +404,7 @@ func TestRestoreBackupWithStaleFiles(t *testing.T) {
 			}
 			for _, dry := range []string{"--dry-run=true", "--dry-run=false"} {
 				p := decode[api.FolderAddResult](t, lockstep(t, ctx, b, 0, append(add, "--json", dry)...).Stdout).Plan
-				if p == nil || [...]int{p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyHere.Count, p.Different.Count} !=
+				if p == nil || [...]int{p.Equal.Count, p.Outdated.Count, p.DeletedRemotely.Count, p.LocalOnly.Count, p.Different.Count} !=
 					[...]int{1, tt.older, tt.deletedThere, tt.onlyHere, tt.differ} {
 					t.Errorf("%s: unexpected plan %+v", dry, p)
 				}

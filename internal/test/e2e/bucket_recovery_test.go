@@ -113,7 +113,7 @@ func TestRecoverFromBucket(t *testing.T) {
 	corruptLargestObject(t, ctx, server)
 	_, r, to = newMachine()
 	res := decode[backup.RestoreResult](t, lockstep(t, ctx, r, 5, command("--to", to, "--json")...).Stdout)
-	if len(res.Corruption) != 1 || len(res.Names) != 1 || !strings.HasPrefix(res.Names[0], folderName+":large@") {
+	if len(res.Corruption) != 1 || len(res.IncompleteNames) != 1 || !strings.HasPrefix(res.IncompleteNames[0], folderName+":large@") {
 		t.Errorf("got %+v, want one corrupt object and one lost version of large", res)
 	}
 	delete(want, "large")

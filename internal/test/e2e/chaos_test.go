@@ -316,7 +316,7 @@ func (s *chaos) allowDeletions(ctx context.Context) {
 		if err != nil || len(f.Held) == 0 {
 			continue
 		}
-		r, err := n.Client().FolderAllow(ctx, api.FolderAllowRequest{Name: folderName, By: "chaos"})
+		r, err := n.Client().FolderAllow(ctx, api.FolderAllowRequest{Name: folderName, User: "chaos"})
 		s.t.Logf("  %s holds %+v; allowed %d: %v", n.Name, f.Held, r.Deletes, err)
 	}
 }

@@ -333,7 +333,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 	start = time.Now()
 	dry := decode[api.FolderAddResult](t, lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName, "--dry-run", "--json").Stdout)
 	t.Logf("dry run: %.2f s", time.Since(start).Seconds())
-	if p := dry.Plan; !p.Stops || p.Different.Count != differ || p.Older.Count != len(stale)-differ || p.DeletedThere.Count != deleted {
+	if p := dry.Plan; !p.NeedsPreference || p.Different.Count != differ || p.Outdated.Count != len(stale)-differ || p.DeletedRemotely.Count != deleted {
 		t.Errorf("dry run: %+v", p)
 	}
 	start = time.Now()

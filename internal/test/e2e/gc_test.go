@@ -297,8 +297,8 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 		},
 		"backup": func(ctx context.Context, c *api.Client, _ api.Rev, hook func()) error {
 			res, err := c.Backup(ctx, api.BackupRequest{}, func(api.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
-			if err == nil && res.Missing > 0 {
-				err = fmt.Errorf("the backup is missing %q", res.Names)
+			if err == nil && res.Incomplete > 0 {
+				err = fmt.Errorf("the backup is missing %q", res.IncompleteNames)
 			}
 			return err
 		},

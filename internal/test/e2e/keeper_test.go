@@ -198,7 +198,7 @@ func TestRemovalDoesNotTrustOfflineKeeper(t *testing.T) {
 	waitSynced(t, ctx, c, a)
 	must(t, b.Stop(ctx))
 	must(t, harness.Until(ctx, "the offline keeper to stop counting", func() error {
-		if len(dryRunRemove(t, ctx, partial, "a").History) == 0 {
+		if len(dryRunRemove(t, ctx, partial, "a").HistoryAtRisk) == 0 {
 			return errors.New("no history is at risk")
 		}
 		return nil

@@ -244,7 +244,7 @@ func (m *maintenanceTest) edit(ctx context.Context, r *rand.Rand, revisions int)
 // revisions lists the recorded revisions that n has. If retainedOnly is set, it omits those
 // that the policy would prune.
 func (m *maintenanceTest) revisions(ctx context.Context, n *harness.Node, retainedOnly bool) (all []uint64) {
-	_, err := n.Client().Retention(ctx, api.RetentionRequest{Folder: folderName, Each: true}, func(x api.RevisionDecision) error {
+	_, err := n.Client().Retention(ctx, api.RetentionRequest{Folder: folderName, List: true}, func(x api.RevisionDecision) error {
 		if _, ok := m.trees[x.Revision]; ok && (!retainedOnly || len(x.KeptBy) > 0) {
 			all = append(all, x.Revision)
 		}

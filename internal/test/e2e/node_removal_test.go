@@ -40,7 +40,7 @@ func TestRemoveNodeWithRecentCommits(t *testing.T) {
 	lockstep(t, ctx, b, 0, "folder", "pause", folderName)
 	writeFile(t, a, "y", []byte("2"))
 	lockstep(t, ctx, a, 0, "wait", folderName)
-	if got := dryRunRemove(t, ctx, b, "a"); len(got.Only) != 1 {
+	if got := dryRunRemove(t, ctx, b, "a"); len(got.FilesAtRisk) != 1 {
 		t.Errorf("dry run does not report that only a has y: %+v", got)
 	}
 	checkFails(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
@@ -118,17 +118,17 @@ func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
 			b := c.Nodes[1]
 			waitSynced(t, ctx, c, a)
 
-			if got := dryRunRemove(t, ctx, b, "a"); !slices.Equal(got.History, []string{folderName}) || len(got.Only) != 0 {
+			if got := dryRunRemove(t, ctx, b, "a"); !slices.Equal(got.HistoryAtRisk, []string{folderName}) || len(got.FilesAtRisk) != 0 {
 				t.Errorf("dry run for a = %+v, want only old versions at risk", got)
 			}
 			checkFails(t, ctx, b, 1, []string{"may exist only on a", "--force"}, "node", "rm", "a")
-			if got := dryRunRemove(t, ctx, a, "b"); len(got.History)+len(got.Only) != 0 {
+			if got := dryRunRemove(t, ctx, a, "b"); len(got.HistoryAtRisk)+len(got.FilesAtRisk) != 0 {
 				t.Errorf("dry run for b = %+v, want nothing at risk", got)
 			}
 			must(t, errors.Join(b.Stop(ctx), b.Start(ctx)))
 			waitSynced(t, ctx, c, a)
 			got := decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
-			if len(got.History)+len(got.Only) != 0 {
+			if len(got.HistoryAtRisk)+len(got.FilesAtRisk) != 0 {
 				t.Errorf("node rm = %+v, want nothing lost", got)
 			}
 			waitRoles(t, ctx, b, map[string]string{"b": "voter"})
@@ -151,7 +151,7 @@ func TestRemoveLastFullReplicaIsRefused(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	only := func() []string {
 		t.Helper()
-		return decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).Only
+		return decode[api.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).FilesAtRisk
 	}
 	if got := only(); len(got) != 0 {
 		t.Errorf("b has a full copy, but folders %v are reported as only on a\n%s\n%s", got, lockstep(t, ctx, b, 0, "status", "--json").Stdout, lockstep(t, ctx, a, 0, "status", "--json").Stdout)

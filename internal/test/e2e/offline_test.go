@@ -142,7 +142,7 @@ func TestOfflineRollback(t *testing.T) {
 	second := snapshot(t, laptop)
 	r := rollBack("", rev)
 	checkTree(first)
-	rollBack("", r.Previous, "--seen", fmt.Sprint(r.Revision))
+	rollBack("", r.Previous, "--if-unchanged-since", fmt.Sprint(r.Revision))
 	checkTree(second)
 
 	must(t, desktop.Start(ctx))

@@ -53,10 +53,10 @@ func TestRetention(t *testing.T) {
 	lockstep(t, ctx, a, 2, "folder", "set", folderName, "retention=last=0")
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=3")
 	plan := decode[retentionOutput](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--json").Stdout)
-	if plan.Policy != "last=3" || !plan.DryRun || plan.Kept != 4 || plan.Dropped != head-4 || len(plan.Revisions) != int(head) {
+	if plan.Policy != "last=3" || !plan.DryRun || plan.Kept != 4 || plan.Pruned != head-4 || len(plan.Revisions) != int(head) {
 		t.Errorf("the plan: %+v", plan)
 	}
-	if got := decode[retentionOutput](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--apply", "--json").Stdout); got.DryRun || got.Dropped != plan.Dropped {
+	if got := decode[retentionOutput](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--apply", "--json").Stdout); got.DryRun || got.Pruned != plan.Pruned {
 		t.Errorf("applied: %+v", got)
 	}
 	must(t, offline.Start(ctx))
@@ -65,7 +65,7 @@ func TestRetention(t *testing.T) {
 	for _, n := range c.Nodes {
 		must(t, harness.Until(ctx, n.Name+" to prune the same revisions", func() error {
 			got := decode[retentionOutput](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout)
-			if got.Gone != plan.Dropped || got.Dropped != 0 {
+			if got.AlreadyPruned != plan.Pruned || got.Pruned != 0 {
 				return fmt.Errorf("%+v", got)
 			}
 			return nil

@@ -242,7 +242,7 @@ func TestThinCorruptClone(t *testing.T) {
 
 	file := filepath.Join(filepath.Dir(a.Home), "backup")
 	res := decode[api.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
-	if res.Missing != 0 {
+	if res.Incomplete != 0 {
 		t.Errorf("the backup is missing versions: %+v", res)
 	}
 	for i, want := range [][]byte{second, first} {

@@ -73,10 +73,10 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	must(t, c.WaitVoters(ctx, 3))
 	waitSynced(t, ctx, c, a)
 
-	if got := dryRunRemove(t, ctx, a, b.Name); len(got.History)+len(got.Only) != 0 {
+	if got := dryRunRemove(t, ctx, a, b.Name); len(got.HistoryAtRisk)+len(got.FilesAtRisk) != 0 {
 		t.Errorf("removing %s puts data at risk although %s has it all: %+v", b.Name, k.Name, got)
 	}
-	if got := dryRunRemove(t, ctx, a, k.Name); len(got.History) != 1 {
+	if got := dryRunRemove(t, ctx, a, k.Name); len(got.HistoryAtRisk) != 1 {
 		t.Errorf("dry run for the full node = %+v, want old versions at risk", got)
 	}
 	lockstep(t, ctx, a, 1, "node", "rm", k.Name) // Thin nodes do not take over.

@@ -114,7 +114,7 @@ func TestTransactionCommandFails(t *testing.T) {
 		t.Errorf("differences %q, output %s%s", diff, r.Stdout, r.Stderr)
 	}
 	for p, content := range map[string]string{"p/x": "new", "p/e/2": "oldnew", "p/n/n/f": "new", "p/z": "late"} {
-		waitText(t, ctx, filepath.Join(res.Where, p), content)
+		waitText(t, ctx, filepath.Join(res.DiscardedDir, p), content)
 	}
 	lockstep(t, ctx, b, 0, "wait")
 	if got := waitIdle(t, ctx, c).HeadRevision; got != head {

@@ -68,7 +68,7 @@ func TestGitObjectsAreSentBeforeRefs(t *testing.T) {
 			"a: write .git/refs/main=2; rm .git/objects/ab; write f=1; nowait",
 			"await head has f=1", "head has .git/refs/main=1 .git/objects/ab/loose=1")
 		resume()
-		c.run("a: wait; why "+pack+" in-sync", "head has .git/refs/main=2; head lacks .git/objects/ab")
+		c.run("a: wait; why "+pack+" in_sync", "head has .git/refs/main=2; head lacks .git/objects/ab")
 	})
 }
 
@@ -191,16 +191,16 @@ func TestWhyFollowsFileThroughEachStep(t *testing.T) {
 		c.run("partition", "a: write ../f=; open ../f; mv ../f f; await why f open; nowait",
 			"a: close "+strings.Repeat("x", 100)+"; await why f hashing; write g=1; await why g settling; nowait")
 		resumeReads()
-		c.run("a: await why f queued", "a: online; wait; why f in-sync; offline", "b: online; await why f missing; stop",
+		c.run("a: await why f queued", "a: online; wait; why f in_sync; offline", "b: online; await why f missing; stop",
 			"a: online", "b: start; await why f receiving")
 		resumeDownloads()
-		c.run("b: wait; why f in-sync")
+		c.run("b: wait; why f in_sync")
 
 		// A copy is assembled from the original.
 		resumeReads = c.node("b").stallReads("f", time.Hour)
 		c.run("a: write copy="+strings.Repeat("x", 100), "b: await why copy staging")
 		resumeReads()
-		c.run("b: wait; why copy in-sync; mkfifo pipe; await why pipe blocked")
+		c.run("b: wait; why copy in_sync; mkfifo pipe; await why pipe blocked")
 	})
 }
 

@@ -49,11 +49,11 @@ function DirectoryList({ path, open }) {
 // The categories of a merge plan that concern local files.
 const localOutcomes = {
   equal: "Already identical",
-  older: "Outdated here, and will be updated",
-  deleted_there: "Deleted elsewhere, and will be removed here",
-  only_here: "Only here, and will be sent to the other machines",
+  outdated: "Outdated here, and will be updated",
+  deleted_remotely: "Deleted elsewhere, and will be removed here",
+  local_only: "Only here, and will be sent to the other machines",
   different: "Different on both sides",
-  unread: "Not readable now, and will be compared later",
+  unreadable: "Not readable now, and will be compared later",
 };
 
 const preferences = {
@@ -63,7 +63,7 @@ const preferences = {
 };
 
 function MergePlan({ name, plan }) {
-  const rows = Object.entries({ ...localOutcomes, only_there: "Will be downloaded" }).filter(
+  const rows = Object.entries({ ...localOutcomes, remote_only: "Will be downloaded" }).filter(
     ([key]) => plan[key].count > 0,
   );
   return html`<${Notice} tone="warn"
@@ -75,7 +75,7 @@ function MergePlan({ name, plan }) {
           html`<li>
             <p>${label}: <strong>${count(plan[key].count, "file")}</strong></p>
             <small
-              >${plan[key].first
+              >${plan[key].sample
                 ?.slice(0, 3)
                 .map((file) => display(pathOf(file)))
                 .join(", ")}</small
@@ -90,7 +90,7 @@ export function AddFolderDialog({ name = "" }) {
   const [request, setRequest] = useState({ name, path: name && `~/${name}` });
   const [merge, setMerge] = useState(null);
   const [prefer, setPrefer] = useState("both");
-  const mustChoose = merge && (merge.plan.stops || merge.plan.different.count > 0);
+  const mustChoose = merge && (merge.plan.needs_preference || merge.plan.different.count > 0);
   const edit = (field) => (value) => setRequest({ ...request, [field]: value });
 
   async function add() {
@@ -102,7 +102,7 @@ export function AddFolderDialog({ name = "" }) {
       }
     }
     const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
-    const saved = result.kept ? `. The replaced files are in its history, under ${result.kept.path}` : "";
+    const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
     const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
     notify(`Added ${result.name}${saved}${next}`);
   }

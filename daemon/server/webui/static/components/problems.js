@@ -19,9 +19,9 @@ export function PauseButton({ folder }) {
 }
 
 function MissingPaths({ paths }) {
-  const more = paths.count - paths.first.length;
+  const more = paths.count - paths.sample.length;
   return html`<ul class="changes scroll" tabindex="0" aria-label="Deleted paths">
-    ${paths.first.map((entry) => html`<li><${Badge} tone="bad" label="Delete" /><span>${display(pathOf(entry))}</span></li>`)}
+    ${paths.sample.map((entry) => html`<li><${Badge} tone="bad" label="Delete" /><span>${display(pathOf(entry))}</span></li>`)}
     ${more > 0 && html`<li class="muted">and ${number(more)} more</li>`}
   </ul>`;
 }
@@ -29,11 +29,11 @@ function MissingPaths({ paths }) {
 function ApproveDialog({ name }) {
   const preview = useLoad((signal) => call("folder/allow", { name, dry_run: true }, signal));
   const approve = () => call("folder/allow", { name }).then(() => notify("The changes were approved"));
-  const describe = ({ deletes, stay, sent, missing }) =>
+  const describe = ({ deletes, restored, suspect_files, missing }) =>
     html` ${deletes > 0 && html`<p>This deletes ${count(deletes, "file")} on every machine. You can recover them from history.</p>`}
     ${missing.count > 0 && html`<${MissingPaths} paths=${missing} />`}
-    ${stay > 0 && html`<p>It keeps ${count(stay, "file")} that another machine has changed.</p>`}
-    ${sent > 0 && html`<p>This sends ${count(sent, "file")} that a power loss may have damaged.</p>`}`;
+    ${restored > 0 && html`<p>It keeps ${count(restored, "file")} that another machine has changed.</p>`}
+    ${suspect_files > 0 && html`<p>This sends ${count(suspect_files, "file")} that a power loss may have damaged.</p>`}`;
   return html`<${Dialog}
     title="Approve the changes in ${name}?"
     submit="Approve"
@@ -50,7 +50,7 @@ function RevertDialog({ name }) {
   const revert = () => call("folder/revert", { name }).then(() => notify("The changes were reverted"));
   const describe = (plan) =>
     html`<p>This restores ${count(plan.restored, "item")} on this machine from history.</p>
-      ${plan.set_aside > 0 && html`<p>It moves ${count(plan.set_aside, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
+      ${plan.displaced > 0 && html`<p>It moves ${count(plan.displaced, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
   return html`<${Dialog}
     title="Revert the changes in ${name}?"
     submit="Revert"
@@ -89,9 +89,9 @@ function remedy(problem, status) {
     case "deletions_held":
       return { hint: "Revert to bring the files back, or approve to delete them on every machine", actions: decide };
     case "suspect_files":
-      return { hint: "", actions: decide, paths: folder.kept };
+      return { hint: "", actions: decide, paths: folder.local_only };
     case "local_only_changes":
-      return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder.kept };
+      return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder.local_only };
     case "paths_blocked":
       return {
         hint: "Fix the cause and syncing resumes, or ignore these paths",

@@ -35,7 +35,7 @@ export function PurgeDialog({ folder, path }) {
       </ul>
       ${plan.current > 0 && html`<${Notice}>The current content is kept. To purge it too, delete the file first.<//>`}
       ${plan.identical.length > 0 && html`<${Notice}>Identical content remains in ${names(plan.identical)}.<//>`}
-      ${plan.elsewhere.length > 0 && html`<${Notice}>Moved files and conflict copies that still exist are not purged: ${names(plan.elsewhere)}.<//>`}`;
+      ${plan.outside_path.length > 0 && html`<${Notice}>Moved files and conflict copies that still exist are not purged: ${names(plan.outside_path)}.<//>`}`;
   return html`<${Dialog}
     title="Purge ${display(baseName(path))} from history?"
     submit="Purge"

@@ -27,7 +27,7 @@ function Preview({ result, items }) {
 function report(text, folder, path, result) {
   async function undo() {
     try {
-      await call("rollback", { target: target(folder, path), rev: revision(result.previous), seen: result.revision });
+      await call("rollback", { target: target(folder, path), rev: revision(result.previous), if_unchanged_since: result.revision });
       notify("The change was undone");
     } catch {
       openDialog(RollbackDialog, { folder, path, to: result.previous });
@@ -53,7 +53,7 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const verb = path ? "Restore" : "Roll back";
   async function commit() {
     try {
-      const { result } = await call("rollback", { ...request, seen: preview.data.result.previous });
+      const { result } = await call("rollback", { ...request, if_unchanged_since: preview.data.result.previous });
       report(`${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`, folder, path, result);
     } catch (error) {
       preview.reload();

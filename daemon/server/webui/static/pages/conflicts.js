@@ -50,7 +50,7 @@ function Conflict({ conflict, onResolved }) {
 
   const resolve = (keep) => async () => {
     try {
-      await call("conflicts/resolve", { ...request, keep, seen: detail.data.revision });
+      await call("conflicts/resolve", { ...request, keep, if_unchanged_since: detail.data.revision });
     } catch (error) {
       detail.reload();
       throw error;

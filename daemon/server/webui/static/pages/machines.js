@@ -162,7 +162,7 @@ function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
   const remove = () => call("node/rm", { name: member.id, force }).then(() => notify(`Removed ${member.name}`));
-  const atRisk = [...new Set([...(preview.data?.only ?? []), ...(preview.data?.history ?? [])])];
+  const atRisk = [...new Set([...(preview.data?.files_at_risk ?? []), ...(preview.data?.history_at_risk ?? [])])];
   return html`<${Dialog}
     title="Remove ${member.name}?"
     submit="Remove"

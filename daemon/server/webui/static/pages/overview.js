@@ -11,7 +11,7 @@ import { html } from "../lib/view.js";
 import { InviteButton, MachineRow } from "./machines.js";
 
 export function Overview({ status }) {
-  const { folders, elsewhere, cluster, node } = status;
+  const { folders, unsubscribed, cluster, node } = status;
   const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...(status.notices ?? [])].filter(Boolean);
   const online = cluster.nodes.filter((member) => member.online).length;
   return html`<${PageHeader}
@@ -23,13 +23,13 @@ export function Overview({ status }) {
     <${Problems} status=${status} />
     ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <${Card} title="Folders">
-      ${folders.length + elsewhere.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
+      ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
       <ul class="rows">
         ${folders.map((folder) => html`<${FolderRow} key=${folder.id} folder=${folder} status=${status} />`)}
-        ${elsewhere.map((name) => html`<${AvailableFolder} key=${name} name=${name} />`)}
+        ${unsubscribed.map((name) => html`<${AvailableFolder} key=${name} name=${name} />`)}
       </ul>
     <//>
-    <${RemovedFolders} folders=${folders.length + elsewhere.length} />
+    <${RemovedFolders} folders=${folders.length + unsubscribed.length} />
     <div class="columns">
       <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
         <ul class="rows">
