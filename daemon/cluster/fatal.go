@@ -81,3 +81,6 @@ const RejoinNoticePeriod = 24 * time.Hour
 
 // RejoinNote is the key of the RejoinRecord in the local store.
 const RejoinNote = "rejoined"
+
+// SupersessionNote is the local note that says whether a recovery from a bucket has superseded the cluster.
+const SupersessionNote = "supersession"

@@ -33,7 +33,7 @@ type Introducer struct {
 // SaveIntroduction durably passes the members in r to the Introducer of the node in h, which may
 // be running.
 func SaveIntroduction(h home.Dir, r join.Response) error {
-	return home.WriteJSON(h.IntroductionFile(), peers.MemberList{Index: r.Index, Nodes: r.Addresses})
+	return home.WriteJSON(h.Path(home.IntroductionFile), peers.MemberList{Index: r.Index, Nodes: r.Addresses})
 }
 
 // ListMembers implements peers.MemberLister. It lists only the members in the applied log.
@@ -65,7 +65,7 @@ func (in *Introducer) Run(ctx context.Context) error {
 		case searching && in.Machine.AppliedIndex() >= in.Quorum.AppliedIndex(leader):
 			searching = false
 			clear(asked)
-			_ = os.Remove(in.Home.IntroductionFile()) // an outdated list is ignored anyway
+			_ = os.Remove(in.Home.Path(home.IntroductionFile)) // an outdated list is ignored anyway
 			if err := in.Members.EndIntroductions(); err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ func (in *Introducer) Run(ctx context.Context) error {
 // search introduces the members named by the user's invite and by peers that are further ahead.
 func (in *Introducer) search(ctx context.Context, asked map[id.Node]uint64) error {
 	var saved peers.MemberList
-	if err := home.ReadJSON(in.Home.IntroductionFile(), &saved); err != nil {
+	if err := home.ReadJSON(in.Home.Path(home.IntroductionFile), &saved); err != nil {
 		in.Log.Debug("cannot read the members from the last invite", "error", err)
 	}
 	if err := in.introduce(in.Members.Self(), saved); err != nil {

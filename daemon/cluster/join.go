@@ -15,13 +15,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // Bootstrap commits the command that creates the cluster, unless it is already applied. It
 // retries until it succeeds or ctx is done.
-func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, stores *home.Stores, r *raftnode.Node, log *slog.Logger) error {
+func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, machine *meta.Machine, metaStore *store.Store, r *raftnode.Node, log *slog.Logger) error {
 	for {
-		v := stores.Machine.View()
+		v := machine.View()
 		c, err := v.Cluster()
 		if cerr := v.Close(); err == nil {
 			err = cerr
@@ -30,7 +31,7 @@ func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, 
 			return err
 		}
 		if !c.ID.IsZero() {
-			return stores.Meta.Flush() // otherwise losing the log would create the cluster twice
+			return metaStore.Flush() // otherwise losing the log would create the cluster twice
 		}
 		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: cfg.Cluster, Level: meta.FeatureLevel, First: meta.NodeRecord{
 			ID: ident.ID(), Name: cfg.Name, Address: cfg.Advertise, Role: meta.RoleAuto,

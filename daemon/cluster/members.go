@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -67,7 +66,7 @@ func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeR
 		return nil, fmt.Errorf("load membership: %w", err)
 	}
 	k := SavedMembers{Nodes: initial}
-	if err := home.DecodeNote(data, &k); err != nil {
+	if err := local.DecodeNote(data, &k); err != nil {
 		return nil, fmt.Errorf("load membership: %w", err)
 	}
 	ms.index = k.Index

@@ -1,8 +1,8 @@
 package home
 
 import (
+	"encoding/json"
 	"errors"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
@@ -150,94 +149,20 @@ func TestDetectAddress(t *testing.T) {
 	}
 }
 
-// localStore returns an in-memory local store.
-func localStore(t testing.TB) *local.DB {
-	t.Helper()
-	db, err := local.Open("local", local.Options{InMemory: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
-	return db
-}
-
-// A new local store recovers its folders and their settings from folders.json.
-func TestGoldenMappings(t *testing.T) {
-	t.Parallel()
-	want := map[id.Folder]local.Settings{
-		{0xfa, 15: 1}: {Mode: "receive", Only: "work", Paused: true, OnDisk: 7},
-		{0xfa, 15: 2}: {},
-	}
-	h := Dir(t.TempDir())
-	db := localStore(t)
-	b := db.NewBatch()
-	b.SetInitialized()
-	for f, set := range want {
-		root := "/home/a/docs"
-		if f[15] == 2 {
-			root = "/srv/b"
-		}
-		b.SetFolder(local.Folder{ID: f, Root: root})
-		b.SetSettings(f, set)
-	}
-	if err := b.Commit(true); err != nil {
-		t.Fatal(err)
-	}
-	if err := h.SaveMappings(db); err != nil {
-		t.Fatal(err)
-	}
-	data, err := os.ReadFile(h.MappingsFile())
-	if err != nil {
-		t.Fatal(err)
-	}
-	stored := golden.Text(t, "folders.golden", string(data))
-	if err := os.WriteFile(h.MappingsFile(), []byte(stored), 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	rebuilt := localStore(t)
-	if err := h.loadMappings(rebuilt, slog.Default()); err != nil {
-		t.Fatal(err)
-	}
-	for f, set := range want {
-		m, ok, err := rebuilt.Folder(f)
-		got, serr := rebuilt.Settings(f)
-		if err != nil || serr != nil || !ok || !m.IndexLost || m.Root == "" || got != set {
-			t.Errorf("%s: %+v, %+v, %v, %v", f, m, got, err, serr)
-		}
-	}
-	// A removed folder has no marker, so it is not added again.
-	b = rebuilt.NewBatch()
-	b.DropFolder(id.Folder{0xfa, 15: 2})
-	if err := b.Commit(true); err != nil {
-		t.Fatal(err)
-	}
-	if err := h.loadMappings(rebuilt, slog.Default()); err != nil {
-		t.Fatal(err)
-	}
-	if all, err := rebuilt.Folders(); err != nil || len(all) != 1 {
-		t.Errorf("%d folders, want 1: %v", len(all), err)
-	}
-}
-
-// FuzzHomeFiles checks that node.json and folders.json are either understood or rejected.
+// FuzzHomeFiles checks that node.json and other JSON files are either understood or rejected.
 func FuzzHomeFiles(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"version":2,"name":"a","listen":":1","members":[{"Name":"b"}]}`))
-	f.Add([]byte(`{"version":1,"folders":[{"id":"f0010000000000000000000000000000","root":"/a","settings":{"mode":"receive"}}]}`))
 	h := Dir(f.TempDir())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := errors.Join(os.WriteFile(h.ConfigFile(), data, 0o600), os.WriteFile(h.MappingsFile(), data, 0o600)); err != nil {
+		if err := os.WriteFile(h.ConfigFile(), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if c, err := h.LoadConfig(); err == nil && c.Version != configVersion {
 			t.Errorf("accepted node.json version %d", c.Version)
 		}
-		if err := DecodeNote(data, new(map[string]int)); err != nil && !errors.Is(err, ErrBadNote) {
-			t.Errorf("DecodeNote returned %v, want ErrBadNote", err)
-		}
-		if m, err := h.readMappings(); err == nil && m.Version != mappingsVersion {
-			t.Errorf("accepted folders.json version %d", m.Version)
+		if err := ReadJSON(h.ConfigFile(), new(any)); err == nil && len(data) > 0 && !json.Valid(data) {
+			t.Error("ReadJSON accepted malformed JSON")
 		}
 	})
 }

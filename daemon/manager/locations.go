@@ -5,6 +5,10 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // Locations opens the synced files that chunk locations refer to. It implements
@@ -36,3 +40,28 @@ func (l *Locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
 
 // errFolderNotOpen means that a location is unavailable for now, rather than gone.
 var errFolderNotOpen = errors.New("its folder is not open")
+
+// OpenRoot opens the root of a folder that this node syncs, and checks its marker. For a folder
+// that was removed, it opens the former root if that keeps packs which did not fit in the home.
+func OpenRoot(db *local.DB, f id.Folder) (vfs.FS, error) {
+	mapping, ok, err := db.Folder(f)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return openFormerRoot(db, f)
+	}
+	ws := workspace.Workspace{ID: f, Root: mapping.Root, OpenRoot: vfs.OpenReal}
+	return ws.Open()
+}
+
+func openFormerRoot(db *local.DB, f id.Folder) (vfs.FS, error) {
+	root, err := db.Note(formerRootNote(f))
+	if err != nil {
+		return nil, err
+	}
+	if len(root) == 0 || !chunks.HasFolderPacks(string(root), f) { // There is no marker to check.
+		return nil, chunks.ErrAbandoned
+	}
+	return vfs.OpenReal(string(root))
+}

@@ -17,10 +17,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -179,7 +181,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			}
 			if err := folder.CheckRoot(r.root, r.id); err != nil {
 				e.StillHalted(err)
-			} else if m.opts.Home.CheckSpace() == nil {
+			} else if diskguard.CheckSpace(m.opts.Home) == nil {
 				break
 			}
 		}
@@ -199,7 +201,7 @@ func (m *Manager) ResumeRemounted(ctx context.Context) {
 	live := maps.Clone(m.live)
 	m.mu.Unlock()
 	for f, e := range m.Engines() {
-		for live[f] != nil && m.Engine(f) == e && e.RootReturned() && m.opts.Home.CheckSpace() == nil {
+		for live[f] != nil && m.Engine(f) == e && e.RootReturned() && diskguard.CheckSpace(m.opts.Home) == nil {
 			select {
 			case live[f].retry <- struct{}{}:
 			case <-time.After(10 * time.Millisecond): // The engine is being replaced.
@@ -233,7 +235,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	o := folder.Options{
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
-		Room: m.opts.Home.CheckSpace, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
+		Room: func() error { return diskguard.CheckSpace(m.opts.Home) }, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online,
@@ -535,7 +537,7 @@ func (m *Manager) vacate(ctx context.Context, f id.Folder, root string, everywhe
 		}
 		m.opts.Log.Warn("history remains in a directory that is no longer synced", "path", packsDir(root), "error", err)
 	}
-	return m.opts.Local.SetNote(home.FormerRootNote(f), []byte(root), true)
+	return m.opts.Local.SetNote(formerRootNote(f), []byte(root), true)
 }
 
 func (m *Manager) keptElsewhere(f id.Folder) bool {
@@ -548,7 +550,7 @@ func (m *Manager) keptElsewhere(f id.Folder) bool {
 // saveMappings updates folders.json. A failure is only logged, because the next start writes it
 // again.
 func (m *Manager) saveMappings() {
-	if err := m.opts.Home.SaveMappings(m.opts.Local); err != nil {
+	if err := mappings.Save(m.opts.Home, m.opts.Local); err != nil {
 		m.opts.Log.Warn("cannot update folders.json", "error", err)
 	}
 }

@@ -11,14 +11,10 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
-
-// NamesNote is the key of a note in the local store that maps folder IDs to
-// names. A rejoin writes it and RecreateMissing consumes it.
-const NamesNote = "folders"
 
 // RecreateMissing creates the local folders that the cluster does not know after a rejoin,
 // because they were created in the abandoned history. It must be called exactly once, and
@@ -26,7 +22,7 @@ const NamesNote = "folders"
 func (m *Manager) RecreateMissing(ctx context.Context) error {
 	defer close(m.recreated)
 	var names map[string]string
-	if found, err := home.ReadNote(m.opts.Local, NamesNote, &names); err != nil || !found {
+	if found, err := m.opts.Local.ReadNote(mappings.NamesNote, &names); err != nil || !found {
 		return err
 	}
 	if err := m.WaitReplayed(ctx); err != nil {
@@ -48,7 +44,7 @@ func (m *Manager) RecreateMissing(ctx context.Context) error {
 			name = fmt.Sprintf("%s-%d", names[f.String()], i)
 		}
 	}
-	return m.opts.Local.SetNote(NamesNote, nil, true)
+	return m.opts.Local.SetNote(mappings.NamesNote, nil, true)
 }
 
 // WaitReady waits until the log is replayed and RecreateMissing has returned.
@@ -64,6 +60,12 @@ func (m *Manager) WaitReady(ctx context.Context) error {
 	}
 }
 
+// removedNote is the local note that holds the result of Manager.Removed.
+const removedNote = "removed"
+
+// formerRootNote names the local note with the root that folder f had when it was last removed from this node.
+func formerRootNote(f id.Folder) string { return "root-" + f.String() }
+
 // RemovedFolder is a folder that this node synced until it was removed from the cluster.
 type RemovedFolder struct {
 	Root     string         `json:"root"`
@@ -75,7 +77,7 @@ type RemovedFolder struct {
 // unless they or their roots have been added again.
 func (m *Manager) Removed() map[id.Folder]RemovedFolder {
 	all := map[id.Folder]RemovedFolder{}
-	_, _ = home.ReadNote(m.opts.Local, home.RemovedNote, &all) // The user can still add the folders again.
+	_, _ = m.opts.Local.ReadNote(removedNote, &all) // The user can still add the folders again.
 	return all
 }
 
@@ -85,7 +87,7 @@ func (m *Manager) saveRemoved(all map[id.Folder]RemovedFolder) error {
 	if err != nil {
 		return err
 	}
-	return m.opts.Local.SetNote(home.RemovedNote, data, true)
+	return m.opts.Local.SetNote(removedNote, data, true)
 }
 
 func (m *Manager) recordRemoved(f id.Folder, root string, set local.Settings) error {
@@ -109,7 +111,7 @@ func (m *Manager) forgetRemoved(f id.Folder, root string) error {
 // HistoryLeft returns the directory in which a folder that was removed from this node has left packs,
 // or "" if there are none.
 func (m *Manager) HistoryLeft(f id.Folder) string {
-	root, _ := m.opts.Local.Note(home.FormerRootNote(f))
+	root, _ := m.opts.Local.Note(formerRootNote(f))
 	if len(root) == 0 || !m.opts.Chunks.UsesFolder(f) || m.mapped(f) {
 		return ""
 	}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 // FuzzRemovedNote checks that a malformed note does not cause a panic.
@@ -18,7 +17,7 @@ func FuzzRemovedNote(f *testing.F) {
 	f.Cleanup(func() { _ = db.Close() })
 	m := NewManager(Options{Local: db})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := db.SetNote(home.RemovedNote, data, false); err != nil {
+		if err := db.SetNote(removedNote, data, false); err != nil {
 			t.Fatal(err)
 		}
 		m.Removed()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -19,7 +19,7 @@ import (
 
 // Pending returns the folders that this machine synced before it joined the cluster and has yet to
 // add. A folder leaves the list only after its engine is registered, so call this before Engines.
-func (m *Manager) Pending() ([]home.PendingFolder, error) { return m.opts.Home.PendingFolders() }
+func (m *Manager) Pending() ([]mappings.Pending, error) { return mappings.LoadPending(m.opts.Home) }
 
 // pendingStates returns the heartbeat entries of the pending folders that the cluster has.
 func (m *Manager) pendingStates() (out []peers.FolderState) {
@@ -34,7 +34,7 @@ func (m *Manager) pendingStates() (out []peers.FolderState) {
 
 // updatePending calls update on the first pending folder that matches, if any. It then drops the
 // entry if update is done with it, and saves it otherwise.
-func (m *Manager) updatePending(match func(home.PendingFolder) bool, update func(*home.PendingFolder) (done bool, err error)) (found bool, err error) {
+func (m *Manager) updatePending(match func(mappings.Pending) bool, update func(*mappings.Pending) (done bool, err error)) (found bool, err error) {
 	if all, err := m.Pending(); err != nil || !slices.ContainsFunc(all, match) {
 		return false, err // do not wait for the merge of another folder
 	}
@@ -54,7 +54,7 @@ func (m *Manager) updatePending(match func(home.PendingFolder) bool, update func
 	case all[i] == before:
 		return true, nil
 	}
-	return true, home.WriteJSON(m.opts.Home.PendingFoldersFile(), all)
+	return true, mappings.SavePending(m.opts.Home, all)
 }
 
 // AddPending adds the pending folders. It retries failures, and returns when none is left to retry
@@ -62,10 +62,10 @@ func (m *Manager) updatePending(match func(home.PendingFolder) bool, update func
 func (s *Service) AddPending(ctx context.Context) error {
 	todo, err := s.manager.Pending()
 	for backoff := minRetry; err == nil && len(todo) > 0; backoff = min(2*backoff, maxRetry) {
-		var retry []home.PendingFolder
+		var retry []mappings.Pending
 		for _, next := range todo {
-			match := func(p home.PendingFolder) bool { return p.Root == next.Root }
-			if _, err := s.manager.updatePending(match, func(p *home.PendingFolder) (bool, error) {
+			match := func(p mappings.Pending) bool { return p.Root == next.Root }
+			if _, err := s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
 				res, err := s.addPending(ctx, *p)
 				switch {
 				case err == nil || ctx.Err() != nil:
@@ -88,7 +88,7 @@ func (s *Service) AddPending(ctx context.Context) error {
 }
 
 // addPending merges p at its recorded root. It is idempotent.
-func (s *Service) addPending(ctx context.Context, p home.PendingFolder) (none api.FolderAddResult, _ error) {
+func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.FolderAddResult, _ error) {
 	for _, e := range s.manager.Engines() {
 		if e.Root() == p.Root {
 			return none, nil
@@ -119,7 +119,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 	if err != nil {
 		return res, false, nil // add reports it
 	}
-	complete := func(entry *home.PendingFolder) (done bool, err error) {
+	complete := func(entry *mappings.Pending) (done bool, err error) {
 		p := *entry
 		p.Root = root
 		p.Name = cmp.Or(r.Name, p.Name)
@@ -130,16 +130,16 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 		res, err = s.merge(ctx, p, r.DryRun)
 		return !r.DryRun, err
 	}
-	found, err = s.manager.updatePending(func(p home.PendingFolder) bool { return p.Root == root || folder.CheckRoot(root, p.ID) == nil }, complete)
+	found, err = s.manager.updatePending(func(p mappings.Pending) bool { return p.Root == root || folder.CheckRoot(root, p.ID) == nil }, complete)
 	if !found && err == nil {
 		name := cmp.Or(r.Name, id.MakeName(filepath.Base(root), "folder"))
-		found, err = s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == name }, complete)
+		found, err = s.manager.updatePending(func(p mappings.Pending) bool { return p.Name == name }, complete)
 	}
 	return res, found, err
 }
 
 // merge merges p into the cluster's folder of the same name, or creates that.
-func (s *Service) merge(ctx context.Context, p home.PendingFolder, dryRun bool) (none api.FolderAddResult, _ error) {
+func (s *Service) merge(ctx context.Context, p mappings.Pending, dryRun bool) (none api.FolderAddResult, _ error) {
 	if _, err := s.manager.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
 		return none, api.Errorf(api.CodeFailed,
 			"%s is receive-only, but the cluster has no folder %q; to send its files, run `lockstep folder rm %[2]s` and add it again", p.Root, p.Name)
@@ -152,7 +152,7 @@ func (s *Service) merge(ctx context.Context, p home.PendingFolder, dryRun bool) 
 	return s.add(ctx, api.FolderAddRequest{Path: api.RawPath(p.Root), Name: p.Name, Prefer: p.Prefer, DryRun: dryRun}, p.Settings, p.ID)
 }
 
-func removePreviousMarker(p home.PendingFolder) error {
+func removePreviousMarker(p mappings.Pending) error {
 	if folder.CheckRoot(p.Root, p.ID) == nil {
 		return os.Remove(folder.MarkerPath(p.Root))
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -105,7 +105,7 @@ func (s *Service) Folders(ctx context.Context) ([]api.Folder, error) {
 // FolderRemove stops syncing a folder on this node or on all nodes. It deletes no files.
 func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
 	res := api.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
-	pending, err := s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == r.Name }, func(p *home.PendingFolder) (bool, error) {
+	pending, err := s.manager.updatePending(func(p mappings.Pending) bool { return p.Name == r.Name }, func(p *mappings.Pending) (bool, error) {
 		res.ID = p.ID.String()
 		res.Path = p.Root
 		if r.DryRun {

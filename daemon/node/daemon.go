@@ -14,8 +14,11 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
@@ -56,7 +59,7 @@ func Run(ctx context.Context, o RunOptions) error {
 		return err
 	}
 	defer release()
-	if err := h.ClearScratch(); err != nil {
+	if err := backup.ClearScratch(h); err != nil {
 		return err
 	}
 
@@ -86,7 +89,7 @@ type daemon struct {
 func (d *daemon) run(ctx context.Context) error {
 	for {
 		restart, err := d.runOnce(ctx)
-		quarantined, qerr := d.home.QuarantineIfCorrupt(err, d.log)
+		quarantined, qerr := quarantine.MoveIfCorrupt(d.home, err, d.log)
 		switch {
 		case qerr != nil:
 			return errors.Join(err, qerr)
@@ -101,13 +104,13 @@ func (d *daemon) run(ctx context.Context) error {
 // runOnce runs the node and then repairs its cluster state if necessary. If a
 // repair is already pending, it only finishes that.
 func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
-	if err := d.home.FinishSwitch(); err != nil {
+	if err := rejoin.FinishSwitch(d.home); err != nil {
 		return false, err
 	}
 	cause := rejoin.Pending(d.home)
 	if cause == nil {
-		err := d.home.Guard(func(fatal func(error)) error { return d.runNode(ctx, fatal) })
-		if _, corrupt := errors.AsType[*home.CorruptError](err); corrupt || ctx.Err() != nil {
+		err := diskguard.Run(d.home, func(fatal func(error)) error { return d.runNode(ctx, fatal) })
+		if _, corrupt := errors.AsType[*quarantine.CorruptError](err); corrupt || ctx.Err() != nil {
 			return false, err
 		}
 		if errors.Is(err, propose.ErrDelayedSession) {
@@ -123,7 +126,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 		}
 	}
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
-	err = d.home.Guard(func(fatal func(error)) error {
+	err = diskguard.Run(d.home, func(fatal func(error)) error {
 		return rejoin.Run(ctx, d.home, rejoin.Options{
 			Log: d.log, Fatal: fatal, Ready: d.ready, Stop: d.opts.Stop, UILogin: d.uiLogin,
 			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
@@ -145,7 +148,7 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 	n := &node{
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
-		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal, stop: d.opts.Stop,
+		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal, stop: d.opts.Stop,
 		uiLogin: d.uiLogin,
 	}
 	if d.opts.beforeRun != nil {

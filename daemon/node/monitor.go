@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/server/metrics"
 	"github.com/lockstep-sync/lockstep/daemon/server/notify"
@@ -49,7 +50,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 	if settings.UIListen != config.UIOff {
 		ui, err := webui.Listen(webui.Options{
 			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
-			TokenFile: d.home.UITokenFile(), Node: api.NewClient(string(d.home)), Log: d.log,
+			TokenFile: d.home.Path(home.UITokenFile), Node: api.NewClient(string(d.home)), Log: d.log,
 		})
 		switch {
 		case err == nil:

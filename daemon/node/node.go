@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
@@ -37,6 +39,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // shutdownTimeout limits the leadership transfer at shutdown. It allows for several elections.
@@ -58,14 +61,15 @@ type node struct {
 	started  time.Time
 
 	// Callbacks that cannot return an error use these to stop the node.
-	failed  signal[error]              // stops it in order
-	corrupt signal[*home.CorruptError] // also quarantines a store
-	fatal   func(error)                // abandons it; see home.Dir.Guard
-	stop    func()                     // see RunOptions.Stop
-	uiLogin api.UILoginFunc            // nil if the web UI is off
+	failed  signal[error]                    // stops it in order
+	corrupt signal[*quarantine.CorruptError] // also quarantines a store
+	fatal   func(error)                      // abandons it; see diskguard.Run
+	stop    func()                           // see RunOptions.Stop
+	uiLogin api.UILoginFunc                  // nil if the web UI is off
 
 	// Stores.
-	stores    *home.Stores
+	stores    []io.Closer // those that are open, in dependency order
+	metaStore *store.Store
 	machine   *meta.Machine
 	local     *local.DB
 	chunks    *chunks.Store
@@ -128,7 +132,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 			n.history.Close()
 		}
 		// Closing a broken chunk store would only repeat the error.
-		if cerr := n.stores.Close(); !errors.Is(err, chunks.ErrBroken) {
+		if cerr := n.closeStores(); !errors.Is(err, chunks.ErrBroken) {
 			err = errors.Join(err, cerr)
 		}
 	}()
@@ -184,7 +188,9 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	joinServer := join.NewServer(join.ServerOptions{
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
 	})
-	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Release: n.remotes.ReleaseMemory, Log: n.log}
+	trimmer := &memory.Trimmer{
+		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.remotes.ReleaseMemory, Log: n.log,
+	}
 	controlServer := api.NewServer(n.api(), n.log).WithStop(n.stop).WithUI(n.uiLogin)
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
@@ -229,11 +235,11 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 // peers have had a chance to detect stale state on this node.
 func (n *node) runCluster(ctx context.Context) error {
 	if n.cfg.First {
-		if err := cluster.Bootstrap(ctx, n.cfg, n.ident, n.stores, n.raft, n.log); err != nil {
+		if err := cluster.Bootstrap(ctx, n.cfg, n.ident, n.machine, n.metaStore, n.raft, n.log); err != nil {
 			return err
 		}
 	}
-	branches := &rejoin.BranchCleaner{Home: n.home, Machine: n.machine, Folders: n.folders, Log: n.log, Fatal: n.fatal}
+	branches := &rejoin.BranchCleaner{Home: n.home, Machine: n.machine, WaitReplayed: n.folders.WaitReplayed, Log: n.log, Fatal: n.fatal}
 	g, ctx := errgroup.WithContext(ctx)
 	startAll(ctx, g, n.folders.RecreateMissing) // the engines wait for this, so it goes first
 	n.detector.GreetPeers(ctx)

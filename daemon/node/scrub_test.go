@@ -13,7 +13,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -50,7 +49,7 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		if err := <-done; err == nil {
 			t.Error("canceled scrub returned no error")
 		}
-		if _, err := home.ReadNote(n.local, "scrub", &saved); err != nil {
+		if _, err := n.local.ReadNote("scrub", &saved); err != nil {
 			t.Error(err)
 		}
 		return saved

@@ -58,7 +58,7 @@ func Paths(dir string) PathSet {
 	return PathSet{
 		Home: dir, Config: h.SettingsFile(), Node: h.ConfigFile(), Identity: h.IdentityDir(), Socket: api.SocketPath(dir),
 		Metadata: h.MetaDir(), Raft: h.RaftDir(), Local: h.LocalDir(), Chunks: h.PacksDir(),
-		LogFile: h.LogFile(), CrashLog: h.CrashLogFile(),
+		LogFile: h.Path(home.LogFile), CrashLog: h.Path(home.CrashLogFile),
 	}
 }
 

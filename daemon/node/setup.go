@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -110,7 +111,9 @@ func JoinExisting(ctx context.Context, dir string, r api.JoinRequest) (api.JoinR
 }
 
 // PendingFolders returns the folders that the node in dir has yet to add after joining a cluster.
-func PendingFolders(dir string) ([]home.PendingFolder, error) { return home.Dir(dir).PendingFolders() }
+func PendingFolders(dir string) ([]mappings.Pending, error) {
+	return mappings.LoadPending(home.Dir(dir))
+}
 
 // InUse reports whether a daemon or another command has locked the home directory dir.
 func InUse(dir string) (bool, error) { return home.Dir(dir).Locked() }

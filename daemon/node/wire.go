@@ -33,21 +33,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-// openStores opens the stores in the home directory.
-func (n *node) openStores() (err error) {
-	n.stores, err = n.home.OpenStores(home.StoreOptions{
-		Log: n.log, Files: n.locations, Fatal: n.fatal, Broken: n.failed.send, Corrupt: n.corrupt.send, Reserve: n.settings.Reserve,
-	})
-	if err != nil {
-		return err
-	}
-	n.machine = n.stores.Machine
-	n.local = n.stores.Local
-	n.chunks = n.stores.Chunks
-	n.machine.AfterPruneBatch = n.pruneFailpoints
-	return nil
-}
-
 // wireNetwork creates the member list and the connections to peers.
 func (n *node) wireNetwork(listener net.Listener) (err error) {
 	if n.addresses, err = addrbook.Open(n.home.AddressBookFile()); err != nil {
@@ -133,9 +118,9 @@ func (n *node) wireCluster() error {
 	if err != nil {
 		return err
 	}
-	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{Path: n.home.UptimeFile(), Peers: n.members.Nodes, Online: n.peers.Online, Log: n.log})
+	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{Path: n.home.Path(home.UptimeFile), Peers: n.members.Nodes, Online: n.peers.Online, Log: n.log})
 	n.raft, err = raftnode.Open(raftnode.Options{
-		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.stores.Meta,
+		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.metaStore,
 		Stream: n.detector.Gate(n.transport.Raft()), Bootstrap: n.cfg.First, Committed: committed,
 		Online: n.peers.Online, PeerView: n.peers.RaftView, Log: n.log, Now: n.now,
 		// Raft calls these only once it runs, by which time n.quorum is set.
@@ -169,7 +154,7 @@ func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
 	n.changes = status.NewNotifier()
 	n.folders = manager.NewManager(manager.Options{
-		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
+		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		Changed: func() { n.changes.Notify(); n.keepers.Wake() },
@@ -228,7 +213,7 @@ func (n *node) wireStorage() (err error) {
 		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.quorum,
 	})
 	n.backup = backup.New(backup.Options{
-		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.stores.Meta, Chunks: n.chunks, Members: n.members,
+		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
 		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
 	})
 	return nil
@@ -236,7 +221,7 @@ func (n *node) wireStorage() (err error) {
 
 func (n *node) scrubOptions() scrub.Options {
 	return scrub.Options{
-		Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local, Chunks: n.chunks,
+		Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local, Chunks: n.chunks,
 		Members: n.members, Quorum: n.quorum, Peers: n.peers, Folders: n.folders, Repairer: n.repairer,
 		Connect:      history.NewPuller(n.members, n.quorum, n.peers).Connect,
 		IntervalDays: n.settings.ScrubDays, Rate: n.settings.ScrubRate, Fail: n.failed.send, Changed: n.changes.Notify, Log: n.log,
@@ -247,7 +232,7 @@ func (n *node) scrubOptions() scrub.Options {
 // prune to disk before they kill the daemon.
 func (n *node) pruneFailpoints() error {
 	if failpoint.Hit("prune/flush") != nil {
-		if err := n.stores.Meta.Flush(); err != nil {
+		if err := n.metaStore.Flush(); err != nil {
 			return err
 		}
 	}

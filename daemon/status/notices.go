@@ -13,10 +13,13 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -119,13 +122,13 @@ func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 		part string
 		code reason.Code
 	}{
-		{home.PartLocal, reason.IndexQuarantined},
-		{home.PartMappings, reason.LocationsQuarantined},
-		{home.PartMeta, reason.MetadataQuarantined},
+		{quarantine.PartLocal, reason.IndexQuarantined},
+		{quarantine.PartMappings, reason.LocationsQuarantined},
+		{quarantine.PartMeta, reason.MetadataQuarantined},
 	} {
 		name := latest[p.part]
-		stamp := name[:min(len(name), len(home.QuarantineTimeFormat))]
-		if at, err := time.Parse(home.QuarantineTimeFormat, stamp); err == nil {
+		stamp := name[:min(len(name), len(quarantine.TimeFormat))]
+		if at, err := time.Parse(quarantine.TimeFormat, stamp); err == nil {
 			out = append(out, &reason.Reason{Code: p.code, Time: at, Path: filepath.Join(dir.QuarantineDir(), name)})
 		}
 	}
@@ -158,28 +161,28 @@ func (n *Notices) Cluster() []*reason.Reason {
 
 func (n *Notices) rejoin() []*reason.Reason {
 	var r cluster.RejoinRecord
-	if _, err := home.ReadNote(n.Local, cluster.RejoinNote, &r); err != nil || time.Since(r.At) > cluster.RejoinNoticePeriod {
+	if _, err := n.Local.ReadNote(cluster.RejoinNote, &r); err != nil || time.Since(r.At) > cluster.RejoinNoticePeriod {
 		return nil
 	}
 	if r.Alone {
 		return []*reason.Reason{{Code: reason.RecoveredAlone, Time: r.At, Detail: r.Why}}
 	}
 	out := []*reason.Reason{{Code: reason.Rejoined, Time: r.At, Detail: r.Why}}
-	if len(n.Home.Branches()) > 0 {
+	if len(rejoin.Branches(n.Home)) > 0 {
 		out = append(out, reason.New(reason.VersionsArchived))
 	}
 	return out
 }
 
 func (n *Notices) pendingFolders() (out []*reason.Reason) {
-	all, _ := n.Home.PendingFolders() // an unreadable list stops the node
+	all, _ := mappings.LoadPending(n.Home) // an unreadable list stops the node
 	for _, p := range all {
 		out = append(out, pendingReason(p))
 	}
 	return out
 }
 
-func pendingReason(p home.PendingFolder) *reason.Reason {
+func pendingReason(p mappings.Pending) *reason.Reason {
 	if p.Error != "" {
 		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
 	}

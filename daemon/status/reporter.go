@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
@@ -34,7 +34,7 @@ const (
 // Folders provides read access to the folders that this node syncs. It is
 // implemented by *manager.Manager.
 type Folders interface {
-	Pending() ([]home.PendingFolder, error)
+	Pending() ([]mappings.Pending, error)
 	Engines() map[id.Folder]*folder.Engine
 	Name(id.Folder) string
 	ByName(name string) (meta.Folder, error)

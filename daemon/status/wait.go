@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -116,7 +116,7 @@ func (w *Waiter) checkSuperseded() error {
 func (w *Waiter) waitMerged(ctx context.Context, name string) error {
 	for {
 		all, err := w.folders.Pending()
-		all = slices.DeleteFunc(all, func(p home.PendingFolder) bool { return name != "" && p.Name != name })
+		all = slices.DeleteFunc(all, func(p mappings.Pending) bool { return name != "" && p.Name != name })
 		if err != nil || len(all) == 0 {
 			return err
 		}

@@ -3,20 +3,68 @@ package rejoin
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
+
+// BranchPrefix starts the name of a metadata store archived by a rejoin.
+const BranchPrefix = "branch-"
+
+// Branches returns the paths of the metadata stores archived by rejoins.
+func Branches(h home.Dir) []string {
+	all, _ := filepath.Glob(h.Path(BranchPrefix) + "*")
+	return all
+}
+
+// archiveMeta turns the metadata store into a branch named after the new key and deletes the
+// Raft state. It is idempotent: if the branch exists, the current store is an empty one from an
+// interrupted attempt.
+func archiveMeta(h home.Dir, next id.Node) error {
+	branch := h.Path(BranchPrefix + next.Short())
+	var err error
+	if _, serr := os.Lstat(branch); serr == nil {
+		err = os.RemoveAll(h.MetaDir())
+	} else {
+		err = os.Rename(h.MetaDir(), branch)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("archive old metadata: %w", err)
+	}
+	if err := os.RemoveAll(h.RaftDir()); err != nil {
+		return fmt.Errorf("remove old Raft state: %w", err)
+	}
+	return atomicfile.SyncDir(string(h))
+}
+
+// removeStore deletes a store. It first moves the store to the scratch directory, because a crash would
+// otherwise leave a partial store that looks corrupt.
+func removeStore(h home.Dir, dir string) error {
+	if err := os.MkdirAll(h.ScratchDir(), 0o700); err != nil {
+		return err
+	}
+	to := filepath.Join(h.ScratchDir(), filepath.Base(dir))
+	if err := os.Rename(dir, to); err != nil {
+		return err
+	}
+	return os.RemoveAll(to)
+}
 
 // BranchCleaner deletes the metadata stores archived by rejoins once they are redundant.
 type BranchCleaner struct {
 	Home    home.Dir
 	Machine *meta.Machine
-	Folders *manager.Manager
-	Log     *slog.Logger
+	// WaitReplayed waits until Machine has applied the log.
+	WaitReplayed func(context.Context) error
+	Log          *slog.Logger
 	// Fatal is called when a store can be neither written nor closed.
 	Fatal func(error)
 }
@@ -24,8 +72,8 @@ type BranchCleaner struct {
 // Run waits for log replay and then deletes each branch that the current history contains. A
 // diverged branch stays, because it is the only record of the versions committed on it.
 func (b *BranchCleaner) Run(ctx context.Context) error {
-	all := b.Home.Branches()
-	if len(all) == 0 || b.Folders.WaitReplayed(ctx) != nil {
+	all := Branches(b.Home)
+	if len(all) == 0 || b.WaitReplayed(ctx) != nil {
 		return nil
 	}
 	for _, dir := range all {
@@ -36,7 +84,7 @@ func (b *BranchCleaner) Run(ctx context.Context) error {
 		case !redundant:
 			b.Log.Info("keeping archived metadata that has versions missing from the current history", "dir", dir)
 		default:
-			if err := b.Home.RemoveStore(dir); err != nil {
+			if err := removeStore(b.Home, dir); err != nil {
 				b.Log.Warn("cannot remove archived metadata", "dir", dir, "error", err)
 			}
 		}

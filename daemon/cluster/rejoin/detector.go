@@ -15,7 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -93,7 +92,7 @@ func NewDetector(opts DetectorOptions) (*Detector, error) {
 		accepted: make(map[id.Node]bool), forked: make(map[id.Node]bool), matching: make(map[peerFolder]id.Digest), changed: make(chan struct{}),
 	}
 	var seen map[id.Node][]peerRun
-	if _, err := home.ReadNote(d.opts.Local, peerRunsNote, &seen); err != nil {
+	if _, err := d.opts.Local.ReadNote(peerRunsNote, &seen); err != nil {
 		return nil, fmt.Errorf("load peers' log positions: %w", err)
 	}
 	maps.Copy(d.seen, seen)

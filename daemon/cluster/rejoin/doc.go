@@ -15,4 +15,7 @@
 //
 // A rejoin or recovery is recorded in the home directory before it starts, and each
 // step is idempotent. After a crash, [Pending] returns the unfinished work.
+//
+// A [Joiner] applies an invite to an existing node. If that makes it a new member, the new node is
+// staged next to the old one, and [FinishSwitch] exchanges them.
 package rejoin

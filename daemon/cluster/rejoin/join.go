@@ -15,8 +15,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -102,11 +104,11 @@ func JoinStopped(ctx context.Context, h home.Dir, r api.JoinRequest) (res api.Jo
 		return res, err
 	}
 	defer release()
-	if err := h.FinishSwitch(); err != nil {
+	if err := FinishSwitch(h); err != nil {
 		return res, err
 	}
 	var n *stoppedNode
-	err = h.Guard(func(fatal func(error)) (err error) {
+	err = diskguard.Run(h, func(fatal func(error)) (err error) {
 		n, err = newStoppedNode(h, Options{Log: slog.New(slog.DiscardHandler), Fatal: fatal}, &cluster.FatalError{})
 		return err
 	})
@@ -116,7 +118,7 @@ func JoinStopped(ctx context.Context, h home.Dir, r api.JoinRequest) (res api.Jo
 	if res, err = n.Join(ctx, r); err != nil {
 		return res, err
 	}
-	return res, h.FinishSwitch()
+	return res, FinishSwitch(h)
 }
 
 // joinAttempt holds the inputs of one request.
@@ -170,7 +172,7 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	}
 	a.token.Others = slices.DeleteFunc(a.token.Others, func(m join.Member) bool { return m.ID == self || a.former[m.ID] })
 	st, err := a.token.QueryStatus(ctx, a.ident)
-	switch _, rejoining := j.home.PendingRejoin(); {
+	switch _, rejoining := pendingRejoin(j.home); {
 	case err != nil:
 		return none, cluster.JoinError(string(j.home), err)
 	case st.Lost, st.Member && rejoining:
@@ -190,11 +192,11 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 
 // rejoinThrough starts or continues a rejoin that asks the token's members.
 func (j *Joiner) rejoinThrough(token join.Token) (none api.JoinResult, _ error) {
-	next, err := j.home.BeginRejoin("the cluster was recovered without this node")
+	next, err := Begin(j.home, "the cluster was recovered without this node")
 	if err != nil {
 		return none, err
 	}
-	if err := home.WriteJSON(j.home.RejoinContactsFile(), token.Members()); err != nil {
+	if err := home.WriteJSON(contactsFile(j.home), token.Members()); err != nil {
 		return none, err
 	}
 	j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it is rejoining with an invite"})
@@ -203,7 +205,7 @@ func (j *Joiner) rejoinThrough(token join.Token) (none api.JoinResult, _ error) 
 
 // joinAsNew stages a new member that replaces this node at the next start.
 func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest) (res api.JoinResult, err error) {
-	pending, err := j.home.FoldersToKeep(a.folderNames)
+	pending, err := mappings.ToKeep(j.home, a.folderNames)
 	if err != nil {
 		return res, err
 	}
@@ -222,7 +224,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 	if err != nil {
 		return res, err
 	}
-	staged := j.home.Staged()
+	staged := stagedHome(j.home)
 	if err := os.MkdirAll(string(staged), 0o700); err != nil {
 		return res, fmt.Errorf("join: %w", err)
 	}
@@ -232,7 +234,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 		_ = os.Remove(string(staged)) // fails if it holds a key that a retry needs
 		return res, cluster.JoinError(string(j.home), err)
 	}
-	if err := errors.Join(home.WriteJSON(staged.PendingFoldersFile(), pending), atomicfile.SyncDir(string(j.home))); err != nil {
+	if err := errors.Join(mappings.SavePending(staged, pending), atomicfile.SyncDir(string(j.home))); err != nil {
 		return res, err
 	}
 	if err := staged.Addresses().Set(next.ID(), addrbook.Manual, j.addresses.Get(a.ident.ID(), addrbook.Manual)...); err != nil {
@@ -247,7 +249,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 	}
 	j.switched = true
 	defer j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has joined a cluster"})
-	res = api.JoinResult{Outcome: api.JoinNewMember, ID: next.ID().String(), PreviousHome: string(j.home.Previous(next.ID()))}
+	res = api.JoinResult{Outcome: api.JoinNewMember, ID: next.ID().String(), PreviousHome: string(previousHome(j.home, next.ID()))}
 	for _, p := range pending {
 		res.Folders = append(res.Folders, p.Name)
 	}
@@ -255,7 +257,7 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 }
 
 // selectFolder applies the name and preference in r to the folder at r.Path.
-func selectFolder(pending []home.PendingFolder, r api.FolderAddRequest) error {
+func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 	root, _ := filepath.EvalSymlinks(string(r.Path)) // a missing directory matches no folder
 	for i, p := range pending {
 		if p.Root == root {

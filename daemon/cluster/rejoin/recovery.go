@@ -18,13 +18,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/raftnode"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -45,10 +44,10 @@ type Options struct {
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
 func Pending(h home.Dir) *cluster.FatalError {
-	if detail, ok := h.PendingRejoin(); ok {
+	if detail, ok := pendingRejoin(h); ok {
 		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(detail, "an earlier rejoin was interrupted")}
 	}
-	if detail, ok := h.PendingRecover(); ok {
+	if detail, ok := pendingRecover(h); ok {
 		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(detail, "`lockstep recover` was run")}
 	}
 	return nil
@@ -61,7 +60,7 @@ func Resume(ctx context.Context, h home.Dir) error {
 	if c == nil {
 		return nil
 	}
-	return h.Guard(func(fatal func(error)) error {
+	return diskguard.Run(h, func(fatal func(error)) error {
 		n, err := newStoppedNode(h, Options{Log: slog.New(slog.DiscardHandler), Fatal: fatal}, c)
 		if err != nil {
 			return err
@@ -146,7 +145,7 @@ func (n *stoppedNode) load() (err error) {
 	}
 	if len(data) > 0 {
 		var k cluster.SavedMembers
-		if err := home.DecodeNote(data, &k); err != nil {
+		if err := local.DecodeNote(data, &k); err != nil {
 			return err
 		}
 		n.nodes = k.Nodes
@@ -298,50 +297,4 @@ func (n *stoppedNode) request(c *cluster.FatalError) {
 	case n.requested <- c:
 	default:
 	}
-}
-
-// recoverAlone makes this node the only member of the cluster.
-func (n *stoppedNode) recoverAlone(c *cluster.FatalError) (err error) {
-	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
-	if err := n.home.BeginRecover(c.Reason); err != nil {
-		return err
-	}
-	if err := n.home.EndRejoin(); err != nil {
-		return err
-	}
-	stores, err := n.home.OpenStores(home.StoreOptions{
-		Log: n.log, Files: &manager.Locations{}, Fatal: n.fatal,
-		Corrupt: func(*home.CorruptError) {}, Broken: func(error) {},
-	})
-	if again, aerr := n.home.QuarantineIfCorrupt(err, n.log); again {
-		return n.recoverAlone(c)
-	} else if err != nil {
-		return errors.Join(err, aerr)
-	}
-	defer func() {
-		if err = errors.Join(err, stores.Close()); err == nil {
-			err = n.home.EndRecover()
-		}
-	}()
-	o := raftnode.Options{
-		Dir: n.home.RaftDir(), Self: n.self, Machine: stores.Machine, Store: stores.Meta,
-		Online: func(id.Node) bool { return false }, Log: n.log,
-	}
-	err = raftnode.Recover(o)
-	if errors.Is(err, raftnode.ErrLogCorrupt) { // the metadata store still has the applied entries
-		if _, err = n.home.Quarantine("raft"); err == nil {
-			err = raftnode.Recover(o)
-		}
-	}
-	if err == nil {
-		err = stores.Local.SetNote(peerRunsNote, nil, false)
-	}
-	if err != nil {
-		return err
-	}
-	if err := cluster.SaveRejoinRecord(stores.Local, cluster.RejoinRecord{At: time.Now(), Why: c.Reason, Alone: true}); err != nil {
-		return err
-	}
-	// The saved commit index may refer to entries that only other members had.
-	return stores.Local.ShorterHistory(stores.Machine.AppliedIndex())
 }

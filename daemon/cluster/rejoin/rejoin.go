@@ -16,8 +16,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -35,7 +36,7 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	if len(n.contacts()) == 0 {
 		return n.recoverAlone(c) // there is no member to rejoin through
 	}
-	next, err := n.home.BeginRejoin(c.Reason)
+	next, err := Begin(n.home, c.Reason)
 	if err != nil {
 		return err
 	}
@@ -113,11 +114,8 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 // replacing the key comes last.
 func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
-	if home.IsCorrupt(err) {
-		return &home.CorruptError{Part: home.PartLocal, Err: err}
-	}
 	if err != nil {
-		return err
+		return quarantine.Wrap(quarantine.PartLocal, err)
 	}
 	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Nodes: r.Nodes})
 	if err == nil {
@@ -130,13 +128,13 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 		err = l.SetNote(peerRunsNote, nil, false)
 	}
 	if err == nil { // it describes the cluster that this node leaves
-		err = l.SetNote(home.SupersessionNote, nil, false)
+		err = l.SetNote(cluster.SupersessionNote, nil, false)
 	}
 	if err == nil {
 		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: detail})
 	}
 	if note, merr := json.Marshal(n.namesByID()); err == nil && merr == nil && len(n.folders) > 0 {
-		err = l.SetNote(manager.NamesNote, note, true)
+		err = l.SetNote(mappings.NamesNote, note, true)
 	}
 	if err := errors.Join(err, l.Close()); err != nil {
 		return err
@@ -151,7 +149,7 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	if err := n.home.SaveConfig(cfg); err != nil {
 		return err
 	}
-	next, err := transport.LoadIdentity(n.home.NextIdentityDir())
+	next, err := transport.LoadIdentity(n.home.Path(home.NextIdentityDir))
 	if err != nil {
 		return err
 	}
@@ -163,23 +161,23 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 			return err
 		}
 	}
-	if err := n.home.ArchiveMeta(next.ID()); err != nil {
+	if err := archiveMeta(n.home, next.ID()); err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(n.home.NextIdentityDir(), transport.KeyFile), filepath.Join(n.home.IdentityDir(), transport.KeyFile)); err != nil {
+	if err := os.Rename(filepath.Join(n.home.Path(home.NextIdentityDir), transport.KeyFile), filepath.Join(n.home.IdentityDir(), transport.KeyFile)); err != nil {
 		return fmt.Errorf("install new key: %w", err)
 	}
 	if err := atomicfile.SyncDir(n.home.IdentityDir()); err != nil {
 		return err
 	}
 	n.log.Info("rejoined the cluster", "name", r.Name, "reason", detail)
-	return n.home.EndRejoin()
+	return endRejoin(n.home)
 }
 
 // contacts returns the members to ask for admission. After an invite, these are only the members that
 // it names, because the node's former peers may still run as a separate cluster.
 func (n *stoppedNode) contacts() (out []join.Member) {
-	if err := home.ReadJSON(n.home.RejoinContactsFile(), &out); err != nil {
+	if err := home.ReadJSON(contactsFile(n.home), &out); err != nil {
 		n.log.Debug("cannot read the members from the last invite", "error", err)
 	}
 	if len(out) > 0 {
@@ -194,7 +192,7 @@ func (n *stoppedNode) contacts() (out []join.Member) {
 	return out
 }
 
-// namesByID returns the content of manager.NamesNote.
+// namesByID returns the content of mappings.NamesNote.
 func (n *stoppedNode) namesByID() map[string]string {
 	out := make(map[string]string)
 	for _, f := range n.folders {

@@ -2,7 +2,9 @@ package local
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
@@ -62,4 +64,28 @@ func (d *DB) newHistory(n uint64, prefix bool) (err error) {
 		setFolder(b, f)
 	}
 	return b.Commit(true)
+}
+
+// ErrBadNote is returned for a note that cannot be decoded.
+var ErrBadNote = errors.New("malformed note in the local store")
+
+// ReadNote decodes the JSON note stored under a name into v. If there is no such
+// note, v is unchanged.
+func (d *DB) ReadNote(name string, v any) (found bool, err error) {
+	data, err := d.Note(name)
+	if err != nil {
+		return false, err
+	}
+	return len(data) > 0, DecodeNote(data, v)
+}
+
+// DecodeNote decodes a JSON note into v. If data is empty, v is unchanged.
+func DecodeNote(data []byte, v any) error {
+	if len(data) == 0 {
+		return nil
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return fmt.Errorf("%w: %w", ErrBadNote, err)
+	}
+	return nil
 }

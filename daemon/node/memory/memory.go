@@ -10,8 +10,11 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 const (
@@ -38,8 +41,10 @@ const (
 
 // Trimmer returns unused memory to the operating system when the node is idle.
 type Trimmer struct {
-	Home   home.Dir
-	Stores *home.Stores
+	Home      home.Dir
+	MetaStore *store.Store
+	Local     *kv.DB
+	Chunks    *chunks.Store
 	// Release, if set, frees the caches of other stores.
 	Release func()
 	Log     *slog.Logger
@@ -66,11 +71,11 @@ func (t *Trimmer) Run(ctx context.Context) error {
 			releaseMappedFiles()
 		}
 		// Flushing reopens the stores, which would be fatal on a full disk.
-		if idle && burst && t.Home.CheckSpace() == nil {
+		if idle && burst && diskguard.CheckSpace(t.Home) == nil {
 			if t.Release != nil {
 				t.Release()
 			}
-			err := errors.Join(t.Stores.Meta.ReleaseMemory(), t.Stores.Local.KV().ReleaseMemory())
+			err := errors.Join(t.MetaStore.ReleaseMemory(), t.Local.ReleaseMemory())
 			if errors.Is(err, kv.ErrBusy) { // the stores are still working
 				before = allocated
 				next.Reset(minInterval)
@@ -79,7 +84,7 @@ func (t *Trimmer) Run(ctx context.Context) error {
 			if err != nil {
 				t.Log.Warn("cannot flush the stores", "error", err)
 			}
-			t.Stores.Chunks.ReleaseCache()
+			t.Chunks.ReleaseCache()
 			runtime.GC() // emptying a sync.Pool takes two collections
 			flushed = allocated
 		}

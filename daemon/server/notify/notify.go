@@ -54,7 +54,7 @@ func New(h home.Dir, args []string, timeout time.Duration, log *slog.Logger) *No
 		home: h, node: api.NewClient(string(h)), command: command{args: args, timeout: timeout, home: string(h)},
 		log: log, listed: make(map[string]folderVersion),
 	}
-	if err := home.ReadJSON(h.NotifiedFile(), &n.saved); err != nil {
+	if err := home.ReadJSON(h.Path(home.NotifiedFile), &n.saved); err != nil {
 		log.Warn("open conflicts will be reported again", "error", err)
 	}
 	if n.saved.Conflicts == nil {
@@ -148,7 +148,7 @@ func (n *Notifier) send(ctx context.Context, k kind, events []event) {
 }
 
 func (n *Notifier) save() {
-	if err := home.WriteJSON(n.home.NotifiedFile(), n.saved); err != nil {
+	if err := home.WriteJSON(n.home.Path(home.NotifiedFile), n.saved); err != nil {
 		n.log.Warn("notifications may be repeated after a restart", "error", err)
 	}
 }

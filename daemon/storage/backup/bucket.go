@@ -18,10 +18,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -49,7 +51,7 @@ type RecoverOptions struct {
 	WriteFiles func(RestoreResult) error
 }
 
-// recoveryNote is the content of home.Dir.BucketRecoveryFile.
+// recoveryNote is the content of home.BucketRecoveryFile.
 type recoveryNote struct {
 	URL    string       `json:"url"`
 	Result storedResult `json:"result"`
@@ -79,7 +81,7 @@ type storedResult struct {
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	h := home.Dir(o.Home)
 	var note recoveryNote
-	if _, err := os.Lstat(h.ConfigFile()); err != nil || home.ReadJSON(h.BucketRecoveryFile(), &note) != nil || note.URL != home.NewRemote(o.Remote).URL {
+	if _, err := os.Lstat(h.ConfigFile()); err != nil || home.ReadJSON(h.Path(home.BucketRecoveryFile), &note) != nil || note.URL != remote.NewConfig(o.Remote).URL {
 		r := newRestoreJob(RestoreOptions{Home: o.Home, Name: o.Name, Listen: o.Listen, Advertise: o.Advertise})
 		r.maxNamed = maxLostNamed
 		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
@@ -87,7 +89,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 		}
 		note.Result = storedResult(r.result)
 	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
-		err = errors.Join(h.ClearRestore(), rejoin.Resume(ctx, h))
+		err = errors.Join(clearRestore(h), rejoin.Resume(ctx, h))
 		if release(); err != nil {
 			return RestoreResult(note.Result), err
 		}
@@ -95,7 +97,7 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	if err := o.WriteFiles(RestoreResult(note.Result)); err != nil {
 		return RestoreResult(note.Result), err
 	}
-	return RestoreResult(note.Result), atomicfile.Remove(h.BucketRecoveryFile())
+	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
 }
 
 func recoverError(url string, err error) error {
@@ -118,13 +120,14 @@ func recoverError(url string, err error) error {
 type bucketSource struct {
 	job     *restoreJob
 	opts    RecoverOptions
-	folders []home.PendingFolder
+	folders []mappings.Pending
 	skipped []string // snapshot objects that could not be loaded
 }
 
 func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
-	r, remote := b.job, home.NewRemote(b.opts.Remote)
-	access := remote.Access()
+	r := b.job
+	config := remote.NewConfig(b.opts.Remote)
+	access := config.Access()
 	access.Dir = s.path("index")
 	access.Fatal = s.fatal
 	repo, err := bucket.Open(ctx, access)
@@ -134,7 +137,7 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 	defer func() {
 		// The daemon takes over the index, which records what has to be uploaded again.
 		if err = errors.Join(err, repo.Close()); err == nil && !b.opts.ReadOnly {
-			dir := r.home.RemotesDir()
+			dir := r.home.Path(home.RemotesDir)
 			err = errors.Join(os.MkdirAll(dir, 0o700), os.Rename(access.Dir, filepath.Join(dir, repo.Owner().ID.String())))
 		}
 	}()
@@ -165,7 +168,7 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 		if err := s.checkVersions(ctx, v); err != nil || b.opts.ReadOnly {
 			return err
 		}
-		return b.takeOver(ctx, v, remote, repo.Owner(), ident.ID())
+		return b.takeOver(ctx, v, config, repo.Owner(), ident.ID())
 	})
 	if err != nil {
 		return err
@@ -175,10 +178,10 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 			return err
 		}
 	}
-	if err := home.WriteJSON(r.home.PendingFoldersFile(), b.folders); err != nil {
+	if err := mappings.SavePending(r.home, b.folders); err != nil {
 		return err
 	}
-	return home.WriteJSON(r.home.BucketRecoveryFile(), recoveryNote{remote.URL, storedResult(r.result)})
+	return home.WriteJSON(r.home.Path(home.BucketRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
 }
 
 // loadMetadata loads the newest snapshot and returns the writer's folder paths. The bucket has no
@@ -221,7 +224,7 @@ func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error 
 			return fmt.Errorf("folder %s: %w; choose a directory for the folders with --to", f.Name, err)
 		}
 		t, err := v.Totals(f.ID)
-		b.folders = append(b.folders, home.PendingFolder{ID: f.ID, Name: f.Name, Root: root})
+		b.folders = append(b.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
 		res.Folders = append(res.Folders, RestoredFolder{Name: f.Name, Revision: uint64(head.Revision), Files: int64(t.Files), Size: int64(t.Bytes), Path: root})
 		return err
 	})
@@ -272,8 +275,8 @@ func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access b
 }
 
 // takeOver makes the new node the bucket's writer, unless the bucket now has history that v lacks.
-func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.Remote, owner bucket.Owner, self id.Node) error {
-	access := remote.Access()
+func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, config remote.Config, owner bucket.Owner, self id.Node) error {
+	access := config.Access()
 	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
 	owner.Writer = rand.Text()
 	owner.Node = self
@@ -281,10 +284,10 @@ func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, remote home.R
 	if _, err := bucket.Claim(ctx, access, owner); err != nil {
 		return err
 	}
-	remote.ID = owner.ID
-	remote.Name = owner.Name
-	remote.Writer = owner.Writer
-	return b.job.home.SaveRemotes([]home.Remote{remote})
+	config.ID = owner.ID
+	config.Name = owner.Name
+	config.Writer = owner.Writer
+	return remote.SaveConfigs(b.job.home, []remote.Config{config})
 }
 
 func (b *bucketSource) download(ctx context.Context, repo *bucket.Repository, s *staging) error {

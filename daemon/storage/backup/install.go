@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -38,7 +39,7 @@ func startRestore(h home.Dir) (release func(), err error) {
 // key that has already joined, because a token admits only one.
 func resetRestoreDir(h home.Dir) error {
 	joined, jerr := transport.LoadIdentity(filepath.Join(h.RestoreDir(), joinedName))
-	if err := h.ClearRestore(); err != nil {
+	if err := clearRestore(h); err != nil {
 		return err
 	}
 	if err := h.Create(); err != nil { // check again under the lock
@@ -90,7 +91,7 @@ func (r *restoreJob) install() error {
 		c.Name = r.membership.joined.Name
 		c.Members = r.membership.joined.Nodes
 		identity = joinedName
-		metadata = h.Path(home.BranchPrefix + "backup") // archive it; the cluster supplies the live history
+		metadata = h.Path(rejoin.BranchPrefix + "backup") // archive it; the cluster supplies the live history
 	}
 	if err := r.saveAddresses(); err != nil {
 		return err
@@ -110,9 +111,9 @@ func (r *restoreJob) install() error {
 	reason := "this node was restored from the backup of " + r.info.Created.Local().Format("2 January 2006 15:04")
 	switch r.membership.remedy {
 	case cluster.Rejoin:
-		_, err = h.BeginRejoin(reason)
+		_, err = rejoin.Begin(h, reason)
 	case cluster.Recover:
-		err = h.BeginRecover(reason)
+		err = rejoin.BeginRecover(h, reason)
 	}
 	if err == nil {
 		err = atomicfile.SyncDir(string(h))
@@ -126,7 +127,7 @@ func (r *restoreJob) install() error {
 	if err != nil {
 		return err
 	}
-	return h.ClearRestore()
+	return clearRestore(h)
 }
 
 // copyIdentity installs the key in from as the node's identity. It copies instead of moving

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 )
 
@@ -233,10 +234,10 @@ func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *sta
 	done := false
 	defer func() {
 		if !done && r.opts.Token == "" { // with a token, the next attempt needs the admitted key
-			err = errors.Join(err, r.home.ClearRestore())
+			err = errors.Join(err, clearRestore(r.home))
 		}
 	}()
-	err = r.home.Guard(func(fatal func(error)) error {
+	err = diskguard.Run(r.home, func(fatal func(error)) error {
 		b, err := r.newStaging(fatal)
 		if err != nil {
 			return err

@@ -54,7 +54,7 @@ func TestClearRestore(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := h.ClearRestore(); err != nil {
+		if err := clearRestore(h); err != nil {
 			t.Fatal(err)
 		}
 		left, err := os.ReadDir(string(h))

@@ -11,7 +11,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -96,7 +95,7 @@ func NewClock(o ClockOptions) (*Clock, error) {
 
 // load restores the saved state, falling back to the time of the newest commit.
 func (c *Clock) load() error {
-	if found, err := home.ReadNote(c.local, trustedTimeKey, &c.state); errors.Is(err, home.ErrBadNote) {
+	if found, err := c.local.ReadNote(trustedTimeKey, &c.state); errors.Is(err, local.ErrBadNote) {
 		c.log.Warn("ignoring unreadable record of the last trusted time", "error", err)
 		c.state = trustedTime{}
 	} else if found || err != nil {

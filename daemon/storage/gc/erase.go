@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -27,8 +28,8 @@ func (c *Collector) Erase(ctx context.Context) error {
 // ArchiveWithPurged returns a branch or previous home whose history has content that was purged from f,
 // or "" if there is none. If there are such directories, it reads all history.
 func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (string, error) {
-	previous := c.marker.home.PreviousHomes()
-	for _, dir := range slices.Concat(c.marker.home.Branches(), previous) {
+	previous := rejoin.PreviousHomes(c.marker.home)
+	for _, dir := range slices.Concat(rejoin.Branches(c.marker.home), previous) {
 		metaDir, found := dir, false
 		if slices.Contains(previous, dir) {
 			metaDir = home.Dir(dir).MetaDir()

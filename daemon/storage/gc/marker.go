@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
@@ -101,7 +102,7 @@ func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.
 	if err := liveset.Mark(ctx, live, mk.local, mk.machine, exempt); err != nil {
 		return err
 	}
-	for _, dir := range mk.home.Branches() {
+	for _, dir := range rejoin.Branches(mk.home) {
 		err := mk.withArchive(dir, func(m *meta.Machine) error { return liveset.MarkHistory(ctx, live, m, nil) })
 		if err != nil {
 			return fmt.Errorf("scan archived history in %s: %w", dir, err)

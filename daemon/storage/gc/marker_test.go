@@ -12,9 +12,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
@@ -66,7 +66,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 		meta.CommitCmd{Folder: removed, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("x", keep["removed"])}})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 6}, meta.FolderCmd{Op: meta.FolderRemove, ID: removed})
 
-	st, err := store.Open(filepath.Join(string(fx.Home), home.BranchPrefix+"0a0a"), store.Options{})
+	st, err := store.Open(filepath.Join(string(fx.Home), rejoin.BranchPrefix+"0a0a"), store.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

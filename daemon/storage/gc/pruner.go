@@ -15,7 +15,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/history"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -179,7 +178,7 @@ func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 // jump does not shorten the grace period.
 func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	old := make(map[id.Folder]seenPolicy)
-	if _, err := home.ReadNote(p.local, policiesKey, &old); err != nil {
+	if _, err := p.local.ReadNote(policiesKey, &old); err != nil {
 		return nil, fmt.Errorf("load retention policy timestamps: %w", err)
 	}
 	v := p.machine.View()

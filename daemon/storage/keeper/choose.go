@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -93,7 +92,7 @@ type outages map[string]time.Time
 // may become the leader.
 func (s *Service) lead(ctx context.Context) error {
 	var saved outages
-	if _, err := home.ReadNote(s.opts.Local, offlineNote, &saved); err != nil {
+	if _, err := s.opts.Local.ReadNote(offlineNote, &saved); err != nil {
 		return err
 	}
 	connected := time.Now().Add(connectTime)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -58,7 +57,7 @@ func (s *Service) folders() ([]meta.Folder, error) {
 
 func (s *Service) erased() map[id.Folder]uint64 {
 	done := map[id.Folder]uint64{}
-	_, _ = home.ReadNote(s.opts.Local, erasedNote, &done) // Without it, the work is only repeated.
+	_, _ = s.opts.Local.ReadNote(erasedNote, &done) // Without it, the work is only repeated.
 	return done
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -138,7 +137,7 @@ func (s *Service) expire(ctx context.Context, all []meta.Folder) time.Duration {
 		return 0
 	}
 	var old removals
-	_, _ = home.ReadNote(s.opts.Local, removalsNote, &old) // Without it, the grace period starts again.
+	_, _ = s.opts.Local.ReadNote(removalsNote, &old) // Without it, the grace period starts again.
 	earliest, latest := s.opts.Clock.Bounds()
 	next, expired := old.update(all, earliest, latest)
 	var err error

@@ -14,7 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -55,13 +54,13 @@ func (s *Service) awaitMetadata(ctx context.Context, action string) error {
 }
 
 // replace stops and forgets old, which may be nil, and starts the remotes in add.
-func (s *Service) replace(run context.Context, old *remote, add ...home.Remote) error {
+func (s *Service) replace(run context.Context, old *remote, add ...Config) error {
 	all := slices.DeleteFunc(s.all(), func(r *remote) bool { return r == old })
-	configs := append([]home.Remote{}, add...)
+	configs := append([]Config{}, add...)
 	for _, r := range all {
-		configs = append(configs, r.Remote)
+		configs = append(configs, r.Config)
 	}
-	if err := s.opts.Home.SaveRemotes(configs); err != nil {
+	if err := SaveConfigs(s.opts.Home, configs); err != nil {
 		return err
 	}
 	if old != nil {
@@ -81,7 +80,7 @@ func (s *Service) replace(run context.Context, old *remote, add ...home.Remote) 
 
 // RemoteAdd implements api.Service.
 func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
-	c := home.NewRemote(req)
+	c := NewConfig(req)
 	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
 		return res, api.Errorf(api.CodeUsage, "add remote: %w", err)
 	}
@@ -111,7 +110,7 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 }
 
 // checkAdd returns the reason why c cannot be added or, if old is not nil, replace it.
-func (s *Service) checkAdd(ctx context.Context, c home.Remote, old *remote) error {
+func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	switch {
 	case old != nil && (old.Name != c.Name || old.URL != c.URL):
 		return api.Errorf(api.CodeFailed, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
@@ -126,7 +125,7 @@ func (s *Service) checkAdd(ctx context.Context, c home.Remote, old *remote) erro
 
 // connect makes this node the bucket's writer, which also checks that it can read and write there.
 // It completes c and returns a api.RemoteAddResult.Action.
-func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (action string, err error) {
+func (s *Service) connect(ctx context.Context, c *Config, old *remote) (action string, err error) {
 	action = "attached"
 	c.ID = id.Node(id.Sum([]byte(rand.Text())))
 	c.Writer = rand.Text()
@@ -153,7 +152,7 @@ func (s *Service) connect(ctx context.Context, c *home.Remote, old *remote) (act
 	return action, err
 }
 
-func connectError(c home.Remote, err error) error {
+func connectError(c Config, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = bucket.ErrUnreachable
 	}
@@ -210,7 +209,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			r.start(run)
 			return err
 		}
-		return errors.Join(s.opts.Local.SetNote(r.note(), nil, false), os.RemoveAll(s.bucketOptions(r.Remote).Dir))
+		return errors.Join(s.opts.Local.SetNote(r.note(), nil, false), os.RemoveAll(s.bucketOptions(r.Config).Dir))
 	})
 	return res, err
 }

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -53,7 +52,7 @@ func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.Purges !
 
 // remote is a bucket that this node writes.
 type remote struct {
-	home.Remote
+	Config
 	s    *Service
 	stop func() // set by start; waits until the remote has stopped
 	// tried is closed once the first attempt to open the bucket has ended or has taken openWait.
@@ -66,11 +65,11 @@ type remote struct {
 	progress progress
 }
 
-func newRemote(s *Service, c home.Remote) *remote {
-	r := &remote{Remote: c, s: s, tried: make(chan struct{})}
+func newRemote(s *Service, c Config) *remote {
+	r := &remote{Config: c, s: s, tried: make(chan struct{})}
 	r.setTried = sync.OnceFunc(func() { close(r.tried) })
 	time.AfterFunc(openWait, r.setTried)
-	if found, err := home.ReadNote(s.opts.Local, r.note(), &r.progress); !found || err != nil {
+	if found, err := s.opts.Local.ReadNote(r.note(), &r.progress); !found || err != nil {
 		r.progress = progress{Checked: time.Now()}
 	}
 	return r
@@ -167,7 +166,7 @@ type session struct {
 
 // runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
 func (r *remote) runSession(ctx context.Context) error {
-	opts := r.s.bucketOptions(r.Remote)
+	opts := r.s.bucketOptions(r.Config)
 	opts.CheckOwner = r.checkOwner
 	repo, err := bucket.Open(ctx, opts)
 	if err != nil {

@@ -64,10 +64,10 @@ type Service struct {
 // New returns a Service for the remotes in the home directory. It does not use the network.
 func New(o Options) (*Service, error) {
 	s := &Service{opts: o, self: o.Members.Self(), admin: make(chan context.Context, 1)}
-	if _, err := home.ReadNote(o.Local, home.SupersessionNote, &s.supersession); err != nil {
+	if _, err := o.Local.ReadNote(cluster.SupersessionNote, &s.supersession); err != nil {
 		return nil, fmt.Errorf("load whether the cluster is superseded: %w", err)
 	}
-	configs, err := o.Home.LoadRemotes()
+	configs, err := loadConfigs(o.Home)
 	for _, c := range configs {
 		s.remotes = append(s.remotes, newRemote(s, c))
 	}
@@ -157,9 +157,9 @@ func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper,
 	return err
 }
 
-func (s *Service) bucketOptions(c home.Remote) bucket.Options {
+func (s *Service) bucketOptions(c Config) bucket.Options {
 	o := c.Access()
-	o.Dir = filepath.Join(s.opts.Home.RemotesDir(), c.ID.String())
+	o.Dir = filepath.Join(s.opts.Home.Path(home.RemotesDir), c.ID.String())
 	o.CheckHeads = s.checkHeads
 	o.Local = s.opts.Chunks
 	o.Throttle = s.opts.Peers.WaitUpload

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -74,7 +74,7 @@ func (s *Service) updateSupersession(update func(old peers.Supersession) peers.S
 	s.supersession = record
 	note, err := json.Marshal(record)
 	if err == nil {
-		err = s.opts.Local.SetNote(home.SupersessionNote, note, true)
+		err = s.opts.Local.SetNote(cluster.SupersessionNote, note, true)
 	}
 	if err != nil {
 		return fmt.Errorf("save whether the cluster is superseded: %w", err)

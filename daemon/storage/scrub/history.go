@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -61,7 +61,7 @@ func (v *verification) repairHistory(ctx context.Context) (note string) {
 // committed entries.
 func (s *Scrubber) rejoinBlocker(ctx context.Context) string {
 	var last cluster.RejoinRecord
-	if _, err := home.ReadNote(s.local, cluster.RejoinNote, &last); err != nil && !errors.Is(err, home.ErrBadNote) {
+	if _, err := s.local.ReadNote(cluster.RejoinNote, &last); err != nil && !errors.Is(err, local.ErrBadNote) {
 		return "cannot determine whether the history was already fetched again"
 	}
 	if last.Why == reasonCorruptHistory && time.Since(last.At) < cluster.RejoinNoticePeriod {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -137,7 +138,7 @@ var errPreempted = errors.New("scrub preempted by the verify command")
 
 func (s *Scrubber) load() error {
 	st := &s.state
-	if _, err := home.ReadNote(s.local, stateNote, st); errors.Is(err, home.ErrBadNote) {
+	if _, err := s.local.ReadNote(stateNote, st); errors.Is(err, local.ErrBadNote) {
 		s.log.Warn("ignoring unreadable scrub state", "error", err)
 	} else if err != nil {
 		return err
@@ -338,7 +339,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 		s.connect(ctx)
 	}
 	err := v.run(ctx)
-	if home.IsCorrupt(err) {
+	if quarantine.IsCorrupt(err) {
 		return v.res, v.reportCorruptStore(err)
 	}
 	if err != nil {

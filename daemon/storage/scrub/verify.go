@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
-	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -268,7 +268,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			return v.report(p)
 		},
 	})
-	if err != nil && ctx.Err() == nil && !home.IsCorrupt(err) {
+	if err != nil && ctx.Err() == nil && !quarantine.IsCorrupt(err) {
 		return v.report(api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
 	}
 	return err

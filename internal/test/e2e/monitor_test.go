@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -126,7 +127,7 @@ func TestMonitorRejoiningNode(t *testing.T) {
 	waitScrape(t, ctx, url+"/healthz", 503, "no_quorum")
 
 	must(t, b.Stop(ctx))
-	_, err := home.Dir(b.Home).BeginRejoin("its Raft log was corrupt")
+	_, err := rejoin.Begin(home.Dir(b.Home), "its Raft log was corrupt")
 	must(t, errors.Join(err, b.Start(ctx)))
 	waitScrape(t, ctx, url+"/healthz", 503, "halted")
 	loginWebAPI(t, ctx, b).call(200, "status", "{}", `"halted":true`)
@@ -161,7 +162,7 @@ func TestMonitorConflicts(t *testing.T) {
 		lockstep(t, ctx, a, 0, "wait", "--timeout", "2m")
 		must(t, b.Start(ctx))
 		must(t, harness.Until(ctx, "the conflicts to be recorded as reported", func() error {
-			saved, err := os.ReadFile(home.Dir(b.Home).NotifiedFile())
+			saved, err := os.ReadFile(home.Dir(b.Home).Path(home.NotifiedFile))
 			if err == nil && !strings.Contains(string(saved), fmt.Sprintf(`"number": %d,`, total)) {
 				err = fmt.Errorf("got %s", saved)
 			}

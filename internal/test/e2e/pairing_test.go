@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
@@ -223,7 +224,7 @@ func TestReturnWithInvite(t *testing.T) {
 			want := api.JoinReconnected
 			switch state {
 			case "rejoining":
-				_, err := home.Dir(b.Home).BeginRejoin("its Raft log was corrupt")
+				_, err := rejoin.Begin(home.Dir(b.Home), "its Raft log was corrupt")
 				must(t, err)
 			case "removed":
 				lockstep(t, ctx, c, 0, "node", "rm", "b", "--force")
@@ -255,7 +256,7 @@ func TestRejoinAtManualAddress(t *testing.T) {
 	must(t, c.Stop(ctx))
 	moved := freeAddress(t)
 	must(t, os.WriteFile(home.Dir(a.Home).SettingsFile(), fmt.Appendf(nil, "listen = %q\n", moved), 0o600))
-	_, err := home.Dir(b.Home).BeginRejoin("its Raft log was corrupt")
+	_, err := rejoin.Begin(home.Dir(b.Home), "its Raft log was corrupt")
 	must(t, errors.Join(err, a.Start(ctx), b.Start(ctx)))
 	waitNotice(t, ctx, b, "lockstep node set NAME address=")
 	lockstep(t, ctx, b, 0, "node", "set", "a", "address="+moved)

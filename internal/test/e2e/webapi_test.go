@@ -166,9 +166,9 @@ func TestWebAPIContentIsInert(t *testing.T) {
 
 	link := w.link("a.html")
 	writeFile(t, a, "a.html", nil)
-	must(t, os.Symlink(home.Dir(a.Home).UITokenFile(), treePath(a, "symlink")))
+	must(t, os.Symlink(home.Dir(a.Home).Path(home.UITokenFile), treePath(a, "symlink")))
 	lockstep(t, ctx, a, 0, "wait")
-	for path, want := range map[string]string{link: script, w.link("a.html"): "", w.link("symlink"): home.Dir(a.Home).UITokenFile()} {
+	for path, want := range map[string]string{link: script, w.link("a.html"): "", w.link("symlink"): home.Dir(a.Home).Path(home.UITokenFile)} {
 		if body, _ := w.do(200, "GET", path, ""); body != want {
 			t.Errorf("got %.50q, want %.50q", body, want)
 		}
@@ -181,7 +181,7 @@ func TestWebAPIContentIsInert(t *testing.T) {
 	w.do(403, "GET", parts[0]+"."+parts[1]+"."+forged, "")
 	w.do(403, "GET", parts[0]+".9"+parts[1]+"."+parts[2], "")
 	w.call(400, "link", `{"target":{"folder":"docs","rel":"../home/ui-token"}}`)
-	w.call(422, "link", fmt.Sprintf(`{"target":{"local":%q}}`, home.Dir(a.Home).UITokenFile()))
+	w.call(422, "link", fmt.Sprintf(`{"target":{"local":%q}}`, home.Dir(a.Home).Path(home.UITokenFile)))
 	w.call(422, "link", `{"target":{"folder":"docs","rel":"missing"}}`)
 }
 
@@ -228,7 +228,7 @@ func TestWebAPIToken(t *testing.T) {
 	if got := lockstep(t, ctx, a, 0, "ui", "--print").Stdout; got != "http://"+w.Address+"/#token="+w.Token+"\n" || !strings.HasPrefix(got, "http://127.0.0.1:") {
 		t.Errorf("ui --print printed %q", got)
 	}
-	info, err := os.Stat(home.Dir(a.Home).UITokenFile())
+	info, err := os.Stat(home.Dir(a.Home).Path(home.UITokenFile))
 	must(t, err)
 	if runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
 		t.Errorf("the token file has mode %v", info.Mode())
@@ -261,7 +261,7 @@ func TestWebAPIToken(t *testing.T) {
 
 	must(t, a.Stop(ctx))
 	lockstep(t, ctx, a, 0, "--home", restored, "restore-backup", backup)
-	if _, err := os.Stat(home.Dir(restored).UITokenFile()); err == nil {
+	if _, err := os.Stat(home.Dir(restored).Path(home.UITokenFile)); err == nil {
 		t.Error("the backup has the token file")
 	}
 }

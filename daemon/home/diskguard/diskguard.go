@@ -1,4 +1,5 @@
-package home
+// Package diskguard stops work, with advice, when the disk that holds a home directory is full or failing.
+package diskguard
 
 import (
 	"errors"
@@ -7,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -14,20 +16,20 @@ import (
 // to write even when no folder is syncing.
 const minFree = 16 << 20
 
-// diskHint tells the user what to do about a failed write.
-func (h Dir) diskHint(err error) string {
+// hint tells the user what to do about a failed write.
+func hint(h home.Dir, err error) string {
 	if errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
 		return fmt.Sprintf("the disk holding %s is failing; check the system log before you restart", h)
 	}
 	return fmt.Sprintf("the disk holding %s may be full; free some space and restart", h)
 }
 
-// WithDiskHint adds advice to an error caused by a full or failing disk. It returns other
+// withHint adds advice to an error caused by a full or failing disk. It returns other
 // errors unchanged.
-func (h Dir) WithDiskHint(err error) error {
+func withHint(h home.Dir, err error) error {
 	for _, e := range []error{syscall.EIO, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT} {
 		if errors.Is(err, e) {
-			return fmt.Errorf("%w; %s", err, h.diskHint(err))
+			return fmt.Errorf("%w; %s", err, hint(h, err))
 		}
 	}
 	return err
@@ -35,7 +37,7 @@ func (h Dir) WithDiskHint(err error) error {
 
 // CheckSpace returns an error if the disk is too full even for metadata, which may use the
 // free-space reserve. Folders do not sync meanwhile.
-func (h Dir) CheckSpace() error {
+func CheckSpace(h home.Dir) error {
 	f, err := vfs.OpenReal(string(h))
 	if err != nil {
 		return err
@@ -45,17 +47,21 @@ func (h Dir) CheckSpace() error {
 	if errors.Is(err, vfs.ErrNotSupported) {
 		return nil // a full disk will show up as a write error
 	}
-	if err == nil && free < minFree {
-		err = fmt.Errorf("the disk holding the home directory %s is full (%s free, %s needed); free some space", h, humanize.IBytes(free), humanize.IBytes(minFree))
+	if err != nil {
+		return err
 	}
-	return err
+	if free < minFree {
+		return fmt.Errorf("the disk holding the home directory %s is full (%s free, %s needed); free some space", h, humanize.IBytes(free), humanize.IBytes(minFree))
+	}
+	return nil
 }
 
-// Guard runs fn, which must pass fatal as the Fatal option of any store it opens. If fatal is
-// called, Guard returns without waiting for fn, which is then blocked forever, and the process
+// Run runs fn, which must pass fatal as the Fatal option of any store it opens. If fatal is
+// called, Run returns without waiting for fn, which is then blocked forever, and the process
 // must exit.
-func (h Dir) Guard(fn func(fatal func(error)) error) error {
-	fatal, done := make(chan error, 1), make(chan error, 1)
+func Run(h home.Dir, fn func(fatal func(error)) error) error {
+	fatal := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		done <- fn(func(err error) {
 			select {
@@ -66,13 +72,13 @@ func (h Dir) Guard(fn func(fatal func(error)) error) error {
 	}()
 	select {
 	case err := <-done:
-		return h.WithDiskHint(err)
+		return withHint(h, err)
 	case err := <-fatal:
-		return h.abortError(err)
+		return abortError(h, err)
 	}
 }
 
 // abortError wraps a store error that makes an orderly shutdown impossible.
-func (h Dir) abortError(err error) error {
-	return fmt.Errorf("stopped immediately, no data was lost: %w; %s", err, h.diskHint(err))
+func abortError(h home.Dir, err error) error {
+	return fmt.Errorf("stopped immediately, no data was lost: %w; %s", err, hint(h, err))
 }

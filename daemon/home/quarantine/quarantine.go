@@ -1,4 +1,9 @@
-package home
+// Package quarantine sets aside the corrupt parts of a home directory.
+//
+// A corrupt store is never deleted. It is moved to damaged/TIME-PART and rebuilt:
+// the metadata from the Raft snapshot and log, and the local store from
+// folders.json and the synced files.
+package quarantine
 
 import (
 	"errors"
@@ -9,6 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -18,6 +24,7 @@ import (
 const (
 	PartLocal    = "local"
 	PartMeta     = "meta"
+	PartRaft     = "raft"
 	PartMappings = "folders" // folders.json
 )
 
@@ -28,8 +35,10 @@ type CorruptError struct {
 	Err  error
 }
 
+// Error names the part and the cause.
 func (d *CorruptError) Error() string { return fmt.Sprintf("%s store is corrupt: %v", d.Part, d.Err) }
 
+// Unwrap returns the cause.
 func (d *CorruptError) Unwrap() error { return d.Err }
 
 // IsCorrupt reports whether err was caused by corrupt data in a store.
@@ -37,14 +46,22 @@ func IsCorrupt(err error) bool {
 	return errors.Is(err, kv.ErrCorrupt) || errors.Is(err, store.ErrCorrupt)
 }
 
-// QuarantineIfCorrupt quarantines the affected part if err is a *CorruptError, and reports
+// Wrap returns a *CorruptError for part if err was caused by corrupt data, and err otherwise.
+func Wrap(part string, err error) error {
+	if IsCorrupt(err) {
+		return &CorruptError{Part: part, Err: err}
+	}
+	return err
+}
+
+// MoveIfCorrupt quarantines the affected part if err is a *CorruptError, and reports
 // whether it did.
-func (h Dir) QuarantineIfCorrupt(err error, log *slog.Logger) (bool, error) {
+func MoveIfCorrupt(h home.Dir, err error, log *slog.Logger) (bool, error) {
 	d, ok := errors.AsType[*CorruptError](err)
 	if !ok {
 		return false, nil
 	}
-	to, err := h.Quarantine(d.Part)
+	to, err := Move(h, d.Part)
 	if err != nil {
 		return false, err
 	}
@@ -52,16 +69,16 @@ func (h Dir) QuarantineIfCorrupt(err error, log *slog.Logger) (bool, error) {
 	return true, nil
 }
 
-// QuarantineTimeFormat is the layout of the timestamp that starts each name in QuarantineDir.
-const QuarantineTimeFormat = "20060102T150405Z"
+// TimeFormat is the layout of the timestamp that starts each name in the quarantine directory.
+const TimeFormat = "20060102T150405Z"
 
-// Quarantine moves a part into QuarantineDir and returns its new path. Only the user deletes
+// Move moves a part into the quarantine directory and returns its new path. Only the user deletes
 // quarantined parts.
-func (h Dir) Quarantine(part string) (string, error) {
+func Move(h home.Dir, part string) (string, error) {
 	if err := os.MkdirAll(h.QuarantineDir(), 0o700); err != nil {
 		return "", fmt.Errorf("quarantine corrupt data: %w", err)
 	}
-	name := time.Now().UTC().Format(QuarantineTimeFormat) + "-" + part
+	name := time.Now().UTC().Format(TimeFormat) + "-" + part
 	for n := 2; ; n++ {
 		to := filepath.Join(h.QuarantineDir(), name)
 		if _, err := os.Lstat(to); errors.Is(err, fs.ErrNotExist) {
@@ -70,6 +87,6 @@ func (h Dir) Quarantine(part string) (string, error) {
 			}
 			return to, errors.Join(atomicfile.SyncDir(h.QuarantineDir()), atomicfile.SyncDir(string(h)))
 		}
-		name = fmt.Sprintf("%s-%s.%d", time.Now().UTC().Format(QuarantineTimeFormat), part, n)
+		name = fmt.Sprintf("%s-%s.%d", time.Now().UTC().Format(TimeFormat), part, n)
 	}
 }

@@ -1,0 +1,83 @@
+package rejoin
+
+import (
+	"errors"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// recoverAlone makes this node the only member of the cluster.
+func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
+	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
+	if err := BeginRecover(n.home, c.Reason); err != nil {
+		return err
+	}
+	if err := endRejoin(n.home); err != nil {
+		return err
+	}
+	err := n.recoverStores(c.Reason)
+	if err == nil {
+		return endRecover(n.home)
+	}
+	quarantined, moveErr := quarantine.MoveIfCorrupt(n.home, err, n.log)
+	if quarantined {
+		return n.recoverAlone(c)
+	}
+	return errors.Join(err, moveErr)
+}
+
+// recoverStores removes the other members from the Raft state and the stores. It returns a
+// *quarantine.CorruptError if a store is too corrupt to open.
+func (n *stoppedNode) recoverStores(why string) (err error) {
+	metaStore, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return quarantine.Wrap(quarantine.PartMeta, err)
+	}
+	defer func() { err = errors.Join(err, metaStore.Close()) }()
+	machine, err := meta.NewMachine(metaStore, n.log)
+	if err != nil {
+		return err
+	}
+	db, err := mappings.OpenLocal(n.home, local.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+
+	if err := n.recoverRaft(metaStore, machine); err != nil {
+		return err
+	}
+	if err := db.SetNote(peerRunsNote, nil, false); err != nil {
+		return err
+	}
+	if err := cluster.SaveRejoinRecord(db, cluster.RejoinRecord{At: time.Now(), Why: why, Alone: true}); err != nil {
+		return err
+	}
+	// The saved commit index may refer to entries that only other members had.
+	return db.ShorterHistory(machine.AppliedIndex())
+}
+
+// recoverRaft makes this node the only server in the Raft configuration.
+func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine) error {
+	o := raftnode.Options{
+		Dir: n.home.RaftDir(), Self: n.self, Machine: machine, Store: metaStore,
+		Online: func(id.Node) bool { return false }, Log: n.log,
+	}
+	if err := raftnode.Recover(o); !errors.Is(err, raftnode.ErrLogCorrupt) {
+		return err
+	}
+	// The metadata store still has the applied entries.
+	if _, err := quarantine.Move(n.home, quarantine.PartRaft); err != nil {
+		return err
+	}
+	return raftnode.Recover(o)
+}

@@ -1,0 +1,76 @@
+package rejoin
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+)
+
+// reasonName is the file next to the new key that holds the reason for a rejoin.
+const reasonName = "why.txt"
+
+// pendingRejoin reports whether a rejoin was started but not finished. The
+// reason is empty if it cannot be read.
+func pendingRejoin(h home.Dir) (reason string, ok bool) {
+	if _, err := os.Lstat(filepath.Join(h.Path(home.NextIdentityDir), transport.KeyFile)); err != nil {
+		return "", false
+	}
+	data, _ := atomicfile.ReadSmall(filepath.Join(h.Path(home.NextIdentityDir), reasonName))
+	return strings.TrimSpace(string(data)), true
+}
+
+// pendingRecover reports whether a recovery was started but not finished.
+func pendingRecover(h home.Dir) (reason string, ok bool) {
+	data, err := atomicfile.ReadSmall(h.Path(home.RecoveringFile))
+	return strings.TrimSpace(string(data)), err == nil
+}
+
+// Begin durably records that a rejoin is in progress and returns the new key. Until
+// endRejoin it always returns the same key, because the cluster may already have admitted it.
+func Begin(h home.Dir, reason string) (*transport.Identity, error) {
+	ident, err := transport.LoadIdentity(h.Path(home.NextIdentityDir))
+	if !errors.Is(err, fs.ErrNotExist) {
+		return ident, err
+	}
+	if ident, err = transport.NewIdentity(); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(h.Path(home.NextIdentityDir), 0o700); err != nil {
+		return nil, fmt.Errorf("create directory for new key: %w", err)
+	}
+	if err := atomicfile.Write(filepath.Join(h.Path(home.NextIdentityDir), reasonName), []byte(reason+"\n"), 0o600); err != nil {
+		return nil, err
+	}
+	if err := transport.SaveIdentity(h.Path(home.NextIdentityDir), ident); err != nil {
+		return nil, err
+	}
+	return ident, atomicfile.SyncDir(string(h))
+}
+
+// contactsFile lists the members that a pending rejoin asks, if it uses an invite.
+func contactsFile(h home.Dir) string {
+	return filepath.Join(h.Path(home.NextIdentityDir), "contacts.json")
+}
+
+// endRejoin removes the record of a finished or abandoned rejoin.
+func endRejoin(h home.Dir) error {
+	if err := os.RemoveAll(h.Path(home.NextIdentityDir)); err != nil {
+		return fmt.Errorf("remove pending key: %w", err)
+	}
+	return atomicfile.SyncDir(string(h))
+}
+
+// BeginRecover durably records that a recovery is in progress.
+func BeginRecover(h home.Dir, reason string) error {
+	return atomicfile.Write(h.Path(home.RecoveringFile), []byte(reason+"\n"), 0o600)
+}
+
+// endRecover removes the record written by BeginRecover.
+func endRecover(h home.Dir) error { return atomicfile.Remove(h.Path(home.RecoveringFile)) }

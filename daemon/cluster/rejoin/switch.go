@@ -1,0 +1,139 @@
+package rejoin
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
+	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// A switch replaces the node in a home directory with one that has just joined a cluster. The new
+// node is prepared in stagedHome, where writing node.json commits the switch. FinishSwitch then archives
+// the old node, renames the staging directory to record that, and moves the new node into place.
+const (
+	stagedName     = "joining"
+	installingName = "joined"
+	previousPrefix = "previous-"
+)
+
+// stagedHome returns the directory in which the node that will replace this one is prepared.
+func stagedHome(h home.Dir) home.Dir { return home.Dir(h.Path(stagedName)) }
+
+// previousHome returns the home directory to which the node replaced by next is moved. Only the user
+// deletes it.
+func previousHome(h home.Dir, next id.Node) home.Dir {
+	return home.Dir(h.Path(previousPrefix + next.Short()))
+}
+
+// PreviousHomes lists the home directories of the nodes that joins have replaced.
+func PreviousHomes(h home.Dir) []string {
+	all, _ := filepath.Glob(h.Path(previousPrefix) + "*")
+	return all
+}
+
+// FinishSwitch completes a committed switch, if there is one. It can be repeated after a crash.
+// The caller must hold the lock, and the node must be stopped.
+func FinishSwitch(h home.Dir) error {
+	next := home.Dir(h.Path(installingName))
+	if _, err := os.Lstat(stagedHome(h).ConfigFile()); err == nil {
+		if err := archiveNode(h); err != nil {
+			return fmt.Errorf("archive the previous node: %w", err)
+		}
+		if err := os.Rename(string(stagedHome(h)), string(next)); err != nil {
+			return fmt.Errorf("install the new node: %w", err)
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := os.Lstat(string(next)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := atomicfile.SyncDir(string(h)); err != nil {
+		return err
+	}
+	if err := moveEntries(next, h, next.IdentityDir(), next.AddressBookFile(), next.Path(home.PendingFoldersFile), next.ConfigFile()); err != nil {
+		return fmt.Errorf("install the new node: %w", err)
+	}
+	return os.RemoveAll(string(next))
+}
+
+// archiveNode moves the node to previousHome. It can be started there to read its history, but it
+// syncs no folders and does not compete for the port.
+func archiveNode(h home.Dir) error {
+	next, err := transport.LoadIdentity(stagedHome(h).IdentityDir())
+	if err != nil {
+		return err
+	}
+	c, err := h.LoadConfig()
+	if err != nil {
+		return err
+	}
+	to := previousHome(h, next.ID())
+	if err := os.MkdirAll(string(to), 0o700); err != nil {
+		return err
+	}
+	obsolete := []string{
+		h.Path(home.MappingsFile), h.Path(home.PendingFoldersFile), h.Path(home.IntroductionFile),
+		h.AddressBookFile(), h.Path(home.NextIdentityDir),
+	}
+	for _, p := range obsolete {
+		if err := os.RemoveAll(p); err != nil {
+			return err
+		}
+	}
+	parts := append(Branches(h),
+		h.IdentityDir(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(),
+		h.QuarantineDir(), h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.RecoveringFile),
+	)
+	if err := moveEntries(h, to, parts...); err != nil {
+		return err
+	}
+	forget := func(fatal func(error)) error { return forgetFolders(to, fatal) }
+	if err := diskguard.Run(to, forget); err != nil && !quarantine.IsCorrupt(err) {
+		return err
+	}
+	return to.SaveConfig(home.Config{
+		Cluster: c.Cluster, Name: c.Name, First: c.First, Members: c.Members,
+		Listen: "127.0.0.1:0", Advertise: c.Advertise,
+	})
+}
+
+// forgetFolders removes all folders from the local store.
+func forgetFolders(h home.Dir, fatal func(error)) error {
+	db, err := local.Open(h.LocalDir(), local.Options{Fatal: fatal})
+	if err != nil {
+		return err
+	}
+	all, err := db.Folders()
+	for _, f := range all {
+		err = errors.Join(err, content.Forget(db, nil, f.ID))
+	}
+	return errors.Join(err, db.Close())
+}
+
+// moveEntries durably moves entries of h into another directory, skipping those that do not exist.
+func moveEntries(h, to home.Dir, paths ...string) error {
+	for _, p := range paths {
+		if _, err := os.Lstat(p); errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := os.Rename(p, to.Path(filepath.Base(p))); err != nil {
+			return err
+		}
+		if err := failpoint.Hit("join/moved"); err != nil {
+			return err
+		}
+	}
+	return errors.Join(atomicfile.SyncDir(string(to)), atomicfile.SyncDir(string(h)))
+}

@@ -1,0 +1,85 @@
+package home
+
+import (
+	"path/filepath"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
+)
+
+// Dir is the path of a node's home directory.
+type Dir string
+
+// Path returns the path of an entry in the home directory.
+func (h Dir) Path(name string) string { return filepath.Join(string(h), name) }
+
+// IdentityDir holds the node's private key.
+func (h Dir) IdentityDir() string { return h.Path("identity") }
+
+// ConfigFile is node.json; see Config.
+func (h Dir) ConfigFile() string { return h.Path("node.json") }
+
+// LockFile is locked by the daemon and records how its last run ended.
+func (h Dir) LockFile() string { return api.LockPath(string(h)) }
+
+// MetaDir holds the replicated metadata.
+func (h Dir) MetaDir() string { return h.Path("meta") }
+
+// RaftDir holds the Raft log and snapshots.
+func (h Dir) RaftDir() string { return h.Path("raft") }
+
+// LocalDir holds the local store: the file index and the proposal queue.
+func (h Dir) LocalDir() string { return h.Path("local") }
+
+// PacksDir holds the chunk packs.
+func (h Dir) PacksDir() string { return h.Path("packs") }
+
+// ClonesDir holds copy-on-write clones of synced files.
+func (h Dir) ClonesDir() string { return h.Path("clones") }
+
+// AddressBookFile is addresses.json, which caches the members' network addresses.
+func (h Dir) AddressBookFile() string { return h.Path("addresses.json") }
+
+// QuarantineDir holds stores that were found to be corrupt.
+func (h Dir) QuarantineDir() string { return h.Path("damaged") }
+
+// SettingsFile is config.toml, which the user edits.
+func (h Dir) SettingsFile() string { return config.Path(string(h)) }
+
+// ScratchDir holds backups in progress and stores being deleted. It is emptied at startup.
+func (h Dir) ScratchDir() string { return h.Path("backing-up") }
+
+// RestoreDir holds a backup while it is being restored.
+func (h Dir) RestoreDir() string { return h.Path("restoring") }
+
+// The other entries of a home directory, each of which belongs to one component. Pass them to Dir.Path.
+const (
+	// MappingsFile is a backup of the folder roots and settings.
+	MappingsFile = "folders.json"
+	// PendingFoldersFile lists the folders that the node has yet to add.
+	PendingFoldersFile = "pending-folders.json"
+	// UptimeFile records how much of the time this node is available.
+	UptimeFile = "uptime.json"
+	// IntroductionFile lists the members that the node learned from an invite, until it has the log.
+	IntroductionFile = "introduced.json"
+	// NextIdentityDir holds the new key during a rejoin.
+	NextIdentityDir = "identity.next"
+	// RecoveringFile exists while a recovery is in progress.
+	RecoveringFile = "recovering"
+	// RemotesFile lists the buckets that this node writes.
+	RemotesFile = "remotes.json"
+	// RemotesDir holds the local indexes of the buckets, which are caches.
+	RemotesDir = "remotes"
+	// BucketRecoveryFile exists until a node that was recovered from a bucket has written its files.
+	BucketRecoveryFile = "bucket-recovery.json"
+	// NotifiedFile records what was reported to notify_command.
+	NotifiedFile = "notified.json"
+	// UITokenFile holds the secret that gives access to the web UI.
+	UITokenFile = "ui-token"
+	// LogDir holds the logs of a daemon that runs in the background.
+	LogDir = "logs"
+	// LogFile is the current log.
+	LogFile = LogDir + "/daemon.log"
+	// CrashLogFile receives the fatal errors and stack traces of a detached daemon.
+	CrashLogFile = LogDir + "/crash.log"
+)
