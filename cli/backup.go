@@ -47,33 +47,33 @@ without them and the exit code is 5.`,
 }
 
 func runBackup(ctx context.Context, a *app, name string, force bool) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	if name == "-" {
-		if a.terminal(a.Out) {
+		if a.out.terminal(a.out.stdout) {
 			return badUsage("backup: refusing to write a backup to the terminal; redirect stdout or specify a FILE")
 		}
-		res, err := a.streamBackup(ctx, svc, a.Out)
+		res, err := streamBackup(ctx, a.out, svc, a.out.stdout)
 		if err != nil {
 			return err
 		}
-		return a.reportBackup(a.Err, name, res)
+		return reportBackup(a.out, a.out.stderr, name, res)
 	}
 	f, err := newBackupFile(a, name, force)
 	if err != nil {
 		return err
 	}
-	res, err := a.streamBackup(ctx, svc, f)
+	res, err := streamBackup(ctx, a.out, svc, f)
 	if err = errors.Join(err, f.finish(err == nil)); err != nil {
 		return err
 	}
-	return a.reportBackup(a.Out, f.path, res)
+	return reportBackup(a.out, a.out.stdout, f.path, res)
 }
 
-func (a *app) streamBackup(ctx context.Context, svc api.Service, w io.Writer) (api.BackupResult, error) {
-	bar := a.progress("backup")
+func streamBackup(ctx context.Context, out *printer, svc api.Service, w io.Writer) (api.BackupResult, error) {
+	bar := out.progress("backup")
 	defer bar.stop()
 	return svc.Backup(ctx, api.BackupRequest{}, func(i api.BackupInfo) io.Writer {
 		bar.set(position{totalBytes: i.Bytes})
@@ -82,8 +82,8 @@ func (a *app) streamBackup(ctx context.Context, svc api.Service, w io.Writer) (a
 }
 
 // reportBackup prints a summary to w. It returns an error if the backup is missing versions.
-func (a *app) reportBackup(w io.Writer, name string, res api.BackupResult) error {
-	if a.json && w == a.Out {
+func reportBackup(out *printer, w io.Writer, name string, res api.BackupResult) error {
+	if out.json && w == out.stdout {
 		if err := printJSON(w, res); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (a *app) reportBackup(w io.Writer, name string, res api.BackupResult) error
 		}
 	}
 	if len(res.Uncommitted) > 0 {
-		fmt.Fprintf(a.Err, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
+		fmt.Fprintf(out.stderr, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
 	}
 	if res.Incomplete > 0 {
 		return api.Errorf(api.CodeProblems, "the backup is missing %s that no online node has, including %s",
@@ -117,7 +117,7 @@ type backupFile struct {
 func newBackupFile(a *app, name string, force bool) (*backupFile, error) {
 	if !filepath.IsAbs(name) {
 		var err error
-		if name, err = a.absolute(name); err != nil {
+		if name, err = a.env.absolute(name); err != nil {
 			return nil, err
 		}
 	}
@@ -243,13 +243,13 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	if o.Token != "" && o.Alone {
 		return badUsage("restore-backup: --join cannot be combined with --i-know-the-others-are-gone")
 	}
-	if o.Home, err = a.home(); err != nil {
+	if o.Home, err = a.env.home(); err != nil {
 		return err
 	}
 	in, total := io.Reader(os.Stdin), int64(0)
 	if name != "-" {
 		if !filepath.IsAbs(name) {
-			if name, err = a.absolute(name); err != nil {
+			if name, err = a.env.absolute(name); err != nil {
 				return err
 			}
 		}
@@ -263,18 +263,18 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 		}
 		in = f
 	}
-	bar := a.progress("restore-backup")
+	bar := a.out.progress("restore-backup")
 	o.In = in
 	o.Progress = func(n int64) { bar.set(position{bytes: n, totalBytes: total}) }
-	res, err := a.Node.Restore(ctx, o)
+	res, err := a.node.Restore(ctx, o)
 	bar.stop()
 	if err != nil {
 		return err
 	}
-	if a.json {
-		err = printJSON(a.Out, res)
+	if a.out.json {
+		err = printJSON(a.out.stdout, res)
 	} else {
-		err = a.printRestored(res)
+		err = printRestored(a.out, res)
 	}
 	if err == nil && res.Incomplete > 0 {
 		return api.Errorf(api.CodeProblems, "restore-backup: the backup is missing %s, including %s",
@@ -284,28 +284,28 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	return err
 }
 
-func (a *app) printRestored(res node.RestoreResult) error {
-	fmt.Fprintf(a.Out, "backup of node %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
+func printRestored(out *printer, res node.RestoreResult) error {
+	fmt.Fprintf(out.stdout, "backup of node %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
 		origin := ""
 		if f.Path != "" {
 			origin = ", originally at " + printable(f.Path)
 		}
-		fmt.Fprintf(a.Out, "  %s: all versions up to revision %d (%s, %s%s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size), origin)
+		fmt.Fprintf(out.stdout, "  %s: all versions up to revision %d (%s, %s%s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size), origin)
 	}
 	for _, d := range res.Corruption {
-		fmt.Fprintf(a.Err, "damage in the backup: %s\n", d)
+		fmt.Fprintf(out.stderr, "damage in the backup: %s\n", d)
 	}
 	if res.DryRun {
-		_, err := fmt.Fprintln(a.Out, "finished verifying the backup; nothing was changed")
+		_, err := fmt.Fprintln(out.stdout, "finished verifying the backup; nothing was changed")
 		return err
 	}
-	fmt.Fprintf(a.Out, "restored the node to %s\n", printable(res.Home))
+	fmt.Fprintf(out.stdout, "restored the node to %s\n", printable(res.Home))
 	if res.SoleMember {
-		fmt.Fprintln(a.Out, "it is the only member of its cluster")
+		fmt.Fprintln(out.stdout, "it is the only member of its cluster")
 	} else {
-		fmt.Fprintf(a.Out, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))
+		fmt.Fprintf(out.stdout, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))
 	}
-	_, err := fmt.Fprintln(a.Out, "next: run `lockstep daemon`, then `lockstep folder add PATH --name FOLDER` to get your files back")
+	_, err := fmt.Fprintln(out.stdout, "next: run `lockstep daemon`, then `lockstep folder add PATH --name FOLDER` to get your files back")
 	return err
 }

@@ -94,7 +94,7 @@ func runBisect(ctx context.Context, a *app, o bisectOptions) (err error) {
 			return badUsage("bisect: program %q not found; specify its path, or use `sh -c '...'` for a shell command", o.command[0])
 		}
 	}
-	svc, target, err := a.serviceAndTarget(strings.TrimSuffix(o.folder, ":"))
+	svc, target, err := a.daemon.serviceAndTarget(strings.TrimSuffix(o.folder, ":"))
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ type bisector struct {
 // revision resolves a REV argument to a commit.
 func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err error) {
 	r := api.ShowRequest{Target: t, Limit: 1}
-	if r.Rev, err = ParseRev(text, b.a.Now()); err != nil {
+	if r.Rev, err = ParseRev(text, b.a.env.now()); err != nil {
 		return c, err
 	}
 	err = b.svc.Show(b.ctx, r, func(it api.ShowItem) error {
@@ -157,7 +157,7 @@ func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err er
 	if err == nil && c.Queued != "" {
 		err = fmt.Errorf("bisect: %q is not committed yet; choose a numbered revision from `lockstep log`", text)
 	}
-	b.a.notice(c.Notice)
+	b.a.out.notice(c.Notice)
 	return c, err
 }
 
@@ -189,7 +189,7 @@ func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error
 // createScratch creates the scratch directory in parent, or in the home directory if parent is empty.
 func (b *bisector) createScratch(parent string) error {
 	if parent == "" {
-		home, err := b.a.home()
+		home, err := b.a.env.home()
 		if err != nil {
 			return err
 		}
@@ -257,7 +257,7 @@ func (b *bisector) search(s *bisect.Search) error {
 
 // testRevision runs the command on a revision.
 func (b *bisector) testRevision(rev uint64) (bisect.Verdict, error) {
-	bar := b.a.progress("bisect")
+	bar := b.a.out.progress("bisect")
 	err := b.scratch.Checkout(b.ctx, b.res.Folder, rev, bar.showRestore)
 	bar.stop()
 	if err != nil {
@@ -281,7 +281,7 @@ func (b *bisector) printStep(s *bisect.Search) {
 	if n := uint64(s.Remaining()); n > 0 {
 		left = fmt.Sprintf("; %s left, about %s", plural(n, "revision", "revisions"), plural(uint64(bits.Len64(n)), "step", "steps"))
 	}
-	fmt.Fprintf(b.a.Err, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.ExitCode, left)
+	fmt.Fprintf(b.a.out.stderr, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.ExitCode, left)
 }
 
 // killAfter is the grace period between asking the command to stop and killing it.
@@ -291,15 +291,15 @@ const killAfter = 5 * time.Second
 func (b *bisector) run() (int, error) {
 	cmd := exec.CommandContext(b.ctx, b.command[0], b.command[1:]...)
 	cmd.Dir = b.scratch.Dir()
-	cmd.Stdout = b.a.Err
-	cmd.Stderr = b.a.Err
+	cmd.Stdout = b.a.out.stderr
+	cmd.Stderr = b.a.out.stderr
 	cmd.WaitDelay = killAfter
 	procgroup.Set(cmd)
 	if err := cmd.Start(); err != nil {
 		if b.ctx.Err() != nil {
 			return 0, context.Cause(b.ctx)
 		}
-		fmt.Fprintf(b.a.Err, "bisect: %v\n", err)
+		fmt.Fprintf(b.a.out.stderr, "bisect: %v\n", err)
 		return 127, nil // the shell's "not found"; the program may exist in other revisions
 	}
 	defer procgroup.Kill(cmd)
@@ -319,8 +319,8 @@ func (b *bisector) run() (int, error) {
 func (b *bisector) print() error {
 	r := b.res
 	var err error
-	if b.a.json {
-		err = printJSON(b.a.Out, r)
+	if b.a.out.json {
+		err = printJSON(b.a.out.stdout, r)
 	} else {
 		err = b.printCulprit()
 	}
@@ -337,12 +337,12 @@ func (b *bisector) printCulprit() error {
 	if len(r.Suspects) > 1 {
 		return nil // the caller returns an error that lists the candidates
 	}
-	fmt.Fprintf(b.a.Out, "%s@%d is the first bad revision\n\n", r.Folder, r.Bad)
+	fmt.Fprintf(b.a.out.stdout, "%s@%d is the first bad revision\n\n", r.Folder, r.Bad)
 	if err := runShow(b.ctx, b.a, api.ShowRequest{Target: api.Target{Folder: r.Folder}, Rev: revNumber(r.Bad)}); err != nil {
 		return err
 	}
 	if r.Pruned > 0 {
-		_, err := fmt.Fprintf(b.a.Out, "\nthe cause may also be in %s pruned just before it; `lockstep diff %s@%d @%d` shows the combined changes\n",
+		_, err := fmt.Fprintf(b.a.out.stdout, "\nthe cause may also be in %s pruned just before it; `lockstep diff %s@%d @%d` shows the combined changes\n",
 			plural(r.Pruned, "revision", "revisions"), r.Folder, r.Good, r.Bad)
 		return err
 	}

@@ -45,21 +45,35 @@ func System() Deps {
 	}
 }
 
-// app holds the dependencies and global flags of one invocation.
+// app holds the parts that commands are built from, for one invocation.
 type app struct {
-	Deps
-	homeFlag string
-	json     bool
-	yes      bool // see yesFlag
-	line     statusLine
+	env      *environment
+	out      *printer
+	prompt   *prompter
+	daemon   *connector
+	complete *completer
+	node     Node
 	// started is set once the arguments and flags are accepted. Any earlier error is a usage
 	// error.
 	started bool
 }
 
+func newApp(d Deps) *app {
+	env := &environment{getenv: d.Getenv, getwd: d.Getwd, now: d.Now}
+	daemon := &connector{env: env, serviceAt: d.Service}
+	return &app{
+		env:      env,
+		out:      &printer{stdin: d.In, stdout: d.Out, stderr: d.Err, getenv: d.Getenv},
+		prompt:   &prompter{stdin: d.In, stderr: d.Err},
+		daemon:   daemon,
+		complete: &completer{env: env, daemon: daemon},
+		node:     d.Node,
+	}
+}
+
 // Main runs one command and returns the exit code.
 func Main(ctx context.Context, d Deps, args []string) int {
-	a := &app{Deps: d}
+	a := newApp(d)
 	root := newRootCommand(a)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
@@ -69,12 +83,12 @@ func Main(ctx context.Context, d Deps, args []string) int {
 	if !a.started {
 		err = usageError(cmd, err)
 	}
-	if home, homeErr := a.home(); homeErr == nil && api.CodeOf(err) == api.CodeNotRunning {
+	if home, homeErr := a.env.home(); homeErr == nil && api.CodeOf(err) == api.CodeNotRunning {
 		if old := node.CheckFormat(home); old != nil {
 			err = api.Errorf(api.CodeNotRunning, "the daemon is not running: %w", old)
 		}
 	}
-	printError(a.Err, err)
+	printError(a.out.stderr, err)
 	return exitCode(err)
 }
 
@@ -97,13 +111,13 @@ a numbered revision that you can inspect, restore or roll back.
 			a.started = true
 		},
 	}
-	root.Version = a.Node.Version
+	root.Version = a.node.Version
 	root.SetVersionTemplate(versionLine(a) + "\n")
-	root.SetOut(a.Out)
-	root.SetErr(a.Err)
+	root.SetOut(a.out.stdout)
+	root.SetErr(a.out.stderr)
 	f := root.PersistentFlags()
-	f.StringVar(&a.homeFlag, "home", "", "use `DIR` as the node's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
-	f.BoolVar(&a.json, "json", false, "print the result as JSON")
+	f.StringVar(&a.env.homeFlag, "home", "", "use `DIR` as the node's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
+	f.BoolVar(&a.out.json, "json", false, "print the result as JSON")
 	addGroup := func(id, title string, cmds ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
 		for _, cmd := range cmds {
@@ -126,7 +140,7 @@ a numbered revision that you can inspect, restore or roll back.
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
 	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())
 
-	a.addCompletions(root)
+	a.complete.addTo(root)
 	patchBashCompletion(root)
 	improveArgErrors(root)
 	return requireSubcommand(root)
@@ -146,13 +160,4 @@ func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.RunE = func(*cobra.Command, []string) error { return nil } // unreachable: Args always fails
 	return cmd
-}
-
-// service returns a client for the selected node's daemon.
-func (a *app) service() (api.Service, error) {
-	home, err := a.home()
-	if err != nil {
-		return nil, err
-	}
-	return a.Service(home), nil
 }

@@ -111,11 +111,12 @@ func TestHome(t *testing.T) {
 		{"none", "", nil, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := &app{homeFlag: c.flag, Deps: Deps{
-				Getenv: func(k string) string { return c.env[k] },
-				Getwd:  func() (string, error) { return "/w", nil },
-			}}
-			got, err := a.home()
+			env := &environment{
+				homeFlag: c.flag,
+				getenv:   func(k string) string { return c.env[k] },
+				getwd:    func() (string, error) { return "/w", nil },
+			}
+			got, err := env.home()
 			if got != c.want || (err != nil) != (c.want == "") {
 				t.Errorf("got %q, %v, want %q", got, err, c.want)
 			}

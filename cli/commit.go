@@ -53,11 +53,11 @@ quorum or the daemon is lost during the commit, whose outcome is then unknown.`,
 const cleanupTime = 5 * time.Second
 
 func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path string, command []string) error {
-	svc, target, err := a.serviceAndTarget(path)
+	svc, target, err := a.daemon.serviceAndTarget(path)
 	if err != nil {
 		return err
 	}
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 	child.Stdin = os.Stdin
 	child.Stdout = os.Stdout
 	child.Stderr = os.Stderr
-	if a.json {
+	if a.out.json {
 		child.Stdout = os.Stderr
 	}
 	lock, err := lockfile.Create(home, api.TransactionLockPattern, child)
@@ -107,7 +107,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 // abortTransaction reports what became of a transaction whose command failed. Its lock must be closed.
 func abortTransaction(ctx context.Context, a *app, svc api.Service, r api.TransactionRequest, res api.TransactionResult, failure error) error {
 	if !lockfile.Abandon(string(r.Lock)) {
-		fmt.Fprintf(a.Err, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
+		fmt.Fprintf(a.out.stderr, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
 	}
 	consequence := "do not edit the path yet: it does not sync, and all changes to it, including later ones, will move to .lockstep/reverted; " +
 		"stop the command's background processes, close its databases, and run `lockstep wait`"
@@ -128,12 +128,12 @@ func describeDiscard(res api.TransactionResult) string {
 // reportTransaction prints a result. If that is a failure, it returns an error that ends with consequence.
 func reportTransaction(a *app, target api.Target, res api.TransactionResult, consequence string) (err error) {
 	switch {
-	case a.json:
-		err = printJSON(a.Out, res)
+	case a.out.json:
+		err = printJSON(a.out.stdout, res)
 	case res.Revision != 0:
-		_, err = fmt.Fprintf(a.Out, "committed %s to %s as revision %d\n", plural(uint64(res.Changes), "change", "changes"), res.Folder, res.Revision)
+		_, err = fmt.Fprintf(a.out.stdout, "committed %s to %s as revision %d\n", plural(uint64(res.Changes), "change", "changes"), res.Folder, res.Revision)
 	case res.Committed:
-		_, err = fmt.Fprintf(a.Out, "nothing changed under %s, so there is no new revision\n", printable(fmt.Sprint(target)))
+		_, err = fmt.Fprintf(a.out.stdout, "nothing changed under %s, so there is no new revision\n", printable(fmt.Sprint(target)))
 	}
 	if res.Committed {
 		return err

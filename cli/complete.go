@@ -22,12 +22,15 @@ const (
 	maxCompletions = 200
 )
 
-// completer returns shell completions for an argument or flag.
-type completer = func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective)
+// completer suggests shell completions for arguments and flags.
+type completer struct {
+	env    *environment
+	daemon *connector
+}
 
-// addCompletions derives completions for cmd and its descendants from the placeholders in their
+// addTo derives completions for cmd and its descendants from the placeholders in their
 // Use lines, such as FOLDER and PATH@REV.
-func (a *app) addCompletions(cmd *cobra.Command) {
+func (c *completer) addTo(cmd *cobra.Command) {
 	words := strings.Fields(cmd.Use)[1:]
 	if cmd.ValidArgsFunction == nil && len(cmd.ValidArgs) == 0 && !cmd.HasSubCommands() && len(words) > 0 {
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
@@ -37,20 +40,20 @@ func (a *app) addCompletions(cmd *cobra.Command) {
 					return nil, cobra.ShellCompDirectiveNoFileComp
 				}
 			}
-			return a.completeWord(cmd, strings.Trim(words[i], "[]."), args, toComplete)
+			return c.word(cmd, strings.Trim(words[i], "[]."), args, toComplete)
 		}
 	}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if c := a.completeFlag(f.Name); c != nil {
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, c) // fails only if already registered
+		if complete := c.flag(f.Name); complete != nil {
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, complete) // fails only if already registered
 		}
 	})
 	for _, sub := range cmd.Commands() {
-		a.addCompletions(sub)
+		c.addTo(sub)
 	}
 }
 
-func (a *app) completeWord(cmd *cobra.Command, word string, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+func (c *completer) word(cmd *cobra.Command, word string, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 	parent := ""
 	if p := cmd.Parent(); p != nil {
 		parent = p.Name()
@@ -59,41 +62,41 @@ func (a *app) completeWord(cmd *cobra.Command, word string, args []string, toCom
 	case word == "KEY=VALUE" && parent == "node":
 		return completeNodeSetting(args[1:], toComplete)
 	case word == "KEY=VALUE":
-		return a.completeSetting(args, toComplete)
+		return c.setting(args, toComplete)
 	case word == "NAME" && cmd.Name() == "tag":
 		if remove, err := cmd.Flags().GetBool("delete"); err != nil || !remove {
 			return nil, cobra.ShellCompDirectiveNoFileComp // the name of a new tag
 		}
-		return a.complete(toComplete, a.tagNames)
+		return c.fromDaemon(toComplete, tagNames)
 	case strings.HasPrefix(word, "PATH@"), strings.HasPrefix(word, "FOLDER@"), strings.HasPrefix(word, "FOLDER[@"):
-		return a.completeVersion(word, toComplete)
+		return c.version(word, toComplete)
 	case word == "FOLDER", word == "NAME" && parent == "folder":
-		return a.complete(toComplete, a.folderNames)
+		return c.fromDaemon(toComplete, folderNames)
 	case word == "NAME" && parent == "node":
-		return a.complete(toComplete, a.nodeNames)
+		return c.fromDaemon(toComplete, nodeNames)
 	case word == "ID" && parent == "conflicts":
-		return a.complete(toComplete, a.conflictIDs)
+		return c.fromDaemon(toComplete, conflictIDs)
 	case word == "PATH" && (cmd.Name() == "up" || cmd.Name() == "add"), word == "DIR", word == "NEWPATH":
 		return nil, cobra.ShellCompDirectiveFilterDirs
 	case word == "PATH":
-		return a.completePath(toComplete)
+		return c.path(toComplete)
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completePath suggests matching folder names, and falls back to file names.
-func (a *app) completePath(toComplete string) ([]string, cobra.ShellCompDirective) {
+// path suggests matching folder names, and falls back to file names.
+func (c *completer) path(toComplete string) ([]string, cobra.ShellCompDirective) {
 	if toComplete == "" || strings.ContainsAny(toComplete, "/.:@") {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
-	names, _ := a.complete(toComplete, a.folderNames)
+	names, _ := c.fromDaemon(toComplete, folderNames)
 	if len(names) == 0 {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	return names, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveDefault // a colon or an @ may follow
 }
 
-func (a *app) completeFlag(name string) completer {
+func (c *completer) flag(name string) cobra.CompletionFunc {
 	fixed := map[string][]string{
 		"prefer": {"cluster", "mine", "both"}, "role": {"auto", "voter", "learner"}, "keep": {"current", "other", "both"},
 		"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
@@ -108,7 +111,7 @@ func (a *app) completeFlag(name string) completer {
 			if name == "name" && cmd.Name() != "up" && cmd.Name() != "add" {
 				return nil, cobra.ShellCompDirectiveNoFileComp // the name of a new node
 			}
-			return a.complete(toComplete, a.folderNames)
+			return c.fromDaemon(toComplete, folderNames)
 		}
 	case name == "home":
 		return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
@@ -118,17 +121,17 @@ func (a *app) completeFlag(name string) completer {
 	return nil
 }
 
-// complete returns the daemon's suggestions that start with toComplete. It ignores errors,
+// fromDaemon returns the daemon's suggestions that start with toComplete. It ignores errors,
 // because printing them would garble the prompt.
-func (a *app) complete(toComplete string, ask func(context.Context, api.Service) ([]string, error)) ([]string, cobra.ShellCompDirective) {
+func (c *completer) fromDaemon(toComplete string, ask func(context.Context, api.Service) ([]string, error)) ([]string, cobra.ShellCompDirective) {
 	const none = cobra.ShellCompDirectiveNoFileComp
-	home, err := a.home()
+	home, err := c.env.home()
 	if err != nil {
 		return nil, none
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 	defer cancel()
-	words, err := ask(ctx, a.Service(home))
+	words, err := ask(ctx, c.daemon.serviceAt(home))
 	if err != nil {
 		return nil, none
 	}
@@ -141,7 +144,7 @@ func (a *app) complete(toComplete string, ask func(context.Context, api.Service)
 	return out, none
 }
 
-func (a *app) folderNames(ctx context.Context, svc api.Service) (out []string, err error) {
+func folderNames(ctx context.Context, svc api.Service) (out []string, err error) {
 	list, err := svc.Folders(ctx)
 	for _, f := range list {
 		out = append(out, f.Name)
@@ -149,7 +152,7 @@ func (a *app) folderNames(ctx context.Context, svc api.Service) (out []string, e
 	return out, err
 }
 
-func (a *app) nodeNames(ctx context.Context, svc api.Service) (out []string, err error) {
+func nodeNames(ctx context.Context, svc api.Service) (out []string, err error) {
 	list, err := svc.Nodes(ctx)
 	for _, n := range list {
 		out = append(out, n.Name)
@@ -160,7 +163,7 @@ func (a *app) nodeNames(ctx context.Context, svc api.Service) (out []string, err
 var errCompletionLimit = errors.New("enough")
 
 // conflictIDs lists the open conflicts. Shells show the text after the tab as a description.
-func (a *app) conflictIDs(ctx context.Context, svc api.Service) (out []string, err error) {
+func conflictIDs(ctx context.Context, svc api.Service) (out []string, err error) {
 	err = svc.Conflicts(ctx, api.ConflictsRequest{}, func(c api.Conflict) error {
 		out = append(out, c.ID+"\t"+printable(c.Path))
 		if len(out) == maxCompletions {
@@ -174,24 +177,24 @@ func (a *app) conflictIDs(ctx context.Context, svc api.Service) (out []string, e
 	return out, err
 }
 
-// completeVersion completes PATH@REV: paths before the @, and tags or head after it.
-func (a *app) completeVersion(word, toComplete string) ([]string, cobra.ShellCompDirective) {
+// version completes PATH@REV: paths before the @, and tags or head after it.
+func (c *completer) version(word, toComplete string) ([]string, cobra.ShellCompDirective) {
 	at := strings.LastIndexByte(toComplete, '@')
 	switch {
 	case at >= 0:
-		return a.complete(toComplete, func(ctx context.Context, svc api.Service) ([]string, error) {
-			return a.revisionsOf(ctx, svc, toComplete[:at])
+		return c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) ([]string, error) {
+			return c.revisionsOf(ctx, svc, toComplete[:at])
 		})
 	case strings.HasPrefix(word, "PATH"):
-		return a.completePath(toComplete)
+		return c.path(toComplete)
 	}
-	names, _ := a.complete(toComplete, a.folderNames)
+	names, _ := c.fromDaemon(toComplete, folderNames)
 	return names, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp // an @ may follow
 }
 
 // revisionsOf suggests PATH@REV for each tag of path's folder, and for head and head~1.
-func (a *app) revisionsOf(ctx context.Context, svc api.Service, path string) (out []string, err error) {
-	t, err := a.target(path)
+func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path string) (out []string, err error) {
+	t, err := c.env.target(path)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +228,7 @@ func inside(root, path string) bool {
 }
 
 // tagNames lists all folders' tags.
-func (a *app) tagNames(ctx context.Context, svc api.Service) (out []string, err error) {
+func tagNames(ctx context.Context, svc api.Service) (out []string, err error) {
 	tags, err := svc.Tags(ctx, api.TagsRequest{})
 	for _, t := range tags {
 		out = append(out, fmt.Sprintf("%s\t%s revision %d", t.Name, t.Folder, t.Revision))
@@ -233,11 +236,11 @@ func (a *app) tagNames(ctx context.Context, svc api.Service) (out []string, err 
 	return out, err
 }
 
-// completeSetting completes KEY=VALUE for `folder set`. args holds the folder name followed by
+// setting completes KEY=VALUE for `folder set`. args holds the folder name followed by
 // the settings already typed.
-func (a *app) completeSetting(args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+func (c *completer) setting(args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 	key, _, valued := strings.Cut(toComplete, "=")
-	words, directive := a.complete(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
+	words, directive := c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
 		res, err := svc.FolderSet(ctx, api.FolderSetRequest{Name: args[0]})
 		for _, s := range res.Settings {
 			switch {

@@ -104,11 +104,11 @@ func TestCompletion(t *testing.T) {
 	} {
 		check(line, want...)
 	}
-	a := &app{Deps: w.Deps}
-	if words, _ := a.complete("", a.nodeNames); len(words) != 1 || words[0] != "desk" {
+	a := newApp(w.Deps)
+	if words, _ := a.complete.fromDaemon("", nodeNames); len(words) != 1 || words[0] != "desk" {
 		t.Errorf("nodes: %q", words)
 	}
-	if words, _ := a.complete("docs#", a.conflictIDs); len(words) != maxCompletions || words[0] != "docs#7\ta\\nb" {
+	if words, _ := a.complete.fromDaemon("docs#", conflictIDs); len(words) != maxCompletions || words[0] != "docs#7\ta\\nb" {
 		t.Errorf("conflicts: %d words, the first %q", len(words), words[0])
 	}
 	// Without a daemon, completion suggests nothing and reports no error.

@@ -24,7 +24,7 @@ the defaults. An invalid config.toml is reported with its line number.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if sample {
-				_, err := fmt.Fprint(a.Out, node.SampleSettings())
+				_, err := fmt.Fprint(a.out.stdout, node.SampleSettings())
 				return err
 			}
 			return runConfig(a)
@@ -62,7 +62,7 @@ type settingsJSON struct {
 }
 
 func runConfig(a *app) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -92,8 +92,8 @@ func runConfig(a *app) error {
 	if len(doc.AdvertiseAll) > 0 {
 		doc.Advertise = doc.AdvertiseAll[0]
 	}
-	if a.json {
-		return printJSON(a.Out, doc)
+	if a.out.json {
+		return printJSON(a.out.stdout, doc)
 	}
 	return printConfig(a, doc, s, nodeExists)
 }
@@ -131,7 +131,7 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	add("metrics_listen", cmp.Or(s.MetricsListen, "off"), s.MetricsListen != "")
 	add("notify_command", cmp.Or(strings.Join(s.NotifyCommand, " "), "off"), len(s.NotifyCommand) > 0)
 	add("notify_timeout", s.NotifyTimeout.String(), s.NotifyTimeout != d.NotifyTimeout)
-	if err := t.print(a.Out); err != nil {
+	if err := t.print(a.out.stdout); err != nil {
 		return err
 	}
 	format := "\nto change these settings, edit %s\n"
@@ -141,7 +141,7 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	case nodeExists:
 		format = "\nto change these settings, edit %s and restart the daemon\n"
 	}
-	_, err := fmt.Fprintf(a.Out, format, printable(doc.Path))
+	_, err := fmt.Fprintf(a.out.stdout, format, printable(doc.Path))
 	return err
 }
 
@@ -155,13 +155,13 @@ func newPathsCommand(a *app) *cobra.Command {
 }
 
 func runPaths(a *app) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
 	p := node.Paths(home)
-	if a.json {
-		return printJSON(a.Out, struct {
+	if a.out.json {
+		return printJSON(a.out.stdout, struct {
 			node.PathSet
 			Logs string `json:"logs"`
 		}{p, "stderr"})
@@ -179,5 +179,5 @@ func runPaths(a *app) error {
 		t.add(row[0], where)
 	}
 	t.add("logs", "stderr unless detached; systemd: journalctl --user -u lockstep")
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }

@@ -45,12 +45,12 @@ file to keep the other one, or rename it to keep both.`,
 }
 
 func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	if a.json {
-		out := jsonArray{w: a.Out}
+	if a.out.json {
+		out := jsonArray{w: a.out.stdout}
 		if err := svc.Conflicts(ctx, r, func(c api.Conflict) error { return out.add(c) }); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	if r.All {
 		head = []string{"ID", "KIND", "CURRENT", "OTHER", "RESOLUTION", "PATH"}
 	}
-	t, n, open := conflictTable{table: newTable(head...), maxWidth: terminalWidth(a.Out)}, 0, false
+	t, n, open := conflictTable{table: newTable(head...), maxWidth: terminalWidth(a.out.stdout)}, 0, false
 	err = svc.Conflicts(ctx, r, func(c api.Conflict) error {
 		n++
 		open = open || c.State == "open"
@@ -68,7 +68,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 		if r.All {
 			row[4] = formatResolution(c)
 		}
-		return t.addTo(a.Out, append(row, printable(c.Path))...)
+		return t.addTo(a.out.stdout, append(row, printable(c.Path))...)
 	})
 	if err != nil {
 		return err
@@ -78,13 +78,13 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 		if r.All {
 			what = "no conflicts\n"
 		}
-		_, err = io.WriteString(a.Out, what)
+		_, err = io.WriteString(a.out.stdout, what)
 		return err
 	}
-	if err := t.print(a.Out); err != nil || !open {
+	if err := t.print(a.out.stdout); err != nil || !open {
 		return err
 	}
-	_, err = io.WriteString(a.Out, `
+	_, err = io.WriteString(a.out.stdout, `
 inspect: lockstep conflicts show ID
 resolve: lockstep conflicts resolve ID --keep current|other|both
          (or --with FILE)
@@ -157,7 +157,7 @@ func formatResolution(c api.Conflict) string {
 }
 
 // conflictID parses FOLDER#N. The folder is optional if this node syncs only one.
-func (a *app) conflictID(ctx context.Context, svc api.Service, verb, arg string) (r api.ConflictRequest, err error) {
+func conflictID(ctx context.Context, svc api.Service, verb, arg string) (r api.ConflictRequest, err error) {
 	name, number, ok := strings.Cut(arg, "#")
 	if !ok {
 		name, number = "", arg

@@ -60,17 +60,17 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	if (o.keep == "") == (o.with == "") {
 		return badUsage("conflicts resolve: specify either --keep current|other|both or --with FILE")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	r := api.ResolveRequest{Keep: o.keep, IfUnchangedSince: o.seen, Message: o.message}
-	if r.ConflictRequest, err = a.conflictID(ctx, svc, "conflicts resolve", id); err != nil {
+	if r.ConflictRequest, err = conflictID(ctx, svc, "conflicts resolve", id); err != nil {
 		return err
 	}
 	var with io.Reader
 	if o.with != "" {
-		f, err := a.openStable(o.with)
+		f, err := openStable(a.env, o.with)
 		if err != nil {
 			return err
 		}
@@ -80,17 +80,17 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		r.With = &api.WithFile{Size: f.stat.Size(), Mode: uint32(f.stat.Mode().Perm()), MTime: f.stat.ModTime().UnixNano()}
 	}
 	const label = "conflicts resolve"
-	stop := a.syncProgress(ctx, svc, label, r.Folder)
+	stop := a.out.syncProgress(ctx, svc, label, r.Folder)
 	res, err := svc.ConflictResolve(ctx, r, with)
 	stop()
 	if err != nil {
 		return err
 	}
-	if a.json {
+	if a.out.json {
 		if res.Revision != 0 && !res.OnDisk {
-			res.OnDisk = a.followRevision(ctx, svc, label, res.Folder, res.Revision) == ""
+			res.OnDisk = followRevision(ctx, a, svc, label, res.Folder, res.Revision) == ""
 		}
-		return printJSON(a.Out, res)
+		return printJSON(a.out.stdout, res)
 	}
 	what := map[string]string{
 		api.KeepCurrent: "kept the current version",
@@ -101,9 +101,9 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	if res.Revision != 0 {
 		what += fmt.Sprintf(" (revision %d)", res.Revision)
 	}
-	_, err = fmt.Fprintf(a.Out, "resolved %s (%s): %s\n", res.ID, printable(res.Path), what)
+	_, err = fmt.Fprintf(a.out.stdout, "resolved %s (%s): %s\n", res.ID, printable(res.Path), what)
 	if err == nil && !res.OnDisk {
-		err = a.reportLocalUpdate(ctx, svc, label, res.Folder, res.Revision)
+		err = reportLocalUpdate(ctx, a, svc, label, res.Folder, res.Revision)
 	}
 	return err
 }
@@ -122,10 +122,10 @@ type stableFile struct {
 const racyWindow = 50 * time.Millisecond
 
 // openStable opens a regular file.
-func (a *app) openStable(path string) (*stableFile, error) {
+func openStable(env *environment, path string) (*stableFile, error) {
 	full := path
 	if !filepath.IsAbs(full) {
-		wd, err := a.Getwd()
+		wd, err := env.getwd()
 		if err != nil {
 			return nil, fmt.Errorf("--with %s: get working directory: %w", printable(path), err)
 		}

@@ -45,14 +45,14 @@ type conflictDiff struct {
 }
 
 func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
-	if a.json && sideName != "" {
+	if a.out.json && sideName != "" {
 		return badUsage("conflicts show: --side prints raw file contents and cannot be combined with --json")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	r, err := a.conflictID(ctx, svc, "conflicts show", id)
+	r, err := conflictID(ctx, svc, "conflicts show", id)
 	if err != nil {
 		return err
 	}
@@ -72,8 +72,8 @@ func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, struct {
+	if a.out.json {
+		return printJSON(a.out.stdout, struct {
 			api.ConflictDetail
 			Diffs []conflictDiff `json:"diffs"`
 		}{d, diffs})
@@ -110,7 +110,7 @@ func (s *conflictText) write(ctx context.Context, a *app, svc api.Service, d api
 	started := false
 	err := s.cat(ctx, svc, d, func(api.CatInfo) io.Writer {
 		started = true
-		return a.Out
+		return a.out.stdout
 	})
 	if err != nil && started {
 		return fmt.Errorf("conflicts show %s: the output is incomplete: %w", d.ID, err)
@@ -235,13 +235,13 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 			continue
 		}
 		sb.WriteByte('\n')
-		writeDiff(&sb, x.Text, a.terminal(a.Out))
+		writeDiff(&sb, x.Text, a.out.terminal(a.out.stdout))
 	}
 	if d.State == "open" {
 		fmt.Fprintf(&sb, "\nview:    lockstep conflicts show %s --side base|current|other\n", d.ID)
 		fmt.Fprintf(&sb, "resolve: lockstep conflicts resolve %s --keep current|other|both\n      or lockstep conflicts resolve %s --with FILE\n", d.ID, d.ID)
 	}
-	_, err := io.WriteString(a.Out, sb.String())
+	_, err := io.WriteString(a.out.stdout, sb.String())
 	return err
 }
 

@@ -191,7 +191,7 @@ func TestConflictsResolve(t *testing.T) {
 // Reading fails if the file grows, shrinks or is rewritten in the meantime.
 func TestStableFileDetectsChanges(t *testing.T) {
 	t.Parallel()
-	a := &app{Deps: newFixture(t).Deps}
+	a := newApp(newFixture(t).Deps)
 	name := filepath.Join(t.TempDir(), "f")
 	for what, change := range map[string]func() error{
 		"grows":     func() error { return os.WriteFile(name, make([]byte, 200), 0o644) },
@@ -201,7 +201,7 @@ func TestStableFileDetectsChanges(t *testing.T) {
 		if err := os.WriteFile(name, make([]byte, 100), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		f, err := a.openStable(name)
+		f, err := openStable(a.env, name)
 		if err != nil {
 			t.Fatal(err)
 		}

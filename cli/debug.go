@@ -45,7 +45,7 @@ to stdout. NAME is one of:
 			if seconds < 0 {
 				return badUsage("invalid --seconds %d: use a positive number", seconds)
 			}
-			home, err := a.home()
+			home, err := a.env.home()
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ to stdout. NAME is one of:
 			if seconds > 0 {
 				name = fmt.Sprintf("%s?seconds=%d", name, seconds)
 			}
-			return api.NewClient(home).Profile(cmd.Context(), name, a.Out)
+			return api.NewClient(home).Profile(cmd.Context(), name, a.out.stdout)
 		},
 	}
 	cmd.Flags().IntVar(&seconds, "seconds", 0, "record for `N` seconds")
@@ -64,7 +64,7 @@ to stdout. NAME is one of:
 }
 
 func runTrace(ctx context.Context, a *app, arg string) error {
-	svc, t, err := a.serviceAndTarget(arg)
+	svc, t, err := a.daemon.serviceAndTarget(arg)
 	if err != nil {
 		return err
 	}
@@ -72,8 +72,8 @@ func runTrace(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, steps)
+	if a.out.json {
+		return printArray(a.out.stdout, steps)
 	}
 	tab := newTable("STEP", "TIME", "ELAPSED", "DETAIL")
 	tab.right = map[int]bool{2: true}
@@ -86,5 +86,5 @@ func runTrace(ctx context.Context, a *app, arg string) error {
 		last = s.Time
 		tab.add(s.Name, s.Time.Local().Format("15:04:05.000000"), after, printable(s.Detail))
 	}
-	return tab.print(a.Out)
+	return tab.print(a.out.stdout)
 }

@@ -33,7 +33,7 @@ on all three nodes, and fails if they differ. DIR is never modified.`,
 
 func runDemo(ctx context.Context, a *app, o demo.Options) error {
 	if o.Dir != "" {
-		dir, err := a.absolute(o.Dir)
+		dir, err := a.env.absolute(o.Dir)
 		if err != nil {
 			return err
 		}
@@ -42,8 +42,8 @@ func runDemo(ctx context.Context, a *app, o demo.Options) error {
 		}
 		o.Dir = dir
 	}
-	o.Out = a.Out
-	o.Colour = a.colour(a.Out)
-	o.JSON = a.json
+	o.Out = a.out.stdout
+	o.Colour = a.out.colour(a.out.stdout)
+	o.JSON = a.out.json
 	return demo.Run(ctx, o)
 }

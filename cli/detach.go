@@ -13,7 +13,6 @@ import (
 
 	"gopkg.in/natefinch/lumberjack.v2"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -47,7 +46,7 @@ func openCrashLog(home string) (f *os.File, size int64, err error) {
 
 // runDetached starts the daemon as a background process and calls ready once it is serving. As
 // with runDaemon, an error from ready stops the daemon.
-func runDetached(ctx context.Context, a *app, home string, o logOptions, ready func(context.Context) error) (err error) {
+func runDetached(ctx context.Context, daemon *connector, home string, o logOptions, ready func(context.Context) error) (err error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the lockstep executable: %w", err)
@@ -82,7 +81,7 @@ func runDetached(ctx context.Context, a *app, home string, o logOptions, ready f
 			<-exited
 		}
 	}()
-	for !a.daemonResponds(ctx, home) {
+	for !daemon.responds(ctx, home) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -94,10 +93,4 @@ func runDetached(ctx context.Context, a *app, home string, o logOptions, ready f
 		}
 	}
 	return ready(ctx)
-}
-
-// daemonResponds reports whether a daemon is serving requests for home.
-func (a *app) daemonResponds(ctx context.Context, home string) bool {
-	_, err := a.Service(home).Status(ctx, api.StatusRequest{})
-	return err == nil
 }

@@ -40,7 +40,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 			if o.patch && o.stat || o.patch && o.nameOnly || o.stat && o.nameOnly {
 				return badUsage("diff: use only one of --patch, --stat and --name-only")
 			}
-			r, err := a.diffRequest(args)
+			r, err := diffRequest(a.env, args)
 			if err != nil {
 				return err
 			}
@@ -54,8 +54,8 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	return cmd
 }
 
-func (a *app) diffRequest(args []string) (r api.DiffRequest, err error) {
-	if r.Old, r.OldRev, err = a.targetRev(args[0]); err != nil {
+func diffRequest(env *environment, args []string) (r api.DiffRequest, err error) {
+	if r.Old, r.OldRev, err = env.targetRev(args[0]); err != nil {
 		return r, err
 	}
 	r.New = r.Old
@@ -64,15 +64,15 @@ func (a *app) diffRequest(args []string) (r api.DiffRequest, err error) {
 		return r, nil
 	}
 	if rev, ok := strings.CutPrefix(args[1], "@"); ok {
-		r.NewRev, err = ParseRev(rev, a.Now())
+		r.NewRev, err = ParseRev(rev, env.now())
 		return r, err
 	}
-	r.New, r.NewRev, err = a.targetRev(args[1])
+	r.New, r.NewRev, err = env.targetRev(args[1])
 	return r, err
 }
 
 func runDiff(ctx context.Context, a *app, r api.DiffRequest, o diffOptions) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -114,12 +114,12 @@ type diffJSON struct {
 
 func (d *differ) start(info api.DiffInfo) (err error) {
 	d.info = info
-	d.a.notice(info.Notices...)
+	d.a.out.notice(info.Notices...)
 	if info.File && !d.o.stat && !d.o.nameOnly {
 		d.o.patch = true
 	}
-	if d.a.json {
-		d.doc, err = newJSONDoc(d.a.Out, info)
+	if d.a.out.json {
+		d.doc, err = newJSONDoc(d.a.out.stdout, info)
 	}
 	return err
 }
@@ -127,7 +127,7 @@ func (d *differ) start(info api.DiffInfo) (err error) {
 func (d *differ) change(x api.PathChange) error {
 	d.n++
 	switch {
-	case d.a.json:
+	case d.a.out.json:
 		it := diffJSON{PathChange: x}
 		if d.o.patch {
 			p, err := d.patch(x)
@@ -140,7 +140,7 @@ func (d *differ) change(x api.PathChange) error {
 		}
 		return d.doc.items.add(it)
 	case d.o.nameOnly:
-		_, err := fmt.Fprintln(d.a.Out, printable(x.Path))
+		_, err := fmt.Fprintln(d.a.out.stdout, printable(x.Path))
 		return err
 	case d.o.stat:
 		return d.addStat(x)
@@ -151,7 +151,7 @@ func (d *differ) change(x api.PathChange) error {
 		}
 		return d.printPatch(x, p)
 	}
-	return d.t.add(d.a.Out, x)
+	return d.t.add(d.a.out.stdout, x)
 }
 
 func (d *differ) addStat(x api.PathChange) error {
@@ -169,30 +169,30 @@ func (d *differ) addStat(x api.PathChange) error {
 		d.removed = d.removed + del
 		lines = fmt.Sprintf("+%d -%d", add, del)
 	}
-	return d.stat.addTo(d.a.Out, changePath(x), lines, changeSize(x))
+	return d.stat.addTo(d.a.out.stdout, changePath(x), lines, changeSize(x))
 }
 
 func (d *differ) finish(r api.DiffRequest) error {
-	if d.a.json {
+	if d.a.out.json {
 		return d.doc.close()
 	}
 	from, to := d.name(d.info.Folder, d.info.OldPath, d.info.OldRevision), d.name(d.info.NewFolder, d.info.NewPath, d.info.NewRevision)
 	switch {
 	case d.n == 0:
-		fmt.Fprintf(d.a.Err, "%s and %s do not differ\n", from, to)
+		fmt.Fprintf(d.a.out.stderr, "%s and %s do not differ\n", from, to)
 	case d.o.stat:
-		if err := d.stat.print(d.a.Out); err != nil {
+		if err := d.stat.print(d.a.out.stdout); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.a.Out, "%s to %s: %s, +%d -%d lines\n", from, to, plural(uint64(d.n), "path", "paths"), d.added, d.removed)
+		fmt.Fprintf(d.a.out.stdout, "%s to %s: %s, +%d -%d lines\n", from, to, plural(uint64(d.n), "path", "paths"), d.added, d.removed)
 	case !d.o.patch && !d.o.nameOnly:
-		if err := d.t.t.print(d.a.Out); err != nil {
+		if err := d.t.t.print(d.a.out.stdout); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.a.Out, "%s to %s: %s\n", from, to, d.t.summary())
+		fmt.Fprintf(d.a.out.stdout, "%s to %s: %s\n", from, to, d.t.summary())
 	}
 	if n := d.info.LocalChanges; n > 0 && r.NewRev.Kind == api.RevHead && r.NewRev.Back == 0 {
-		fmt.Fprintf(d.a.Err, "this diff excludes %s; run `lockstep wait` first\n",
+		fmt.Fprintf(d.a.out.stderr, "this diff excludes %s; run `lockstep wait` first\n",
 			plural(uint64(n), "uncommitted local change", "uncommitted local changes"))
 	}
 	return nil
@@ -348,11 +348,11 @@ func (d *differ) printPatch(x api.PathChange, p patch) error {
 		}
 	}
 	sb.WriteByte('\n')
-	if d.a.colour(d.a.Out) {
+	if d.a.out.colour(d.a.out.stdout) {
 		p.body = colourPatch(p.body)
 	}
 	sb.WriteString(p.body)
-	_, err := io.WriteString(d.a.Out, sb.String())
+	_, err := io.WriteString(d.a.out.stdout, sb.String())
 	return err
 }
 

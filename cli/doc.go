@@ -4,6 +4,10 @@
 // the result. Those that create or run a node call daemon/node instead. Main takes both as
 // Deps, so that tests can substitute fakes.
 //
+// Commands are built from the parts in app: an environment locates the home directory and
+// interprets paths, a connector reaches the daemon, a printer writes output and progress, a
+// prompter asks questions, and a completer suggests arguments to the shell.
+//
 // Each command has a newXCommand constructor, which defines its help and flags, and
 // usually a runX function. Shell completions are derived from the placeholders in its Use
 // line. The man pages and docs/reference/commands.md are generated from the help; after changing it,

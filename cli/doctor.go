@@ -30,21 +30,21 @@ The exit code is 5 if a problem is found.`,
 }
 
 func runDoctor(ctx context.Context, a *app, all bool) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
-	rep, err := a.Service(home).Doctor(ctx, api.DoctorRequest{})
+	rep, err := a.daemon.serviceAt(home).Doctor(ctx, api.DoctorRequest{})
 	if api.CodeOf(err) == api.CodeNotRunning {
 		rep, err = node.Doctor(home), nil
 	}
 	if err != nil {
 		return err
 	}
-	if a.json {
-		err = printJSON(a.Out, rep)
+	if a.out.json {
+		err = printJSON(a.out.stdout, rep)
 	} else {
-		_, err = fmt.Fprint(a.Out, doctorText(rep, all, a.colour(a.Out)))
+		_, err = fmt.Fprint(a.out.stdout, doctorText(rep, all, a.out.colour(a.out.stdout)))
 	}
 	if err != nil {
 		return err

@@ -47,13 +47,13 @@ func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
 		}
 		r.Since = &n
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	return svc.Events(ctx, r, func(list []api.Event) error {
 		for _, e := range list {
-			if err := printJSON(a.Out, e); err != nil {
+			if err := printJSON(a.out.stdout, e); err != nil {
 				return err
 			}
 		}

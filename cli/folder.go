@@ -24,7 +24,7 @@ chooses which folders to sync and where to put them.`,
 	return requireSubcommand(cmd)
 }
 
-func (a *app) addRequest(path, name, prefer string) (api.FolderAddRequest, error) {
+func addRequest(env *environment, path, name, prefer string) (api.FolderAddRequest, error) {
 	if path == "" {
 		return api.FolderAddRequest{}, badUsage("add folder: the path is empty")
 	}
@@ -34,7 +34,7 @@ func (a *app) addRequest(path, name, prefer string) (api.FolderAddRequest, error
 	if name != "" && !isName(name) {
 		return api.FolderAddRequest{}, badUsage("invalid folder name %q: use up to 63 characters from a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)
 	}
-	abs, err := a.absolute(path)
+	abs, err := env.absolute(path)
 	return api.FolderAddRequest{Path: api.RawPath(abs), Name: name, Prefer: prefer}, err
 }
 
@@ -59,7 +59,7 @@ func newFolderLsCommand(a *app) *cobra.Command {
 }
 
 func runFolderLs(ctx context.Context, a *app, removed bool) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -70,8 +70,8 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, list)
+	if a.out.json {
+		return printArray(a.out.stdout, list)
 	}
 	t := newTable("FOLDER", "STATE", "REVISION", "FILES", "SIZE", "PATH")
 	t.right = map[int]bool{2: true, 3: true, 4: true}
@@ -88,7 +88,7 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 		}
 		t.add(f.Name, state, count(f.HeadRevision), count(f.Files), size(int64(f.Bytes)), path)
 	}
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }
 
 func newFolderRmCommand(a *app) *cobra.Command {
@@ -114,7 +114,7 @@ erase it sooner, run "lockstep folder destroy".`,
 }
 
 func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -122,8 +122,8 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	format := "stopped syncing %s on this node; no files were deleted\n"
 	switch {
@@ -134,13 +134,13 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	case res.Everywhere:
 		format = "stopped syncing %s on all nodes; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
-	_, err = fmt.Fprintf(a.Out, format, res.Name)
+	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
 	if res.HistoryDir != "" {
-		fmt.Fprintf(a.Err, "warning: part of this node's history could not be moved and remains in %s\n"+
+		fmt.Fprintf(a.out.stderr, "warning: part of this node's history could not be moved and remains in %s\n"+
 			"hint: keep that directory if you may need the history\n", printable(res.HistoryDir))
 	}
 	if n := res.NotPacked; n > 0 {
-		fmt.Fprintf(a.Err, "warning: could not read %s in %s, so this node's history is incomplete\n"+
+		fmt.Fprintf(a.out.stderr, "warning: could not read %s in %s, so this node's history is incomplete\n"+
 			"hint: unless another node has the data, put %s back as it was and run `lockstep folder add` again\n",
 			plural(uint64(n), "file", "files"), printable(res.Path), printable(res.Path))
 	}
@@ -169,7 +169,7 @@ func newFolderResumeCommand(a *app) *cobra.Command {
 }
 
 func runFolderPause(ctx context.Context, a *app, name string, paused bool) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -177,13 +177,13 @@ func runFolderPause(ctx context.Context, a *app, name string, paused bool) error
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	if res.Paused {
-		_, err = fmt.Fprintf(a.Out, "paused %s on this node; run `lockstep folder resume %s` to continue\n", res.Name, res.Name)
+		_, err = fmt.Fprintf(a.out.stdout, "paused %s on this node; run `lockstep folder resume %s` to continue\n", res.Name, res.Name)
 	} else {
-		_, err = fmt.Fprintf(a.Out, "resumed %s\n", res.Name)
+		_, err = fmt.Fprintf(a.out.stdout, "resumed %s\n", res.Name)
 	}
 	return err
 }
@@ -206,11 +206,11 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 	if path == "" {
 		return badUsage("folder move: the path is empty")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	abs, err := a.absolute(path)
+	abs, err := a.env.absolute(path)
 	if err != nil {
 		return err
 	}
@@ -218,12 +218,12 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
-	fmt.Fprintf(a.Out, "%s is now at %s\n", res.Name, printable(res.Path))
+	fmt.Fprintf(a.out.stdout, "%s is now at %s\n", res.Name, printable(res.Path))
 	if res.PreviousExists {
-		fmt.Fprintf(a.Out, "%s still exists but is no longer synced\n", printable(res.Previous))
+		fmt.Fprintf(a.out.stdout, "%s still exists but is no longer synced\n", printable(res.Previous))
 	}
 	return nil
 }
@@ -260,7 +260,7 @@ func userName() string {
 }
 
 func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -268,8 +268,8 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	sent := "%s: sent %s held after a power loss\n"
 	deleted := "%s: deleted %s on all nodes (still available in history)\n"
@@ -278,22 +278,22 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		deleted = "%s: would delete %s on all nodes (still available in history)\n"
 	}
 	if res.SuspectFiles > 0 {
-		fmt.Fprintf(a.Out, sent, res.Name, plural(uint64(res.SuspectFiles), "file", "files"))
+		fmt.Fprintf(a.out.stdout, sent, res.Name, plural(uint64(res.SuspectFiles), "file", "files"))
 		if res.Deletes+res.Restored == 0 {
 			return nil
 		}
 	}
-	_, err = fmt.Fprintf(a.Out, deleted, res.Name, plural(uint64(res.Deletes), "file", "files"))
+	_, err = fmt.Fprintf(a.out.stdout, deleted, res.Name, plural(uint64(res.Deletes), "file", "files"))
 	if res.DryRun {
 		for _, p := range res.Missing.Sample {
-			fmt.Fprintf(a.Out, "  %q\n", p.Path)
+			fmt.Fprintf(a.out.stdout, "  %q\n", p.Path)
 		}
 		if more := res.Missing.Count - len(res.Missing.Sample); more > 0 {
-			fmt.Fprintf(a.Out, "  and %d more\n", more)
+			fmt.Fprintf(a.out.stdout, "  and %d more\n", more)
 		}
 	}
 	if err == nil && res.Restored > 0 {
-		_, err = fmt.Fprintf(a.Out, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Restored), "file", "files"))
+		_, err = fmt.Fprintf(a.out.stdout, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Restored), "file", "files"))
 	}
 	return err
 }
@@ -318,7 +318,7 @@ stay there until you delete them.`,
 }
 
 func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -326,19 +326,19 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	format := "%s: restored %s from history\n"
 	if res.DryRun {
 		format = "%s: would restore %s from history\n"
 	}
-	fmt.Fprintf(a.Out, format, res.Name, plural(uint64(res.Restored), "path", "paths"))
+	fmt.Fprintf(a.out.stdout, format, res.Name, plural(uint64(res.Restored), "path", "paths"))
 	switch {
 	case res.Displaced > 0 && res.DryRun:
-		fmt.Fprintf(a.Out, "%s: would move %s with local changes to .lockstep/reverted\n", res.Name, plural(uint64(res.Displaced), "path", "paths"))
+		fmt.Fprintf(a.out.stdout, "%s: would move %s with local changes to .lockstep/reverted\n", res.Name, plural(uint64(res.Displaced), "path", "paths"))
 	case res.Displaced > 0:
-		fmt.Fprintf(a.Out, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
+		fmt.Fprintf(a.out.stdout, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
 	}
 	return nil
 }
@@ -400,7 +400,7 @@ Settings for this node only:
 }
 
 func runFolderSet(ctx context.Context, a *app, name string, pairs []string) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -415,15 +415,15 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		}
 		r.Set[k] = v
 	}
-	bar := a.progress("folder set")
+	bar := a.out.progress("folder set")
 	bar.set(position{detail: "the node may need to copy files into history"})
 	res, err := svc.FolderSet(ctx, r)
 	bar.stop()
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	t := newTable("SETTING", "VALUE", "SCOPE", "ALLOWED VALUES")
 	for _, s := range res.Settings {
@@ -433,14 +433,14 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		}
 		t.add(s.Key, printable(s.Value), scope, s.Values)
 	}
-	if err := t.print(a.Out); err != nil {
+	if err := t.print(a.out.stdout); err != nil {
 		return err
 	}
 	if r.Set["xattrs"] == "true" {
-		a.notice("if an entry already has different extended attributes on two nodes, one set may replace the other; see `lockstep conflicts --all`")
+		a.out.notice("if an entry already has different extended attributes on two nodes, one set may replace the other; see `lockstep conflicts --all`")
 	}
 	if p := r.Set["retention"]; p != "" && p != "all" {
-		a.notice(fmt.Sprintf("revisions outside this policy will be pruned on all nodes after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
+		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all nodes after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
 	}
 	return nil
 }
@@ -465,7 +465,7 @@ would add it again as a new file.`,
 }
 
 func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) error {
-	svc, t, err := a.serviceAndTarget(path)
+	svc, t, err := a.daemon.serviceAndTarget(path)
 	if err != nil {
 		return err
 	}
@@ -473,8 +473,8 @@ func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	name, err := api.DecodePath(res.Path, res.PathB64)
 	if err != nil {
@@ -482,9 +482,9 @@ func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) erro
 	}
 	paths := plural(uint64(res.Paths), "path", "paths")
 	if res.DryRun {
-		_, err = fmt.Fprintf(a.Out, "would stop tracking %s:%s (%s); no files would be deleted\n", res.Folder, printable(name), paths)
+		_, err = fmt.Fprintf(a.out.stdout, "would stop tracking %s:%s (%s); no files would be deleted\n", res.Folder, printable(name), paths)
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, "stopped tracking %s:%s (%s) in revision %d; every node keeps its copy\n", res.Folder, printable(name), paths, res.Revision)
+	_, err = fmt.Fprintf(a.out.stdout, "stopped tracking %s:%s (%s) in revision %d; every node keeps its copy\n", res.Folder, printable(name), paths, res.Revision)
 	return err
 }

@@ -2,8 +2,11 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -43,25 +46,25 @@ differ, or if local files may be old versions that were pruned from history.`,
 	cmd.Flags().StringVar(&prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	cmd.Flags().StringVar(&only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the comparison without changing anything")
-	a.yesFlag(cmd)
+	a.prompt.yesFlag(cmd)
 	return cmd
 }
 
 func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, dryRun bool) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	r, err := a.addRequest(path, name, prefer)
+	r, err := addRequest(a.env, path, name, prefer)
 	if err != nil {
 		return err
 	}
 	r.DryRun = dryRun
 	r.Only = only
-	if err := a.confirmMerge(ctx, svc, r); err != nil {
+	if err := confirmMerge(ctx, a, svc, r); err != nil {
 		return err
 	}
-	stop := a.syncProgress(ctx, svc, "folder add", r.Name)
+	stop := a.out.syncProgress(ctx, svc, "folder add", r.Name)
 	res, err := svc.FolderAdd(ctx, r)
 	stop()
 	if err != nil {
@@ -71,8 +74,8 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 }
 
 func printAdded(a *app, res api.FolderAddResult) error {
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	format := "created folder %s at %s\n"
 	switch {
@@ -83,10 +86,10 @@ func printAdded(a *app, res api.FolderAddResult) error {
 	case res.Joined:
 		format = "joined folder %s at %s\n"
 	}
-	if _, err := fmt.Fprintf(a.Out, format, res.Name, printable(res.Path)); err != nil {
+	if _, err := fmt.Fprintf(a.out.stdout, format, res.Name, printable(res.Path)); err != nil {
 		return err
 	}
-	return printJoined(a.Out, res)
+	return printJoined(a.out.stdout, res)
 }
 
 // printJoined reports what happens to the existing files of a directory that joins a folder.
@@ -169,4 +172,37 @@ func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 		}
 	}
 	return nil
+}
+
+// confirmMerge asks before r merges a non-empty directory into an existing folder.
+func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) error {
+	if r.DryRun || !a.prompt.shouldAsk() || !hasUserFiles(string(r.Path)) {
+		return nil
+	}
+	r.DryRun = true
+	bar := a.out.progress("comparing files")
+	res, err := svc.FolderAdd(ctx, r)
+	bar.stop()
+	if err != nil || res.Plan == nil {
+		return err
+	}
+	if res.Plan.NeedsPreference {
+		return nil // the daemon refuses the merge and explains why
+	}
+	fmt.Fprintf(a.out.stderr, "the cluster already has a folder %s, and %s is not empty\n", res.Name, printable(res.Path))
+	if err := printPlan(a.out.stderr, *res.Plan, false); err != nil {
+		return err
+	}
+	return a.prompt.confirm(ctx, "Merge them?", errors.New("the directory was not added; to sync it as a separate folder, choose another name with --name"))
+}
+
+// hasUserFiles reports whether dir contains anything but Lockstep's own directory.
+func hasUserFiles(dir string) bool {
+	f, err := os.Open(dir)
+	if err != nil {
+		return false // the daemon reports it
+	}
+	defer f.Close()
+	names, _ := f.Readdirnames(2)
+	return slices.ContainsFunc(names, func(name string) bool { return name != ".lockstep" })
 }

@@ -15,18 +15,18 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, list)
+	if a.out.json {
+		return printArray(a.out.stdout, list)
 	}
 	t := newTable("FOLDER", "REMOVED", "NODE", "EXPIRES", "ID")
 	for _, f := range list {
 		t.add(f.Name, formatTime(f.Removed), f.Node, formatTime(f.Expires), f.ID)
 	}
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }
 
-func (a *app) completeRemoved(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-	return a.complete(toComplete, func(ctx context.Context, svc api.Service) (names []string, err error) {
+func (c *completer) removedFolder(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+	return c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) (names []string, err error) {
 		list, err := svc.RemovedFolders(ctx)
 		for _, f := range list {
 			names = append(names, f.Name)
@@ -47,9 +47,9 @@ its history, tags and settings. NAME may also be an ID from
 Directories may have been reused meanwhile, so they do not resume syncing by
 themselves. On each node, "lockstep status" shows the command that does it.`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRemoved,
+		ValidArgsFunction: a.complete.removedFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			svc, err := a.service()
+			svc, err := a.daemon.service()
 			if err != nil {
 				return err
 			}
@@ -57,10 +57,10 @@ themselves. On each node, "lockstep status" shows the command that does it.`,
 			if err != nil {
 				return err
 			}
-			if a.json {
-				return printJSON(a.Out, res)
+			if a.out.json {
+				return printJSON(a.out.stdout, res)
 			}
-			_, err = fmt.Fprintf(a.Out, "restored %s at revision %d\nto sync it here, run `lockstep folder add %s --name %[1]s`; on other nodes, see `lockstep status`\n",
+			_, err = fmt.Fprintf(a.out.stdout, "restored %s at revision %d\nto sync it here, run `lockstep folder add %s --name %[1]s`; on other nodes, see `lockstep status`\n",
 				res.Name, res.HeadRevision, shellQuote(cmp.Or(res.Path, "PATH")))
 			return err
 		},
@@ -79,37 +79,37 @@ for 30 days after "lockstep folder rm --everywhere". This cannot be undone. The
 files in its former directories are not deleted. NAME may also be an ID from
 "lockstep folder ls --removed".`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRemoved,
+		ValidArgsFunction: a.complete.removedFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderDestroy(cmd.Context(), a, args[0], dryRun)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
-	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
 func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	ask := !a.yes && !dryRun
+	ask := !a.prompt.yes && !dryRun
 	res, err := svc.FolderDestroy(ctx, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
-		if err = a.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket?", revisions, res.Name)); err == nil {
+		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket?", revisions, res.Name)); err == nil {
 			res, err = svc.FolderDestroy(ctx, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}
 	switch {
 	case err != nil:
-	case a.json:
-		err = printJSON(a.Out, res)
+	case a.out.json:
+		err = printJSON(a.out.stdout, res)
 	case dryRun:
-		_, err = fmt.Fprintf(a.Out, "would destroy %s: %s\n", res.Name, revisions)
+		_, err = fmt.Fprintf(a.out.stdout, "would destroy %s: %s\n", res.Name, revisions)
 	default:
-		_, err = fmt.Fprintf(a.Out, "destroyed %s: %s; nodes and buckets erase the data in the background\n", res.Name, revisions)
+		_, err = fmt.Fprintf(a.out.stdout, "destroyed %s: %s; nodes and buckets erase the data in the background\n", res.Name, revisions)
 	}
 	return err
 }

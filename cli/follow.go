@@ -20,11 +20,11 @@ const stallTimeout = time.Minute
 
 // followRevision shows progress until a committed revision is applied on this node, and then
 // returns "". If it stops waiting earlier, it returns a message that explains why.
-func (a *app) followRevision(ctx context.Context, svc api.Service, label, folder string, rev uint64) (message string) {
+func followRevision(ctx context.Context, a *app, svc api.Service, label, folder string, rev uint64) (message string) {
 	hint := fmt.Sprintf("syncing continues in the background (see `lockstep wait %s`)", folder)
-	defer a.syncProgress(ctx, svc, label, folder)()
+	defer a.out.syncProgress(ctx, svc, label, folder)()
 	var last [3]int64
-	lastProgress := a.Now()
+	lastProgress := a.env.now()
 	for r := (api.StatusRequest{}); ; {
 		st, err := svc.Status(ctx, r)
 		if ctx.Err() != nil {
@@ -39,8 +39,8 @@ func (a *app) followRevision(ctx context.Context, svc api.Service, label, folder
 		}
 		current := [3]int64{int64(f.AppliedRevision), int64(f.PendingFiles), f.PendingBytes}
 		if current != last {
-			last, lastProgress = current, a.Now()
-		} else if a.Now().Sub(lastProgress) >= stallTimeout {
+			last, lastProgress = current, a.env.now()
+		} else if a.env.now().Sub(lastProgress) >= stallTimeout {
 			return fmt.Sprintf("the update has made no progress for a minute; %s", hint)
 		}
 		r.After = st.Change
@@ -94,11 +94,11 @@ func isRegularFile(w io.Writer) bool {
 
 // syncProgress displays the activity of the named folder, or of all folders if the name is empty,
 // until stop is called. stop may be called more than once.
-func (a *app) syncProgress(ctx context.Context, svc api.Service, label, folder string) (stop func()) {
-	if !a.showsProgress() {
+func (p *printer) syncProgress(ctx context.Context, svc api.Service, label, folder string) (stop func()) {
+	if !p.showsProgress() {
 		return func() {}
 	}
-	p := a.progress(label)
+	bar := p.progress(label)
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -106,14 +106,14 @@ func (a *app) syncProgress(ctx context.Context, svc api.Service, label, folder s
 		for ctxutil.Sleep(ctx, progressDelay) == nil {
 			if st, err := svc.Status(ctx, api.StatusRequest{}); err == nil { // the command reports failures
 				at = at.advance(syncActivity(st, folder))
-				p.set(at)
+				bar.set(at)
 			}
 		}
 	})
 	return func() {
 		cancel()
 		wg.Wait()
-		p.stop()
+		bar.stop()
 	}
 }
 

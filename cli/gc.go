@@ -29,7 +29,7 @@ only after every node has confirmed that it has no copy.`,
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
 	cmd.Flags().BoolVar(&r.DestroyRemoved, "destroy-removed", false, "first destroy all removed folders, on every node")
 	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
-	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation of --destroy-removed")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation of --destroy-removed")
 	return cmd
 }
 
@@ -44,29 +44,29 @@ func confirmEnded(ctx context.Context, a *app, svc api.PurgeService) (bool, erro
 		names = append(names, f.Name)
 	}
 	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every node and bucket?", strings.Join(names, ", "))
-	return true, a.confirmDestruction(ctx, "gc --destroy-removed", question)
+	return true, a.prompt.confirmDestruction(ctx, "gc --destroy-removed", question)
 }
 
 func runGC(ctx context.Context, a *app, r api.GCRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	if r.DestroyRemoved && !r.DryRun && !a.yes {
+	if r.DestroyRemoved && !r.DryRun && !a.prompt.yes {
 		if r.DestroyRemoved, err = confirmEnded(ctx, a, svc); err != nil {
 			return err
 		}
 	}
-	bar := a.progress("gc")
+	bar := a.out.progress("gc")
 	res, err := svc.GC(ctx, r)
 	bar.stop()
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
-	a.notice(res.Notice)
+	a.out.notice(res.Notice)
 	discarded := "discarded %s because its manifest is lost\n"
 	pruned := "%s: pruned %s (retention=%s)\n"
 	freed := "freed %s; %s is still in use\n"
@@ -76,23 +76,23 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 		freed = "would free %s; %s is still in use\n"
 	}
 	for _, x := range res.Abandoned {
-		if _, err := fmt.Fprintf(a.Out, discarded, x); err != nil {
+		if _, err := fmt.Fprintf(a.out.stdout, discarded, x); err != nil {
 			return err
 		}
 	}
 	for _, x := range res.Retention {
-		if _, err := fmt.Fprintf(a.Out, pruned, x.Folder, plural(x.Pruned, "revision", "revisions"), x.Policy); err != nil {
+		if _, err := fmt.Fprintf(a.out.stdout, pruned, x.Folder, plural(x.Pruned, "revision", "revisions"), x.Policy); err != nil {
 			return err
 		}
 	}
 	for _, x := range res.NotApplied {
-		if _, err := fmt.Fprintf(a.Err, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, x.Reason); err != nil {
+		if _, err := fmt.Fprintf(a.out.stderr, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, x.Reason); err != nil {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.Out, freed, size(res.Freed), size(res.Needed))
+	_, err = fmt.Fprintf(a.out.stdout, freed, size(res.Freed), size(res.Needed))
 	if err == nil && res.Kept > 0 {
-		_, err = fmt.Fprintf(a.Out, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
+		_, err = fmt.Fprintf(a.out.stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch || o.check || o.linearizable || o.ignored {
 		return badUsage("status: --space cannot be combined with --watch, --check, --ignored or --linearizable")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -110,8 +110,8 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, s)
+	if a.out.json {
+		return printJSON(a.out.stdout, s)
 	}
 	t := newTable("FOLDER", "FILES", "OLDER VERSIONS", "SAVED BY DEDUP", "SAVED BY COMPRESSION", "STORED")
 	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}
@@ -123,14 +123,14 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 		}
 		t.add(name, size(f.Working), size(f.History), size(f.DedupSaved), size(f.CompressionSaved), size(f.Stored))
 	}
-	if err := t.print(a.Out); err != nil {
+	if err := t.print(a.out.stdout); err != nil {
 		return err
 	}
 	if ended {
-		if _, err := fmt.Fprintln(a.Out, "removed folders are freed after 30 days, or by `lockstep folder destroy NAME`"); err != nil {
+		if _, err := fmt.Fprintln(a.out.stdout, "removed folders are freed after 30 days, or by `lockstep folder destroy NAME`"); err != nil {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.Out, "total stored on this node: %s\n", size(s.Packs))
+	_, err = fmt.Fprintf(a.out.stdout, "total stored on this node: %s\n", size(s.Packs))
 	return err
 }

@@ -33,7 +33,7 @@ func TestCommandReference(t *testing.T) {
 
 // commandReference renders the help of all commands as one Markdown page.
 func commandReference(t *testing.T) string {
-	root := newRootCommand(&app{Deps: newFixture(t).Deps})
+	root := newRootCommand(newApp(newFixture(t).Deps))
 	var index, body strings.Builder
 	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
 		var links []string
@@ -104,7 +104,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 			check(sub)
 		}
 	}
-	check(newRootCommand(&app{Deps: w.Deps}))
+	check(newRootCommand(newApp(w.Deps)))
 }
 
 func TestMarkdownDescription(t *testing.T) {
@@ -122,7 +122,7 @@ func TestManPages(t *testing.T) {
 	w := newFixture(t)
 	dir := t.TempDir()
 	w.run(t, 0, "man", dir)
-	a := &app{Deps: w.Deps}
+	a := newApp(w.Deps)
 	root := newRootCommand(a)
 	root.InitDefaultCompletionCmd()
 	want := visibleCommands(root)

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
@@ -59,7 +57,7 @@ a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 }
 
 func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -70,22 +68,22 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if o.limit < 0 {
 		return badUsage("log: invalid -n %d: use a positive number, or 0 for all", o.limit)
 	}
-	if r.Since, err = a.parseTimeFlag("since", o.since); err != nil {
+	if r.Since, err = a.env.parseTimeFlag("since", o.since); err != nil {
 		return err
 	}
-	if r.Until, err = a.parseTimeFlag("until", o.until); err != nil {
+	if r.Until, err = a.env.parseTimeFlag("until", o.until); err != nil {
 		return err
 	}
 	if hasPath {
-		r.Target, err = a.target(o.path)
+		r.Target, err = a.env.target(o.path)
 	} else {
 		r.Target, err = onlyFolder(ctx, svc, "log")
 	}
 	if err != nil {
 		return err
 	}
-	if a.json {
-		out := jsonArray{w: a.Out}
+	if a.out.json {
+		out := jsonArray{w: a.out.stdout}
 		if _, err := svc.Log(ctx, r, func(e api.LogEntry) error { return out.add(logItem(e)) }); err != nil {
 			return err
 		}
@@ -96,34 +94,21 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		if t == nil {
 			t = logTable(e)
 		}
-		if err := t.addTo(a.Out, logRow(e)...); err != nil || e.Commit == nil || e.Commit.PrunedBefore == 0 {
+		if err := t.addTo(a.out.stdout, logRow(e)...); err != nil || e.Commit == nil || e.Commit.PrunedBefore == 0 {
 			return err
 		}
-		return t.addTo(a.Out, prunedRow(*e.Commit)...)
+		return t.addTo(a.out.stdout, prunedRow(*e.Commit)...)
 	})
 	if err != nil {
 		return err
 	}
 	if t != nil {
-		if err := t.print(a.Out); err != nil {
+		if err := t.print(a.out.stdout); err != nil {
 			return err
 		}
 	}
-	writeFreshness(a.Err, "", fresh)
+	writeFreshness(a.out.stderr, "", fresh)
 	return nil
-}
-
-func (a *app) parseTimeFlag(flag, s string) (time.Time, error) {
-	if s == "" {
-		return time.Time{}, nil
-	}
-	if d, ok := timespec.ParseAge(s); ok {
-		return a.Now().Add(-d), nil
-	}
-	if t, ok := timespec.Parse(s, a.Now()); ok {
-		return t, nil
-	}
-	return time.Time{}, badUsage("invalid --%s %q: use a time such as 2026-11-23T10:00 or \"yesterday 14:00\", or an age such as 2h or 3d", flag, s)
 }
 
 func logItem(e api.LogEntry) any {
@@ -216,28 +201,28 @@ syntax of PATH@REV.`,
 }
 
 func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
-	if a.json {
+	if a.out.json {
 		return badUsage("cat prints raw file contents and does not support --json")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	r := api.CatRequest{Linearizable: linearizable}
-	if r.Target, r.Rev, err = a.targetRev(arg); err != nil {
+	if r.Target, r.Rev, err = a.env.targetRev(arg); err != nil {
 		return err
 	}
 	started := false
-	bar := a.progress("cat")
+	bar := a.out.progress("cat")
 	err = svc.Cat(ctx, r, func(info api.CatInfo) io.Writer {
 		started = true
-		if !isRegularFile(a.Out) {
+		if !isRegularFile(a.out.stdout) {
 			bar.stop()
 		}
-		writeFreshness(a.line.above(a.Err), "", info.Fresh)
-		a.notice(info.Notice)
+		writeFreshness(a.out.messages(), "", info.Fresh)
+		a.out.notice(info.Notice)
 		bar.set(position{totalBytes: info.Size})
-		return io.MultiWriter(a.Out, bar)
+		return io.MultiWriter(a.out.stdout, bar)
 	})
 	bar.stop()
 	if err != nil && started {
@@ -265,7 +250,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
   lockstep rollback "docs@2h ago" --dry-run`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.Target, r.Rev, err = a.targetRev(args[0]); err != nil {
+			if r.Target, r.Rev, err = a.env.targetRev(args[0]); err != nil {
 				return err
 			}
 			return runRollback(cmd.Context(), a, r)
@@ -291,7 +276,7 @@ func newRollbackPreview(a *app) *rollbackPreview {
 }
 
 func (p *rollbackPreview) add(c api.RollbackChange) error {
-	if p.a.json {
+	if p.a.out.json {
 		p.changes = append(p.changes, c)
 		return nil
 	}
@@ -299,25 +284,25 @@ func (p *rollbackPreview) add(c api.RollbackChange) error {
 	if c.Kind == "file" {
 		sz = size(c.Size)
 	}
-	return p.table.addTo(p.a.line.above(p.a.Out), c.Action, c.Kind, sz, printable(c.Path))
+	return p.table.addTo(p.a.out.results(), c.Action, c.Kind, sz, printable(c.Path))
 }
 
 func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	preview := newRollbackPreview(a)
-	stop := a.syncProgress(ctx, svc, "rollback", r.Target.Folder)
+	stop := a.out.syncProgress(ctx, svc, "rollback", r.Target.Folder)
 	res, err := svc.Rollback(ctx, r, preview.add)
 	stop()
 	if err != nil {
 		return explainInterruptedRollback(err, r)
 	}
-	a.notice(res.Notice)
-	if a.json {
+	a.out.notice(res.Notice)
+	if a.out.json {
 		if res.Revision > 0 && !res.OnDisk {
-			res.OnDisk = a.followRevision(ctx, svc, "rollback", res.Folder, res.Revision) == ""
+			res.OnDisk = followRevision(ctx, a, svc, "rollback", res.Folder, res.Revision) == ""
 		}
 		doc := struct {
 			api.RollbackResult
@@ -326,7 +311,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		if res.DryRun {
 			doc.List = &preview.changes
 		}
-		return printJSON(a.Out, doc)
+		return printJSON(a.out.stdout, doc)
 	}
 	source := res.Folder
 	if res.Path != "" {
@@ -335,20 +320,20 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	n, target := plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
 	switch {
 	case res.Local:
-		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %s: %s changed on this node and queued to sync\nundo: lockstep rollback %s@%s\n",
+		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this node and queued to sync\nundo: lockstep rollback %s@%s\n",
 			source, target, n, source, api.FormatRevision(res.Previous))
 	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
-		_, err = fmt.Fprintf(a.Out, "%s already matches revision %s; nothing to do\n", source, target)
+		_, err = fmt.Fprintf(a.out.stdout, "%s already matches revision %s; nothing to do\n", source, target)
 	case res.DryRun:
-		if err := preview.table.print(a.Out); err != nil {
+		if err := preview.table.print(a.out.stdout); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summary(res.Counts, 0))
+		_, err = fmt.Fprintf(a.out.stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summary(res.Counts, 0))
 	default:
-		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
+		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
 			source, res.Target, n, res.Revision, source, res.Previous)
 		if err == nil && !res.OnDisk {
-			err = a.reportLocalUpdate(ctx, svc, "rollback", res.Folder, res.Revision)
+			err = reportLocalUpdate(ctx, a, svc, "rollback", res.Folder, res.Revision)
 		}
 	}
 	return err
@@ -364,11 +349,11 @@ func explainInterruptedRollback(err error, r api.RollbackRequest) error {
 }
 
 // reportLocalUpdate waits for a committed revision to be applied locally and prints the outcome.
-func (a *app) reportLocalUpdate(ctx context.Context, svc api.Service, label, folder string, rev uint64) error {
-	outcome := a.followRevision(ctx, svc, label, folder, rev)
+func reportLocalUpdate(ctx context.Context, a *app, svc api.Service, label, folder string, rev uint64) error {
+	outcome := followRevision(ctx, a, svc, label, folder, rev)
 	if outcome == "" {
 		outcome = "the local files are up to date"
 	}
-	_, err := fmt.Fprintln(a.Out, outcome)
+	_, err := fmt.Fprintln(a.out.stdout, outcome)
 	return err
 }

@@ -12,13 +12,13 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch || o.check || o.linearizable {
 		return badUsage("status: --ignored cannot be combined with --watch, --check or --linearizable")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	r := api.IgnoredRequest{Folder: o.folder}
-	if a.json {
-		out := jsonArray{w: a.Out}
+	if a.out.json {
+		out := jsonArray{w: a.out.stdout}
 		if err := svc.Ignored(ctx, r, func(i api.Ignored) error { return out.add(i) }); err != nil {
 			return err
 		}
@@ -33,16 +33,16 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 		if err != nil {
 			return err
 		}
-		return t.addTo(a.Out, cells...)
+		return t.addTo(a.out.stdout, cells...)
 	})
 	if err != nil {
 		return err
 	}
 	if t == nil {
-		_, err := fmt.Fprintln(a.Out, "nothing is ignored")
+		_, err := fmt.Fprintln(a.out.stdout, "nothing is ignored")
 		return err
 	}
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }
 
 // ignoredRow formats a path and its rule as FILE:LINE:PATTERN. Directories get a trailing

@@ -50,7 +50,7 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	default:
 		return badUsage("invalid --role %q: use auto, voter or learner", r.Role)
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -58,10 +58,10 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, inv)
+	if a.out.json {
+		return printJSON(a.out.stdout, inv)
 	}
-	fmt.Fprintf(a.Err, "this token works once and expires at %s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires), fullAccessNotice)
-	_, err = fmt.Fprintln(a.Out, inv.Token)
+	fmt.Fprintf(a.out.stderr, "this token works once and expires at %s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires), fullAccessNotice)
+	_, err = fmt.Fprintln(a.out.stdout, inv.Token)
 	return err
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -14,23 +15,22 @@ import (
 
 // runJoinExisting implements `lockstep join` for a home directory that has a node.
 func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOptions) error {
-	_, err := a.Service(home).Status(ctx, api.StatusRequest{})
-	running := err == nil
-	res, err := a.joinExisting(ctx, home, running, api.JoinRequest{Token: token, Name: o.name})
+	running := a.daemon.responds(ctx, home)
+	res, err := newJoiner(a, home, running).join(ctx, api.JoinRequest{Token: token, Name: o.name})
 	if err != nil {
 		return err
 	}
 	if res.Outcome == api.JoinUnchanged {
 		return fmt.Errorf("join: %s already contains a node; to reconnect it, run `lockstep invite` on another member and use the new token", home)
 	}
-	a.warnIgnoredOptions(home, o, res)
+	warnIgnoredOptions(a.out, home, o, res)
 	if running {
-		if err := a.waitForJoin(ctx, home, res); err != nil {
+		if err := waitForJoin(ctx, a, home, res); err != nil {
 			return err
 		}
 	}
-	if a.json {
-		return printJSON(a.Out, struct {
+	if a.out.json {
+		return printJSON(a.out.stdout, struct {
 			Home string         `json:"home"`
 			Join api.JoinResult `json:"join"`
 		}{home, res})
@@ -39,53 +39,98 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 	if running {
 		next = "lockstep status"
 	}
-	_, err = fmt.Fprintf(a.Out, "joined the cluster (home directory: %s)\nnext: run `%s`\n", home, next)
+	_, err = fmt.Fprintf(a.out.stdout, "joined the cluster (home directory: %s)\nnext: run `%s`\n", home, next)
 	return err
 }
 
-// joinExisting applies a token to the node in home and tells the user what it did.
-func (a *app) joinExisting(ctx context.Context, home string, running bool, r api.JoinRequest) (res api.JoinResult, err error) {
+// joiner applies a token to a node that already exists.
+type joiner struct {
+	out         *printer
+	prompt      *prompter
+	home        string
+	running     bool // the daemon is running
+	svc         api.Service
+	joinOffline func(context.Context, string, api.JoinRequest) (api.JoinResult, error)
+}
+
+func newJoiner(a *app, home string, running bool) *joiner {
+	return &joiner{
+		out:         a.out,
+		prompt:      a.prompt,
+		home:        home,
+		running:     running,
+		svc:         a.daemon.serviceAt(home),
+		joinOffline: a.node.JoinExisting,
+	}
+}
+
+// join applies a token to the node and tells the user what it did.
+func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResult, err error) {
 	if r.Name != "" {
 		if err := id.CheckName(r.Name); err != nil {
 			return res, badUsage("join: %v", err)
 		}
 	}
-	if err := a.confirmJoin(ctx, home, running, r); err != nil {
+	if err := j.confirm(ctx, r); err != nil {
 		return res, err
 	}
-	res, err = a.sendJoin(ctx, home, running, r)
+	res, err = j.send(ctx, r)
 	switch res.Outcome {
 	case api.JoinUnchanged:
-		fmt.Fprintln(a.Err, "this node has already joined that cluster, so the token was not used")
+		fmt.Fprintln(j.out.stderr, "this node has already joined that cluster, so the token was not used")
 	case api.JoinReconnected:
-		fmt.Fprintln(a.Err, "this node is still a member of that cluster and will reconnect to it")
+		fmt.Fprintln(j.out.stderr, "this node is still a member of that cluster and will reconnect to it")
 	case api.JoinNewMember:
 		if len(res.Folders) > 0 {
-			fmt.Fprintf(a.Err, "this machine's folders will be merged into the cluster: %s\n", strings.Join(res.Folders, ", "))
+			fmt.Fprintf(j.out.stderr, "this machine's folders will be merged into the cluster: %s\n", strings.Join(res.Folders, ", "))
 		}
-		fmt.Fprintf(a.Err, "its earlier history is kept in a separate home directory; to read it, run:\n  lockstep --home %s daemon\n", printable(shellQuote(res.PreviousHome)))
+		fmt.Fprintf(j.out.stderr, "its earlier history is kept in a separate home directory; to read it, run:\n  lockstep --home %s daemon\n", printable(shellQuote(res.PreviousHome)))
 	}
 	return res, err
 }
 
-// sendJoin passes r to the daemon, or handles it in this process if none is running.
-func (a *app) sendJoin(ctx context.Context, home string, running bool, r api.JoinRequest) (api.JoinResult, error) {
-	defer a.progress("joining").stop()
-	if running {
-		return a.Service(home).Join(ctx, r)
+// confirm asks before r shares the folders of the node with another cluster.
+func (j *joiner) confirm(ctx context.Context, r api.JoinRequest) error {
+	if !j.prompt.shouldAsk() {
+		return nil
 	}
-	return a.Node.JoinExisting(ctx, home, r)
+	if same, err := node.TokenIsOf(j.home, r.Token); same && err == nil {
+		return nil
+	}
+	r.DryRun = true
+	res, err := j.send(ctx, r)
+	if err != nil || len(res.Folders) == 0 {
+		return err
+	}
+	fmt.Fprintln(j.out.stderr, "The token is for another cluster. All of its machines will be able to read and\nchange these folders, which will be merged with any of the same name:")
+	t := newTable("FOLDER", "PATH")
+	for _, name := range res.Folders {
+		t.add(name, printable(res.Paths[name]))
+	}
+	if err := t.print(j.out.stderr); err != nil {
+		return err
+	}
+	return j.prompt.confirm(ctx, "Join and share them?", errors.New("join: nothing was changed; to keep a folder private, run `lockstep folder rm NAME` first, or join with a different --home"))
+}
+
+// send passes r to the daemon, or handles it in this process if none is running.
+func (j *joiner) send(ctx context.Context, r api.JoinRequest) (api.JoinResult, error) {
+	defer j.out.progress("joining").stop()
+	if j.running {
+		return j.svc.Join(ctx, r)
+	}
+	return j.joinOffline(ctx, j.home, r)
 }
 
 // warnIgnoredOptions warns about the options that had no effect on an existing node.
-func (a *app) warnIgnoredOptions(home string, o nodeOptions, res api.JoinResult) {
+func warnIgnoredOptions(out *printer, home string, o nodeOptions, res api.JoinResult) {
 	ignored := "its name, --listen and --advertise"
 	if res.Outcome == api.JoinNewMember {
 		o.name = ""
 		ignored = "--listen and --advertise"
 	}
 	if o != (nodeOptions{}) {
-		fmt.Fprintf(a.Err, "the node already exists, so new values for %s are ignored; edit %s and restart the daemon instead\n",
+		fmt.Fprintf(out.stderr, "the node already exists, so new values for %s are ignored; edit %s and restart the daemon instead\n",
 			ignored, printable(node.Paths(home).Config))
 	}
 }
@@ -95,18 +140,18 @@ const joinRestartTimeout = time.Minute
 
 // waitForJoin waits until the daemon runs the node described by res, if any, and has tried to add
 // each pending folder. That reads all their files, so it has no time limit.
-func (a *app) waitForJoin(ctx context.Context, home string, res api.JoinResult) error {
-	defer a.syncProgress(ctx, a.Service(home), "adding folders", "")()
-	for deadline := a.Now().Add(joinRestartTimeout); ; {
-		st, err := a.Service(home).Status(ctx, api.StatusRequest{})
+func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) error {
+	defer a.out.syncProgress(ctx, a.daemon.serviceAt(home), "adding folders", "")()
+	for deadline := a.env.now().Add(joinRestartTimeout); ; {
+		st, err := a.daemon.serviceAt(home).Status(ctx, api.StatusRequest{})
 		switch {
 		case err == nil && (res.ID == "" || st.Node.ID == res.ID):
-			if done, err := a.reportPendingFolders(home); done || err != nil || st.Cluster.Halted {
+			if done, err := reportPendingFolders(a.out, home); done || err != nil || st.Cluster.Halted {
 				return err
 			}
 		case res.ID == "":
 			return err
-		case a.Now().After(deadline):
+		case a.env.now().After(deadline):
 			return api.Errorf(api.CodeTimeout, "join: the node has not restarted yet").WithHint("see `lockstep status`")
 		}
 		if err := ctxutil.Sleep(ctx, upPollInterval); err != nil {
@@ -117,7 +162,7 @@ func (a *app) waitForJoin(ctx context.Context, home string, res api.JoinResult) 
 
 // reportPendingFolders reports whether the daemon has tried each pending folder. If so, it warns
 // about those that failed.
-func (a *app) reportPendingFolders(home string) (done bool, err error) {
+func reportPendingFolders(out *printer, home string) (done bool, err error) {
 	pending, err := node.PendingFolders(home)
 	for _, p := range pending {
 		if p.Error == "" {
@@ -125,7 +170,7 @@ func (a *app) reportPendingFolders(home string) (done bool, err error) {
 		}
 	}
 	for _, p := range pending {
-		fmt.Fprintf(a.line.above(a.Err), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, oneLine(p.Error))
+		fmt.Fprintf(out.messages(), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, oneLine(p.Error))
 	}
 	return true, err
 }

@@ -34,20 +34,20 @@ PATH contains an @, add @head.`,
 			case len(args) > 0:
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			case hasRevision(toComplete):
-				return a.completeVersion("PATH@REV", toComplete)
+				return a.complete.version("PATH@REV", toComplete)
 			}
-			return a.completeFromHistory(toComplete, r.Deleted)
+			return a.complete.pathInHistory(toComplete, r.Deleted)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			svc, err := a.service()
+			svc, err := a.daemon.service()
 			switch {
 			case err != nil:
 			case len(args) == 0:
 				r.Target, err = onlyFolder(cmd.Context(), svc, "ls")
 			case hasRevision(args[0]):
-				r.Target, r.Rev, err = a.targetRev(args[0])
+				r.Target, r.Rev, err = a.env.targetRev(args[0])
 			default:
-				r.Target, err = a.target(args[0])
+				r.Target, err = a.env.target(args[0])
 			}
 			if err != nil {
 				return err
@@ -75,18 +75,18 @@ func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) erro
 	}
 	t := newTable("REVISION", when, "NODE", "SIZE", "PATH")
 	t.right = map[int]bool{0: true, 3: true}
-	out, found := jsonArray{w: a.Out}, false
+	out, found := jsonArray{w: a.out.stdout}, false
 	for more := true; more; more = r.Cursor != "" {
 		page, err := svc.List(ctx, r)
 		if err != nil {
 			return err
 		}
-		a.notice(page.Notice)
+		a.out.notice(page.Notice)
 		for _, e := range page.List {
-			if a.json {
+			if a.out.json {
 				err = out.add(e)
 			} else {
-				err = t.addTo(a.Out, lsRow(e)...)
+				err = t.addTo(a.out.stdout, lsRow(e)...)
 			}
 			if err != nil {
 				return err
@@ -96,13 +96,13 @@ func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) erro
 		r.Cursor = page.Next
 	}
 	switch {
-	case a.json:
+	case a.out.json:
 		return out.close()
 	case !found:
-		a.notice(none)
+		a.out.notice(none)
 		return nil
 	}
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }
 
 func lsRow(e api.ListEntry) []string {
@@ -124,16 +124,16 @@ func lsRow(e api.ListEntry) []string {
 	return []string{api.FormatRevision(e.Revision), formatTime(e.Time), e.Node, length, path}
 }
 
-// completeFromHistory completes a path that the shell may not find on disk. With deleted, it
+// pathInHistory completes a path that the shell may not find on disk. With deleted, it
 // suggests deleted paths and the directories that may contain some.
-func (a *app) completeFromHistory(toComplete string, deleted bool) ([]string, cobra.ShellCompDirective) {
+func (c *completer) pathInHistory(toComplete string, deleted bool) ([]string, cobra.ShellCompDirective) {
 	dir := toComplete[:strings.LastIndexByte(toComplete, '/')+1]
 	if name, _, ok := strings.Cut(toComplete, ":"); ok && dir == "" && isName(name) {
 		dir = name + ":"
 	}
-	words, directive := a.complete(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
+	words, directive := c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
 		r := api.ListRequest{Prefix: api.RawPath(toComplete[len(dir):]), Limit: maxCompletions}
-		if r.Target, err = a.target(dir + "."); err != nil {
+		if r.Target, err = c.env.target(dir + "."); err != nil {
 			return nil, err
 		}
 		page, _ := svc.List(ctx, r) // fails if the directory is deleted
@@ -157,7 +157,7 @@ func (a *app) completeFromHistory(toComplete string, deleted bool) ([]string, co
 		return out, err
 	})
 	if len(words) == 0 {
-		return a.completePath(toComplete)
+		return c.path(toComplete)
 	}
 	return words, directive | cobra.ShellCompDirectiveNoSpace
 }
@@ -186,16 +186,16 @@ files return on this node and sync later. To see what can be recovered, run
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return a.completeFromHistory(toComplete, true)
+			return a.complete.pathInHistory(toComplete, true)
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if r.All && since != "" {
 				return badUsage("undelete: use either --all or --since")
 			}
-			if r.Since, err = a.parseTimeFlag("since", since); err != nil {
+			if r.Since, err = a.env.parseTimeFlag("since", since); err != nil {
 				return err
 			}
-			if r.Target, err = a.target(args[0]); err != nil {
+			if r.Target, err = a.env.target(args[0]); err != nil {
 				return err
 			}
 			return runUndelete(cmd.Context(), a, r)
@@ -209,12 +209,12 @@ files return on this node and sync later. To see what can be recovered, run
 }
 
 func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	preview := newRollbackPreview(a)
-	stop := a.syncProgress(ctx, svc, "undelete", r.Target.Folder)
+	stop := a.out.syncProgress(ctx, svc, "undelete", r.Target.Folder)
 	res, err := svc.Undelete(ctx, r, preview.add)
 	stop()
 	if !r.DryRun && errors.Is(err, context.Canceled) {
@@ -224,11 +224,11 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 		return err
 	}
 	pending := res.Revision > 0 && !res.OnDisk
-	if a.json {
+	if a.out.json {
 		if pending {
-			res.OnDisk = a.followRevision(ctx, svc, "undelete", res.Folder, res.Revision) == ""
+			res.OnDisk = followRevision(ctx, a, svc, "undelete", res.Folder, res.Revision) == ""
 		}
-		return printJSON(a.Out, struct {
+		return printJSON(a.out.stdout, struct {
 			api.UndeleteResult
 			List []api.RollbackChange `json:"list"`
 		}{res, preview.changes})
@@ -240,31 +240,31 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	n := plural(res.Changes, "path", "paths")
 	switch {
 	case res.Changes == 0:
-		_, err = fmt.Fprintf(a.Out, "nothing to undelete in %s\n", source)
+		_, err = fmt.Fprintf(a.out.stdout, "nothing to undelete in %s\n", source)
 	case res.DryRun:
-		if err := preview.table.print(a.Out); err != nil {
+		if err := preview.table.print(a.out.stdout); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.Out, "would undelete %s: %s\n", source, n)
+		_, err = fmt.Fprintf(a.out.stdout, "would undelete %s: %s\n", source, n)
 	case res.Local:
-		_, err = fmt.Fprintf(a.Out, "undeleted %s: %s recovered on this node and queued to sync\n", source, n)
+		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered on this node and queued to sync\n", source, n)
 	default:
-		_, err = fmt.Fprintf(a.Out, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
+		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
 	}
 	if res.Older > 0 && r.Since.IsZero() {
-		a.notice(fmt.Sprintf("skipped %s deleted earlier; use --all to recover everything", plural(res.Older, "path", "paths")))
+		a.out.notice(fmt.Sprintf("skipped %s deleted earlier; use --all to recover everything", plural(res.Older, "path", "paths")))
 	}
 	if res.Occupied > 0 {
-		a.notice(fmt.Sprintf("skipped %s because other files are in the way; see `lockstep ls --deleted %s`", plural(res.Occupied, "path", "paths"), source))
+		a.out.notice(fmt.Sprintf("skipped %s because other files are in the way; see `lockstep ls --deleted %s`", plural(res.Occupied, "path", "paths"), source))
 	}
 	if res.Purged > 0 {
-		a.notice(fmt.Sprintf("skipped %s", plural(res.Purged, "purged file", "purged files")))
+		a.out.notice(fmt.Sprintf("skipped %s", plural(res.Purged, "purged file", "purged files")))
 	}
 	if res.Held > 0 {
-		a.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `lockstep folder revert %s`", count(res.Held), res.Folder))
+		a.out.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `lockstep folder revert %s`", count(res.Held), res.Folder))
 	}
 	if err == nil && pending {
-		err = a.reportLocalUpdate(ctx, svc, "undelete", res.Folder, res.Revision)
+		err = reportLocalUpdate(ctx, a, svc, "undelete", res.Folder, res.Revision)
 	}
 	return err
 }

@@ -23,11 +23,11 @@ should install the pages in share/man/man1.`,
 		Args:   cobra.ExactArgs(1),
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := a.absolute(args[0])
+			dir, err := a.env.absolute(args[0])
 			if err != nil {
 				return err
 			}
-			return a.writeManPages(cmd.Root(), dir)
+			return writeManPages(a, cmd.Root(), dir)
 		},
 	}
 }
@@ -55,7 +55,7 @@ const (
 
 // writeManPages writes one page per command, converting their help to Markdown in place.
 // It does not use doc.GenManTree, which omits help topics such as "revisions".
-func (a *app) writeManPages(root *cobra.Command, dir string) error {
+func writeManPages(a *app, root *cobra.Command, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create man page directory: %w", err)
 	}
@@ -67,7 +67,7 @@ func (a *app) writeManPages(root *cobra.Command, dir string) error {
 			cmd.Long += manEnvironment
 		}
 		var page bytes.Buffer
-		header := &doc.GenManHeader{Source: "lockstep " + a.Node.Version, Manual: "Lockstep"}
+		header := &doc.GenManHeader{Source: "lockstep " + a.node.Version, Manual: "Lockstep"}
 		if err := doc.GenMan(cmd, header, &page); err != nil {
 			return fmt.Errorf("generate man page for %q: %w", cmd.CommandPath(), err)
 		}
@@ -75,7 +75,7 @@ func (a *app) writeManPages(root *cobra.Command, dir string) error {
 			return fmt.Errorf("write man page: %w", err)
 		}
 	}
-	_, err := fmt.Fprintf(a.Out, "wrote %d man pages to %s\n", len(cmds), printable(dir))
+	_, err := fmt.Fprintf(a.out.stdout, "wrote %d man pages to %s\n", len(cmds), printable(dir))
 	return err
 }
 

@@ -35,7 +35,7 @@ nodes that are online the most.`,
 }
 
 func runNodeLs(ctx context.Context, a *app) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -43,11 +43,11 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, nodes)
+	if a.out.json {
+		return printArray(a.out.stdout, nodes)
 	}
 	var sb strings.Builder
-	if err := writeNodes(&sb, nodes, a.colour(a.Out)); err != nil {
+	if err := writeNodes(&sb, nodes, a.out.colour(a.out.stdout)); err != nil {
 		return err
 	}
 	if api.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil {
@@ -60,7 +60,7 @@ func runNodeLs(ctx context.Context, a *app) error {
 			wrapPhrase(&sb, "\n", 0, oneLine(st.Cluster.Notice))
 		}
 	}
-	_, err = fmt.Fprint(a.Out, sb.String())
+	_, err = fmt.Fprint(a.out.stdout, sb.String())
 	return err
 }
 
@@ -91,19 +91,19 @@ cannot be completed, the command fails; run it again to continue, or use
 }
 
 func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	bar := a.progress("node rm")
+	bar := a.out.progress("node rm")
 	bar.set(position{detail: "the other nodes may need to copy its data first"})
 	res, err := svc.NodeRemove(ctx, r)
 	bar.stop()
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	format := "removed node %s (%s)\n"
 	switch {
@@ -112,18 +112,18 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	case res.DryRun:
 		format = "would remove node %s (%s)\n"
 	}
-	fmt.Fprintf(a.Out, format, res.Name, short(res.ID))
+	fmt.Fprintf(a.out.stdout, format, res.Name, short(res.ID))
 	if len(res.FilesAtRisk) > 0 {
-		fmt.Fprintf(a.Out, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
+		fmt.Fprintf(a.out.stdout, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
 	}
 	if len(res.HistoryAtRisk) > 0 {
-		fmt.Fprintf(a.Out, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))
+		fmt.Fprintf(a.out.stdout, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))
 	}
 	if !res.DryRun {
-		fmt.Fprintf(a.Out, "the cluster now rejects its connections; its files were not deleted\n")
+		fmt.Fprintf(a.out.stdout, "the cluster now rejects its connections; its files were not deleted\n")
 	}
 	if res.Voter {
-		noteSoleVoter(a.Out, res.Voters)
+		noteSoleVoter(a.out.stdout, res.Voters)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ maintenance. Run this on the current leader.`,
 }
 
 func runNodeTransfer(ctx context.Context, a *app, to string) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -150,9 +150,9 @@ func runNodeTransfer(ctx context.Context, a *app, to string) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
-	_, err = fmt.Fprintf(a.Out, "%s is now the leader\n", res.Leader)
+	_, err = fmt.Fprintf(a.out.stdout, "%s is now the leader\n", res.Leader)
 	return err
 }

@@ -89,7 +89,7 @@ func newNodeVoteCommand(a *app, name, vote, summary string) *cobra.Command {
 }
 
 func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -97,21 +97,21 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
-	fmt.Fprintf(a.Out, "vote=%s\naddress=%s\n", res.Vote, strings.Join(res.Addresses, ","))
+	fmt.Fprintf(a.out.stdout, "vote=%s\naddress=%s\n", res.Vote, strings.Join(res.Addresses, ","))
 	switch {
 	case res.Role == "": // the node is halted
 	case res.Vote == "always" && res.Role != "voter":
-		fmt.Fprintf(a.Out, "%s will become a voter when it is online and up to date, unless all voters have vote=always too\n", res.Name)
+		fmt.Fprintf(a.out.stdout, "%s will become a voter when it is online and up to date, unless all voters have vote=always too\n", res.Name)
 	case res.Vote == "never" && res.Role == "voter":
-		fmt.Fprintf(a.Out, "%s will become a learner when another node can take over its vote\n", res.Name)
+		fmt.Fprintf(a.out.stdout, "%s will become a learner when another node can take over its vote\n", res.Name)
 	default:
-		fmt.Fprintf(a.Out, "%s is a %s\n", res.Name, res.Role)
+		fmt.Fprintf(a.out.stdout, "%s is a %s\n", res.Name, res.Role)
 	}
 	if r.Vote != "" {
-		noteSoleVoter(a.Out, res.Voters)
+		noteSoleVoter(a.out.stdout, res.Voters)
 	}
 	return nil
 }

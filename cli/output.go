@@ -126,15 +126,6 @@ func (t *table) print(w io.Writer) error {
 	return err
 }
 
-// colour reports whether output to w should be coloured.
-func (a *app) colour(w io.Writer) bool { return a.Getenv("NO_COLOR") == "" && a.terminal(w) }
-
-// terminal reports whether w is a terminal that supports escape sequences.
-func (a *app) terminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && a.Getenv("TERM") != "dumb" && term.IsTerminal(int(f.Fd()))
-}
-
 // defaultWidth is the line width for output that does not go to a terminal.
 const defaultWidth = 80
 
@@ -201,15 +192,6 @@ func printable(s string) string {
 }
 
 func size(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
-
-// notice prints each non-empty message to stderr.
-func (a *app) notice(list ...string) {
-	for _, s := range list {
-		if s != "" {
-			fmt.Fprintln(a.line.above(a.Err), printable(s))
-		}
-	}
-}
 
 func count(n uint64) string { return humanize.Comma(int64(n)) }
 

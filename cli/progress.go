@@ -58,9 +58,9 @@ func newProgress(label string) *progress {
 
 // showsProgress reports whether progress is displayed. In a pipeline, another program such as a
 // pager or ssh may be using the terminal.
-func (a *app) showsProgress() bool {
-	out, _ := a.Out.(*os.File)
-	return !a.json && a.terminal(a.Err) && !isPipe(out) && !isPipe(a.In)
+func (p *printer) showsProgress() bool {
+	out, _ := p.stdout.(*os.File)
+	return !p.json && p.terminal(p.stderr) && !isPipe(out) && !isPipe(p.stdin)
 }
 
 // isPipe reports whether f, which may be nil, is a pipe or a socket.
@@ -70,23 +70,23 @@ func isPipe(f *os.File) bool {
 }
 
 // progress starts reporting the progress of an operation. The caller must call stop.
-func (a *app) progress(label string) *progress {
-	p := newProgress(label)
-	if !a.showsProgress() {
-		return p
+func (p *printer) progress(label string) *progress {
+	bar := newProgress(label)
+	if !p.showsProgress() {
+		return bar
 	}
 	start, delay := time.Now(), make(chan any)
 	time.AfterFunc(progressDelay, func() { close(delay) })
-	display := mpb.New(mpb.WithConsoleWriter(&console{tty: a.Err.(*os.File), line: &a.line}), mpb.WithRenderDelay(delay))
+	display := mpb.New(mpb.WithConsoleWriter(&console{tty: p.stderr.(*os.File), line: &p.line}), mpb.WithRenderDelay(delay))
 	_, _ = display.Add(0, mpb.BarFillerFunc(func(w io.Writer, s decor.Statistics) error { // fails only after Shutdown
-		_, err := io.WriteString(w, p.frame(time.Since(start), s.AvailableWidth))
+		_, err := io.WriteString(w, bar.frame(time.Since(start), s.AvailableWidth))
 		return err
 	}), mpb.BarFillerTrim())
-	p.stop = func() {
+	bar.stop = func() {
 		display.Shutdown()
-		a.line.clear()
+		p.line.clear()
 	}
-	return p
+	return bar
 }
 
 func (p *progress) set(at position) {

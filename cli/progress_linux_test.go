@@ -177,17 +177,18 @@ func TestProgressIsSuppressed(t *testing.T) {
 	defer r.Close()
 	defer pipe.Close()
 	tty := newScreen(t, 80).tty
-	for name, change := range map[string]func(*app){
-		"":          func(*app) {},
-		"--json":    func(a *app) { a.json = true },
-		"stdin":     func(a *app) { a.In = r },
-		"stdout":    func(a *app) { a.Out = pipe },
-		"stderr":    func(a *app) { a.Err = pipe },
-		"TERM=dumb": func(a *app) { a.Getenv = func(string) string { return "dumb" } },
+	for name, change := range map[string]func(*printer){
+		"":          func(*printer) {},
+		"--json":    func(p *printer) { p.json = true },
+		"stdin":     func(p *printer) { p.stdin = r },
+		"stdout":    func(p *printer) { p.stdout = pipe },
+		"stderr":    func(p *printer) { p.stderr = pipe },
+		"TERM=dumb": func(p *printer) { p.getenv = func(string) string { return "dumb" } },
 	} {
-		a := &app{Deps: Deps{In: tty, Out: tty, Err: tty, Getenv: func(string) string { return "" }}}
-		if change(a); a.showsProgress() != (name == "") {
-			t.Errorf("%q: showsProgress() = %v", name, a.showsProgress())
+		p := &printer{stdin: tty, stdout: tty, stderr: tty, getenv: func(string) string { return "" }}
+		change(p)
+		if p.showsProgress() != (name == "") {
+			t.Errorf("%q: showsProgress() = %v", name, p.showsProgress())
 		}
 	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -37,7 +36,7 @@ Nodes erase their data in the background, or when they are next online.
 			return cobra.ExactArgs(1)(cmd, args)
 		},
 		ValidArgsFunction: func(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-			return a.completeFromHistory(toComplete, true)
+			return a.complete.pathInHistory(toComplete, true)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if list {
@@ -50,32 +49,24 @@ Nodes erase their data in the background, or when they are next online.
 	f.BoolVar(&r.KeepCurrent, "keep-current", false, "keep existing files and purge only their earlier content")
 	f.BoolVar(&r.DryRun, "dry-run", false, "list the versions without purging them")
 	f.BoolVar(&list, "list", false, "list past purges")
-	f.BoolVarP(&a.yes, "yes", "y", false, "do not ask for confirmation")
+	f.BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
-// confirmDestruction asks before an action that cannot be undone. It refuses if nobody can answer.
-func (a *app) confirmDestruction(ctx context.Context, action, question string) error {
-	if !a.shouldAsk() {
-		return badUsage("%s: there is no terminal to ask for confirmation; use --yes to proceed", action)
-	}
-	return a.confirm(ctx, question+" This cannot be undone.", errors.New(action+": nothing was changed"))
-}
-
 func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) error {
-	svc, target, err := a.serviceAndTarget(path)
+	svc, target, err := a.daemon.serviceAndTarget(path)
 	if err != nil {
 		return err
 	}
-	ask := !a.yes && !r.DryRun
+	ask := !a.prompt.yes && !r.DryRun
 	r.Target = target
 	r.DryRun = r.DryRun || ask
 	res, err := svc.Purge(ctx, r)
 	if err == nil && ask && res.Versions > 0 {
-		if err := printPurge(a, a.Err, res); err != nil {
+		if err := printPurge(a, a.out.stderr, res); err != nil {
 			return err
 		}
-		if err := a.confirmDestruction(ctx, "purge", "Erase this content on every node and bucket?"); err != nil {
+		if err := a.prompt.confirmDestruction(ctx, "purge", "Erase this content on every node and bucket?"); err != nil {
 			return err
 		}
 	}
@@ -87,10 +78,10 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
-	return printPurge(a, a.Out, res)
+	return printPurge(a, a.out.stdout, res)
 }
 
 func purgeName(p api.PurgePath) string { return p.Folder + ":" + printable(p.Path) }
@@ -118,16 +109,16 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 		_, err = fmt.Fprintf(w, "purged %s: %s, %s; nodes and buckets erase the data in the background\n", name, versions, size(res.Bytes))
 	}
 	for _, p := range res.Identical {
-		fmt.Fprintf(a.Err, "warning: identical content remains in %s; purge that path too\n", purgeName(p))
+		fmt.Fprintf(a.out.stderr, "warning: identical content remains in %s; purge that path too\n", purgeName(p))
 	}
 	for _, p := range res.OutsidePath {
-		fmt.Fprintf(a.Err, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
+		fmt.Fprintf(a.out.stderr, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
 	}
 	return err
 }
 
 func runPurgeList(ctx context.Context, a *app, folder string) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -135,8 +126,8 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, list)
+	if a.out.json {
+		return printArray(a.out.stdout, list)
 	}
 	t := newTable("TIME", "NODE", "VERSIONS", "ON THIS NODE", "PATH")
 	t.right = map[int]bool{2: true}
@@ -147,5 +138,5 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 		}
 		t.add(formatTime(p.Time), p.Node, count(p.Versions), state, purgeName(p.PurgePath))
 	}
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }

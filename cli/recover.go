@@ -41,7 +41,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if !o.confirmed && !o.dryRun {
 		return badUsage("recover excludes all other nodes from the cluster; confirm with --i-know-the-others-are-gone, or preview with --dry-run")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -54,11 +54,11 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 			return err
 		}
 	}
-	if a.json {
+	if a.out.json {
 		if res.Others == nil {
 			res.Others = []string{}
 		}
-		return printJSON(a.Out, res)
+		return printJSON(a.out.stdout, res)
 	}
 	others := "none"
 	if len(res.Others) > 0 {
@@ -68,9 +68,9 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if o.dryRun {
 		format = "this node would become the only member; excluded nodes: %s\n"
 	}
-	_, err = fmt.Fprintf(a.Out, format, others)
+	_, err = fmt.Fprintf(a.out.stdout, format, others)
 	if err == nil && !o.dryRun && len(res.Others) > 0 {
-		_, err = fmt.Fprintln(a.Out, "an excluded node rejoins automatically if it comes back; use `lockstep node rm NAME` to prevent that")
+		_, err = fmt.Fprintln(a.out.stdout, "an excluded node rejoins automatically if it comes back; use `lockstep node rm NAME` to prevent that")
 	}
 	return err
 }

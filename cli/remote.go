@@ -63,56 +63,56 @@ $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 }
 
 // readAWSEnvironment sets the credentials in r, and the settings that no flag has given.
-func (a *app) readAWSEnvironment(r *api.RemoteAddRequest) {
-	r.Endpoint = cmp.Or(r.Endpoint, a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
-	r.Region = cmp.Or(r.Region, a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION"))
-	r.Profile = a.Getenv("AWS_PROFILE")
-	r.AccessKey = a.Getenv("AWS_ACCESS_KEY_ID")
-	r.SecretKey = a.Getenv("AWS_SECRET_ACCESS_KEY")
-	r.SessionToken = a.Getenv("AWS_SESSION_TOKEN")
+func readAWSEnvironment(env *environment, r *api.RemoteAddRequest) {
+	r.Endpoint = cmp.Or(r.Endpoint, env.getenv("AWS_ENDPOINT_URL_S3"), env.getenv("AWS_ENDPOINT_URL"))
+	r.Region = cmp.Or(r.Region, env.getenv("AWS_REGION"), env.getenv("AWS_DEFAULT_REGION"))
+	r.Profile = env.getenv("AWS_PROFILE")
+	r.AccessKey = env.getenv("AWS_ACCESS_KEY_ID")
+	r.SecretKey = env.getenv("AWS_SECRET_ACCESS_KEY")
+	r.SessionToken = env.getenv("AWS_SESSION_TOKEN")
 }
 
 func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile string) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	// A daemon that runs as a service does not see the user's environment.
-	a.readAWSEnvironment(&r)
+	readAWSEnvironment(a.env, &r)
 	add := func(withKey bool) (res api.RemoteAddResult, err error) {
 		if withKey {
-			if r.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
+			if r.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
 				return res, err
 			}
 		}
-		defer a.progress("checking the bucket").stop()
+		defer a.out.progress("checking the bucket").stop()
 		return svc.RemoteAdd(ctx, r)
 	}
-	res, err := add(keyFile != "" || a.Getenv("LOCKSTEP_RECOVERY_KEY") != "")
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.shouldAsk() {
-		a.notice(e.Message)
+	res, err := add(keyFile != "" || a.env.getenv("LOCKSTEP_RECOVERY_KEY") != "")
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.prompt.shouldAsk() {
+		a.out.notice(e.Message)
 		res, err = add(true)
 	}
 	if err != nil {
 		return err
 	}
 	if res.Versioned {
-		a.notice("this bucket keeps deleted objects, so retention and purge free nothing unless a lifecycle rule expires noncurrent versions")
+		a.out.notice("this bucket keeps deleted objects, so retention and purge free nothing unless a lifecycle rule expires noncurrent versions")
 	}
 	if r.SessionToken != "" {
-		a.notice("these credentials are temporary; when they expire, run this command again with new ones")
+		a.out.notice("these credentials are temporary; when they expire, run this command again with new ones")
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	format := "added remote %s (%s); follow the upload with `lockstep remote ls`\n"
 	if res.Action == "updated" {
 		format = "updated the credentials of remote %s (%s)\n"
 	}
-	if _, err = fmt.Fprintf(a.Out, format, res.Name, res.URL); err != nil || res.Key == "" {
+	if _, err = fmt.Fprintf(a.out.stdout, format, res.Name, res.URL); err != nil || res.Key == "" {
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, `
+	_, err = fmt.Fprintf(a.out.stdout, `
 Recovery key:
 
   %s
@@ -136,7 +136,7 @@ If another cluster was recovered from the bucket, --force makes this cluster
 continue separately and stop reporting that. This works on any member.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			svc, err := a.service()
+			svc, err := a.daemon.service()
 			if err != nil {
 				return err
 			}
@@ -145,14 +145,14 @@ continue separately and stop reporting that. This works on any member.`,
 			if err != nil {
 				return err
 			}
-			if a.json {
-				return printJSON(a.Out, res)
+			if a.out.json {
+				return printJSON(a.out.stdout, res)
 			}
 			if res.URL == "" {
-				_, err = fmt.Fprintf(a.Out, "this cluster continues separately from the one that was recovered from remote %s\n", res.Name)
+				_, err = fmt.Fprintf(a.out.stdout, "this cluster continues separately from the one that was recovered from remote %s\n", res.Name)
 				return err
 			}
-			_, err = fmt.Fprintf(a.Out, "removed remote %s; the objects in %s were not deleted\n", res.Name, res.URL)
+			_, err = fmt.Fprintf(a.out.stdout, "removed remote %s; the objects in %s were not deleted\n", res.Name, res.URL)
 			return err
 		},
 	}
@@ -161,7 +161,7 @@ continue separately and stop reporting that. This works on any member.`,
 }
 
 func runRemoteLs(ctx context.Context, a *app) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -169,8 +169,8 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, st.Remotes)
+	if a.out.json {
+		return printArray(a.out.stdout, st.Remotes)
 	}
 	var sb strings.Builder
 	if len(st.Remotes) == 0 {
@@ -178,7 +178,7 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	} else if err := writeRemotes(&sb, st.Remotes); err != nil {
 		return err
 	}
-	_, err = fmt.Fprint(a.Out, sb.String())
+	_, err = fmt.Fprint(a.out.stdout, sb.String())
 	return err
 }
 

@@ -60,34 +60,34 @@ To test a recovery while the cluster still exists, use --read-only.`,
 }
 
 func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFile string) (err error) {
-	if o.Home, err = a.home(); err != nil {
+	if o.Home, err = a.env.home(); err != nil {
 		return err
 	}
 	if o.To != "" && !filepath.IsAbs(o.To) {
-		if o.To, err = a.absolute(o.To); err != nil {
+		if o.To, err = a.env.absolute(o.To); err != nil {
 			return err
 		}
 	}
 	if o.To != "" && isBelow(o.To, o.Home) {
 		return badUsage("remote recover: --to must be outside the node's home directory %s", o.Home)
 	}
-	a.readAWSEnvironment(&o.Remote)
-	if o.Remote.Key, err = a.recoveryKey(ctx, keyFile); err != nil {
+	readAWSEnvironment(a.env, &o.Remote)
+	if o.Remote.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
 		return err
 	}
-	bar := a.progress("downloading")
+	bar := a.out.progress("downloading")
 	stop := sync.OnceFunc(bar.stop)
 	defer stop()
 	o.Progress = func(done, total int64) { bar.set(position{bytes: done, totalBytes: total}) }
 	o.WriteFiles = func(res node.RestoreResult) error {
 		stop()
-		return a.writeRecoveredFiles(ctx, res)
+		return writeRecoveredFiles(ctx, a, res)
 	}
 	res, err := node.Recover(ctx, o)
 	if err != nil {
 		return err
 	}
-	if err := a.printRecovered(res, o.ReadOnly); err != nil {
+	if err := printRecovered(a.out, res, o.ReadOnly); err != nil {
 		return err
 	}
 	switch {
@@ -102,18 +102,18 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 }
 
 // writeRecoveredFiles waits until the folders are on disk, and runs the node for that long if necessary.
-func (a *app) writeRecoveredFiles(ctx context.Context, res node.RestoreResult) error {
+func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) error {
 	const noTimeout = 365 * 24 * time.Hour
 	wait := func(ctx context.Context) (first error) {
-		svc := a.Service(res.Home)
-		defer a.syncProgress(ctx, svc, "writing files", "")()
+		svc := a.daemon.serviceAt(res.Home)
+		defer a.out.syncProgress(ctx, svc, "writing files", "")()
 		for _, f := range res.Folders { // a blocked folder must not cut the others short
 			_, err := svc.Wait(ctx, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
 			first = cmp.Or(first, err)
 		}
 		return first
 	}
-	if a.daemonResponds(ctx, res.Home) {
+	if a.daemon.responds(ctx, res.Home) {
 		return wait(ctx)
 	}
 	running, stop := context.WithCancel(ctx)
@@ -127,9 +127,9 @@ func (a *app) writeRecoveredFiles(ctx context.Context, res node.RestoreResult) e
 	return cmp.Or(err, result)
 }
 
-func (a *app) printRecovered(res node.RestoreResult, readOnly bool) error {
-	if a.json {
-		return printJSON(a.Out, res)
+func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {
+	if out.json {
+		return printJSON(out.stdout, res)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "recovered the state that %s saved at %s\n", res.Node, formatTime(res.Created))
@@ -149,6 +149,6 @@ func (a *app) printRecovered(res node.RestoreResult, readOnly bool) error {
 	if readOnly {
 		next = "the bucket is unchanged; if this was a test, delete the folders and " + printable(res.Home)
 	}
-	_, err := fmt.Fprintln(a.Out, b.String()+next)
+	_, err := fmt.Fprintln(out.stdout, b.String()+next)
 	return err
 }

@@ -35,7 +35,7 @@ to an earlier state, use "lockstep rollback".`,
   lockstep restore "docs@yesterday 14:00" --to /tmp/docs-then`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.Target, r.Rev, err = a.targetRev(args[0]); err != nil {
+			if r.Target, r.Rev, err = a.env.targetRev(args[0]); err != nil {
 				return err
 			}
 			if o.Dest == "" {
@@ -53,20 +53,20 @@ to an earlier state, use "lockstep rollback".`,
 }
 
 func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Options) (err error) {
-	if o.Home, err = a.home(); err != nil {
+	if o.Home, err = a.env.home(); err != nil {
 		return err
 	}
-	o.WorkDir, _ = a.Getwd() // only a relative DEST needs it, and Run reports that
-	o.Now = a.Now
-	o.Notice = func(s string) { a.notice(s) }
-	bar := a.progress("restore")
+	o.WorkDir, _ = a.env.getwd() // only a relative DEST needs it, and Run reports that
+	o.Now = a.env.now
+	o.Notice = func(s string) { a.out.notice(s) }
+	bar := a.out.progress("restore")
 	o.Progress = bar.showRestore
 
 	var planned []restore.PlannedEntry
 	t := newTable("ACTION", "KIND", "SIZE", "PATH")
 	t.right = map[int]bool{2: true}
 	o.Planned = func(e restore.PlannedEntry) {
-		if a.json {
+		if a.out.json {
 			planned = append(planned, e)
 			return
 		}
@@ -74,25 +74,25 @@ func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Option
 		if e.Kind == "file" {
 			length = size(e.Size)
 		}
-		_ = t.addTo(a.line.above(a.Out), e.Action, e.Kind, length, printable(e.Path)) // the final print reports a broken pipe
+		_ = t.addTo(a.out.results(), e.Action, e.Kind, length, printable(e.Path)) // the final print reports a broken pipe
 	}
 
-	res, err := restore.Run(ctx, a.Service(o.Home), r, o)
+	res, err := restore.Run(ctx, a.daemon.serviceAt(o.Home), r, o)
 	bar.stop()
 	for _, dir := range res.DisplacedDirs {
-		a.notice(fmt.Sprintf("moved the replaced files to %s; delete them when you no longer need them", dir))
+		a.out.notice(fmt.Sprintf("moved the replaced files to %s; delete them when you no longer need them", dir))
 	}
 	if err != nil {
 		if n := res.Files + res.Symlinks; n > 0 && !o.DryRun {
-			fmt.Fprintf(a.Err, "restored %s so far; run the same command again to continue\n", plural(n, "file", "files"))
+			fmt.Fprintf(a.out.stderr, "restored %s so far; run the same command again to continue\n", plural(n, "file", "files"))
 		}
 		return err
 	}
-	if a.json {
+	if a.out.json {
 		res.List = planned
-		err = printJSON(a.Out, res)
+		err = printJSON(a.out.stdout, res)
 	} else {
-		err = printRestoreResult(a.Out, res, t)
+		err = printRestoreResult(a.out.stdout, res, t)
 	}
 	if err != nil || res.Failed == 0 {
 		return err

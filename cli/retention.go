@@ -36,7 +36,7 @@ with open conflicts are always retained.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Folder = args[0]
 			r.Apply = r.Apply && !dryRun
-			r.List = list || a.json
+			r.List = list || a.out.json
 			return runRetention(cmd.Context(), a, r)
 		},
 	}
@@ -54,14 +54,14 @@ type retentionJSON struct {
 }
 
 func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	doc := retentionJSON{Revisions: []api.RevisionDecision{}}
-	list := retentionList{w: a.Out, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
+	list := retentionList{w: a.out.stdout, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
 	doc.RetentionResult, err = svc.Retention(ctx, r, func(x api.RevisionDecision) error {
-		if !a.json {
+		if !a.out.json {
 			return list.add(x)
 		}
 		doc.Revisions = append(doc.Revisions, x)
@@ -73,18 +73,18 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, doc)
+	if a.out.json {
+		return printJSON(a.out.stdout, doc)
 	}
 	res := doc.RetentionResult
-	a.notice(res.Notice)
+	a.out.notice(res.Notice)
 	t := newTable("RULE", "REVISIONS", "OLDEST", "OLDEST DATE")
 	t.right = map[int]bool{1: true, 2: true}
 	for _, x := range res.Rules {
 		t.add(printable(x.Rule), count(x.Kept), fmt.Sprint(x.Oldest), formatTime(x.OldestTime))
 	}
 	if len(res.Rules) > 0 {
-		if err := t.print(a.Out); err != nil {
+		if err := t.print(a.out.stdout); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	if res.DryRun {
 		format = "%s, retention=%s: %s retained, %s would be pruned, %s pruned earlier\n"
 	}
-	_, err = fmt.Fprintf(a.Out, format, res.Folder, res.Policy,
+	_, err = fmt.Fprintf(a.out.stdout, format, res.Folder, res.Policy,
 		plural(res.Kept, "revision", "revisions"), count(res.Pruned), count(res.AlreadyPruned))
 	return err
 }

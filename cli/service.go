@@ -102,7 +102,7 @@ func runServicePrint(a *app, o serviceOptions) error {
 	if o.runAs != "" && !o.system {
 		return badUsage("service print: --run-as requires --system")
 	}
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -110,15 +110,15 @@ func runServicePrint(a *app, o serviceOptions) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, struct {
+	if a.out.json {
+		return printJSON(a.out.stdout, struct {
 			Unit string `json:"unit"`
 		}{text})
 	}
-	if _, err := fmt.Fprint(a.Out, text); err != nil {
+	if _, err := fmt.Fprint(a.out.stdout, text); err != nil {
 		return err
 	}
-	fmt.Fprint(a.Err, installHint(o, a.homeFlag))
+	fmt.Fprint(a.out.stderr, installHint(o, a.env.homeFlag))
 	return nil
 }
 
@@ -199,12 +199,12 @@ func notifySystemd(socket, state string) error {
 
 // watchdog sends keep-alives to systemd if the unit sets WatchdogSec. Each one requires a
 // successful status request, so systemd also restarts a daemon that hangs.
-func (a *app) watchdog(ctx context.Context, home string, log *slog.Logger) {
-	timeout := watchdogTimeout(a.Getenv)
+func watchdog(ctx context.Context, a *app, home string, log *slog.Logger) {
+	timeout := watchdogTimeout(a.env.getenv)
 	if timeout == 0 {
 		return
 	}
-	svc, socket := a.Service(home), a.Getenv("NOTIFY_SOCKET")
+	svc, socket := a.daemon.serviceAt(home), a.env.getenv("NOTIFY_SOCKET")
 	for {
 		// Probe three times per period, so that one slow response does not cause a restart.
 		probeCtx, cancel := context.WithTimeout(ctx, timeout/3)

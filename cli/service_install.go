@@ -68,7 +68,7 @@ func withNodeService(a *app, run func(context.Context, *app, *nodeService) error
 		if o.system && o.user {
 			return badUsage("--user cannot be combined with --system")
 		}
-		s, err := a.findService(cmd.Context(), o)
+		s, err := findService(cmd.Context(), a.env, o)
 		if err != nil {
 			return err
 		}
@@ -106,8 +106,8 @@ type nodeService struct {
 
 // findService locates the selected node's service. It fails if the service manager is unavailable,
 // or if the installed service belongs to another node.
-func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, error) {
-	home, err := a.home()
+func findService(ctx context.Context, env *environment, o serviceOptions) (*nodeService, error) {
+	home, err := env.home()
 	if err != nil {
 		return nil, err
 	}
@@ -119,11 +119,11 @@ func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, 
 	content, err := os.ReadFile(s.file)
 	s.system = o.system || !o.user && (os.Geteuid() == 0 || strings.Contains(string(content), m.quote(home)))
 	if !s.system && !o.user {
-		p := a.packagedService(ctx, home, true)
+		p := packagedService(ctx, env, home, true)
 		s.system = p != nil && p.installed && p.home == home
 	}
 	if !s.system {
-		s.file = filepath.Join(a.Getenv("HOME"), m.userFile)
+		s.file = filepath.Join(env.getenv("HOME"), m.userFile)
 		content, err = os.ReadFile(s.file)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -134,7 +134,7 @@ func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, 
 	runsNode := strings.Contains(s.content, m.quote(home))
 	// A generated user unit has the same name as the packaged one, and hides it.
 	if !s.installed || s.system && !runsNode {
-		switch p := a.packagedService(ctx, home, s.system); {
+		switch p := packagedService(ctx, env, home, s.system); {
 		case p == nil:
 		case p.home == home && (p.installed || runningPackagedExecutable()):
 			return p, p.checkManager(ctx)
@@ -267,23 +267,23 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 		return fmt.Errorf("install %s: %w", s.file, err)
 	}
 	s.installed = true
-	if err := a.startService(ctx, svc, s.home); err != nil {
+	if err := startService(ctx, a, svc, s.home); err != nil {
 		return fmt.Errorf("the service was installed but did not start: %w; check `%s`, then run this command again or `lockstep service uninstall`", err, s.logs())
 	}
-	if err := a.printService(s, serviceRunning, true); err != nil {
+	if err := printService(a.out, s, serviceRunning, true); err != nil {
 		return err
 	}
-	if s.systemd() && !s.system && !a.json {
-		_, err = fmt.Fprintln(a.Out, "to keep it running after you log out: loginctl enable-linger")
+	if s.systemd() && !s.system && !a.out.json {
+		_, err = fmt.Fprintln(a.out.stdout, "to keep it running after you log out: loginctl enable-linger")
 	}
 	return err
 }
 
 // startService replaces any running daemon with the service, and waits until that responds.
-func (a *app) startService(ctx context.Context, svc service.Service, home string) error {
+func startService(ctx context.Context, a *app, svc service.Service, home string) error {
 	_ = svc.Stop() // launchd reports an error if it was not started
 	if _, err := stopDaemon(ctx, home); err == nil {
-		a.notice("stopped the running daemon so that the service can take over")
+		a.out.notice("stopped the running daemon so that the service can take over")
 	} else if api.CodeOf(err) != api.CodeNotRunning {
 		return err
 	}
@@ -292,7 +292,7 @@ func (a *app) startService(ctx context.Context, svc service.Service, home string
 	}
 	ctx, cancel := context.WithTimeout(ctx, serviceStartTimeout)
 	defer cancel()
-	for !a.daemonResponds(ctx, home) {
+	for !a.daemon.responds(ctx, home) {
 		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {
 			return err
 		}
@@ -324,9 +324,9 @@ func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
 			return fmt.Errorf("uninstall %s: %w", s.file, err)
 		}
 		s.installed = false
-		a.notice(notice)
+		a.out.notice(notice)
 	}
-	return a.printService(s, serviceNotInstalled, a.daemonResponds(ctx, s.home))
+	return printService(a.out, s, serviceNotInstalled, a.daemon.responds(ctx, s.home))
 }
 
 // serviceState is the value of "state" in the JSON output.
@@ -341,7 +341,7 @@ const (
 )
 
 func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
-	state, responds := serviceNotInstalled, a.daemonResponds(ctx, s.home)
+	state, responds := serviceNotInstalled, a.daemon.responds(ctx, s.home)
 	if s.installed {
 		svc, err := service.New(nil, s.config())
 		if err != nil {
@@ -358,15 +358,15 @@ func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
 			state = serviceFailed
 		}
 	}
-	if err := a.printService(s, state, responds); err != nil || state == serviceRunning {
+	if err := printService(a.out, s, state, responds); err != nil || state == serviceRunning {
 		return err
 	}
 	return api.Errorf(api.CodeNotRunning, "the service is not running").WithHint("start it with `lockstep service install`")
 }
 
-func (a *app) printService(s *nodeService, state serviceState, daemonRunning bool) error {
-	if a.json {
-		return printJSON(a.Out, struct {
+func printService(out *printer, s *nodeService, state serviceState, daemonRunning bool) error {
+	if out.json {
+		return printJSON(out.stdout, struct {
 			Home          string       `json:"home"`
 			Manager       string       `json:"manager"`
 			Scope         string       `json:"scope"`
@@ -382,6 +382,6 @@ func (a *app) printService(s *nodeService, state serviceState, daemonRunning boo
 	if daemonRunning && state != serviceRunning {
 		text += "the daemon is running outside this service\n"
 	}
-	_, err := fmt.Fprint(a.Out, text)
+	_, err := fmt.Fprint(out.stdout, text)
 	return err
 }

@@ -22,9 +22,9 @@ const (
 // packagedService returns the unit that a package provides for the current user or, if system is
 // true, for the owner of home. It returns nil if there is none. The unit always runs that user's
 // default node, which need not be the one in home. It counts as installed if it is enabled or active.
-func (a *app) packagedService(ctx context.Context, home string, system bool) *nodeService {
+func packagedService(ctx context.Context, env *environment, home string, system bool) *nodeService {
 	s := &nodeService{manager: "systemd", name: "lockstep", packaged: true, system: system, file: packagedUserUnit}
-	dir := a.Getenv("HOME")
+	dir := env.getenv("HOME")
 	if system {
 		st, err := os.Stat(home)
 		if err != nil {

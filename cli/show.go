@@ -25,7 +25,7 @@ list only the changes under that path.`,
   lockstep show docs:letters@12 -n 20`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.Target, r.Rev, err = a.targetRev(args[0]); err != nil {
+			if r.Target, r.Rev, err = a.env.targetRev(args[0]); err != nil {
 				return err
 			}
 			if r.Limit < 0 {
@@ -39,11 +39,11 @@ list only the changes under that path.`,
 }
 
 func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	if a.json {
+	if a.out.json {
 		return showJSON(ctx, a, svc, r)
 	}
 	t := newChangeTable()
@@ -51,15 +51,15 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	err = svc.Show(ctx, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			total = it.Commit.Changes
-			a.notice(it.Commit.Notice)
+			a.out.notice(it.Commit.Notice)
 			return printCommit(a, it.Commit)
 		}
-		return t.add(a.Out, *it.Change)
+		return t.add(a.out.stdout, *it.Change)
 	})
 	if err != nil {
 		return err
 	}
-	if err := t.t.print(a.Out); err != nil {
+	if err := t.t.print(a.out.stdout); err != nil {
 		return err
 	}
 	listed := t.carried
@@ -71,7 +71,7 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 		s += fmt.Sprintf("; the first %d of %s are listed", r.Limit, plural(total, "change", "changes"))
 	}
 	if s != "" {
-		_, err = fmt.Fprintf(a.Out, "%s\n", s)
+		_, err = fmt.Fprintf(a.out.stdout, "%s\n", s)
 	}
 	return err
 }
@@ -85,11 +85,11 @@ func printCommit(a *app, c *api.ShowCommit) error {
 	if c.Origin == "rollback" {
 		why = fmt.Sprintf("rollback to revision %d", c.Target)
 	}
-	fmt.Fprintf(a.Out, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(formatTime(c.Time), c.Save), c.Node, why)
+	fmt.Fprintf(a.out.stdout, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(formatTime(c.Time), c.Save), c.Node, why)
 	if c.Message != "" {
-		fmt.Fprintf(a.Out, "message   %s\n", printable(c.Message))
+		fmt.Fprintf(a.out.stdout, "message   %s\n", printable(c.Message))
 	}
-	_, err := fmt.Fprintf(a.Out, "hash      %s\n\n", cmp.Or(c.Hash, "none until it is committed"))
+	_, err := fmt.Fprintf(a.out.stdout, "hash      %s\n\n", cmp.Or(c.Hash, "none until it is committed"))
 	return err
 }
 
@@ -97,7 +97,7 @@ func showJSON(ctx context.Context, a *app, svc api.Service, r api.ShowRequest) e
 	var doc *jsonDoc
 	err := svc.Show(ctx, r, func(it api.ShowItem) (err error) {
 		if it.Commit != nil {
-			doc, err = newJSONDoc(a.Out, it.Commit)
+			doc, err = newJSONDoc(a.out.stdout, it.Commit)
 			return err
 		}
 		return doc.items.add(it.Change)

@@ -47,14 +47,14 @@ if you use "lockstep up".`,
 }
 
 func runInit(a *app, o nodeOptions) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
-	if err := a.Node.Init(node.InitOptions{Home: home, Name: o.name, Listen: o.listen, Advertise: o.advertise}); err != nil {
+	if err := a.node.Init(node.InitOptions{Home: home, Name: o.name, Listen: o.listen, Advertise: o.advertise}); err != nil {
 		return err
 	}
-	return a.printNodeCreated(home, "created a new cluster")
+	return printNodeCreated(a.out, home, "created a new cluster")
 }
 
 func newJoinCommand(a *app) *cobra.Command {
@@ -76,35 +76,35 @@ command again when they are back.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runJoin(cmd.Context(), a, args[0], o) },
 	}
-	a.yesFlag(cmd)
+	a.prompt.yesFlag(cmd)
 	o.flags(cmd, "name")
 	return cmd
 }
 
 func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
 	if hasNode(home) {
 		return runJoinExisting(ctx, a, home, token, o)
 	}
-	bar := a.progress("joining")
-	err = a.Node.Join(ctx, node.JoinOptions{Home: home, Token: token, Name: o.name, Listen: o.listen, Advertise: o.advertise})
+	bar := a.out.progress("joining")
+	err = a.node.Join(ctx, node.JoinOptions{Home: home, Token: token, Name: o.name, Listen: o.listen, Advertise: o.advertise})
 	bar.stop()
 	if err != nil {
 		return err
 	}
-	return a.printNodeCreated(home, "joined the cluster")
+	return printNodeCreated(a.out, home, "joined the cluster")
 }
 
-func (a *app) printNodeCreated(home, what string) error {
-	if a.json {
-		return printJSON(a.Out, struct {
+func printNodeCreated(out *printer, home, what string) error {
+	if out.json {
+		return printJSON(out.stdout, struct {
 			Home string `json:"home"`
 		}{home})
 	}
-	_, err := fmt.Fprintf(a.Out, "%s (home directory: %s)\nnext: run `lockstep daemon`, then `lockstep folder add PATH`\n", what, home)
+	_, err := fmt.Fprintf(out.stdout, "%s (home directory: %s)\nnext: run `lockstep daemon`, then `lockstep folder add PATH`\n", what, home)
 	return err
 }
 
@@ -167,7 +167,7 @@ var errStopRequested = errors.New("stop requested")
 // runDaemon runs the node until parent is canceled or a client stops it. Once the node is serving,
 // it notifies systemd and calls ready, if non-nil. An error from ready stops the node.
 func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx context.Context) error) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -175,11 +175,11 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	if err != nil {
 		return err
 	}
-	uiPort, err := a.uiPort()
+	uiPort, err := a.env.uiPort()
 	if err != nil {
 		return err
 	}
-	logOutput := a.line.above(a.Err)
+	logOutput := a.out.messages()
 	if o.toFile {
 		file := newLogFile(home)
 		defer file.Close()
@@ -202,7 +202,7 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	serving, ended := make(chan struct{}), make(chan struct{})
 	g.Go(func() error {
 		defer close(ended)
-		return a.Node.Run(ctx, node.RunOptions{Home: home, Log: log, Stop: stop, UIPort: uiPort, Ready: func(addr string) {
+		return a.node.Run(ctx, node.RunOptions{Home: home, Log: log, Stop: stop, UIPort: uiPort, Ready: func(addr string) {
 			fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 			close(serving)
 		}})
@@ -213,11 +213,11 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 		case <-ended:
 			return nil
 		}
-		socket := a.Getenv("NOTIFY_SOCKET")
+		socket := a.env.getenv("NOTIFY_SOCKET")
 		if err := notifySystemd(socket, "READY=1"); err != nil {
 			log.Warn("failed to notify systemd of readiness", "err", err)
 		}
-		g.Go(func() error { a.watchdog(ctx, home, log); return nil })
+		g.Go(func() error { watchdog(ctx, a, home, log); return nil })
 		if ready != nil {
 			if err := ready(ctx); err != nil {
 				return err

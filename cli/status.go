@@ -70,13 +70,13 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch && o.check {
 		return badUsage("status: --watch and --check cannot be used together")
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	show := a.showStatus
+	show := func(st api.Status) error { return showStatus(a.out, st) }
 	if o.watch {
-		show = a.statusWatcher()
+		show = statusWatcher(a)
 	}
 	for r := (api.StatusRequest{Linearizable: o.linearizable}); ; {
 		st, err := svc.Status(ctx, r)
@@ -89,7 +89,7 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		if st, err = o.filter(st); err != nil {
 			return err
 		}
-		st.Problems = api.Problems(st, a.Now()) // of the selected folders only
+		st.Problems = api.Problems(st, a.env.now()) // of the selected folders only
 		if err := show(st); err != nil {
 			return err
 		}
@@ -124,18 +124,18 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 
 // statusWatcher returns a function that displays successive states. On a terminal it redraws
 // the screen. Otherwise it prints a line for each change.
-func (a *app) statusWatcher() func(api.Status) error {
-	if a.json {
-		return a.showStatus
+func statusWatcher(a *app) func(api.Status) error {
+	if a.out.json {
+		return func(st api.Status) error { return showStatus(a.out, st) }
 	}
-	if a.colour(a.Out) {
+	if a.out.colour(a.out.stdout) {
 		return func(st api.Status) error {
 			var sb strings.Builder
 			sb.WriteString("\x1b[H\x1b[2J") // move the cursor home and clear the screen
 			if err := writeStatus(&sb, st, true); err != nil {
 				return err
 			}
-			_, err := io.WriteString(a.Out, sb.String())
+			_, err := io.WriteString(a.out.stdout, sb.String())
 			return err
 		}
 	}
@@ -146,7 +146,7 @@ func (a *app) statusWatcher() func(api.Status) error {
 			if next[name] = key; last[name] == key {
 				return nil
 			}
-			_, err := fmt.Fprintf(a.Out, "%s  %s  %s\n", formatTime(a.Now()), name, line)
+			_, err := fmt.Fprintf(a.out.stdout, "%s  %s  %s\n", formatTime(a.env.now()), name, line)
 			return err
 		}
 		tolerance := render.Message(api.Tolerance(st.Cluster))
@@ -160,7 +160,7 @@ func (a *app) statusWatcher() func(api.Status) error {
 		}
 		for name := range last {
 			if _, ok := next[name]; !ok {
-				fmt.Fprintf(a.Out, "%s  %s  removed from this node\n", formatTime(a.Now()), name)
+				fmt.Fprintf(a.out.stdout, "%s  %s  removed from this node\n", formatTime(a.env.now()), name)
 			}
 		}
 		last = next
@@ -168,15 +168,15 @@ func (a *app) statusWatcher() func(api.Status) error {
 	}
 }
 
-func (a *app) showStatus(st api.Status) error {
-	if a.json {
-		return printJSON(a.Out, st)
+func showStatus(out *printer, st api.Status) error {
+	if out.json {
+		return printJSON(out.stdout, st)
 	}
 	var sb strings.Builder
-	if err := writeStatus(&sb, st, a.colour(a.Out)); err != nil {
+	if err := writeStatus(&sb, st, out.colour(out.stdout)); err != nil {
 		return err
 	}
-	_, err := io.WriteString(a.Out, sb.String())
+	_, err := io.WriteString(out.stdout, sb.String())
 	return err
 }
 

@@ -37,7 +37,7 @@ after a minute.`,
 }
 
 func runStop(ctx context.Context, a *app) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -46,15 +46,15 @@ func runStop(ctx context.Context, a *app) error {
 		return err
 	}
 	if run, unclean := api.ReadLastRun(home); unclean {
-		fmt.Fprintf(a.Err, "warning: %s\n", printable(render.Message(run.Reason(""))))
+		fmt.Fprintf(a.out.stderr, "warning: %s\n", printable(render.Message(run.Reason(""))))
 	}
-	if a.json {
-		return printJSON(a.Out, struct {
+	if a.out.json {
+		return printJSON(a.out.stdout, struct {
 			Home string `json:"home"`
 			PID  int    `json:"pid,omitempty"`
 		}{home, res.PID})
 	}
-	_, err = fmt.Fprintln(a.Out, "stopped the daemon")
+	_, err = fmt.Fprintln(a.out.stdout, "stopped the daemon")
 	return err
 }
 

@@ -36,10 +36,10 @@ and create it again.`,
 
 func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 	r := api.TagRequest{Name: args[0], Remove: remove, Rev: api.Rev{Kind: api.RevHead, Text: "head"}}
-	if err := checkTag(r.Name, a.Now()); err != nil {
+	if err := checkTag(r.Name, a.env.now()); err != nil {
 		return err
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -49,9 +49,9 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 	case remove && strings.Contains(args[1], "@"):
 		return badUsage("tag --delete %s %s: specify the folder without @REV", args[0], args[1])
 	case strings.Contains(args[1], "@"):
-		r.Target, r.Rev, err = a.targetRev(args[1])
+		r.Target, r.Rev, err = a.env.targetRev(args[1])
 	default:
-		r.Target, err = a.target(args[1])
+		r.Target, err = a.env.target(args[1])
 	}
 	if err != nil {
 		return err
@@ -60,15 +60,15 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 	if err != nil {
 		return err
 	}
-	a.notice(t.Notice)
-	if a.json {
-		return printJSON(a.Out, t)
+	a.out.notice(t.Notice)
+	if a.out.json {
+		return printJSON(a.out.stdout, t)
 	}
 	if remove {
-		_, err = fmt.Fprintf(a.Out, "deleted tag %s@%s (revision %d)\n", t.Folder, t.Name, t.Revision)
+		_, err = fmt.Fprintf(a.out.stdout, "deleted tag %s@%s (revision %d)\n", t.Folder, t.Name, t.Revision)
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, formatTime(t.RevisionTime))
+	_, err = fmt.Fprintf(a.out.stdout, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, formatTime(t.RevisionTime))
 	return err
 }
 
@@ -103,7 +103,7 @@ func newTagsCommand(a *app) *cobra.Command {
 }
 
 func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
@@ -111,11 +111,11 @@ func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printArray(a.Out, list)
+	if a.out.json {
+		return printArray(a.out.stdout, list)
 	}
 	if len(list) == 0 {
-		_, err := fmt.Fprintln(a.Err, "no tags; create one with `lockstep tag NAME FOLDER@REV`")
+		_, err := fmt.Fprintln(a.out.stderr, "no tags; create one with `lockstep tag NAME FOLDER@REV`")
 		return err
 	}
 	t := newTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")
@@ -123,5 +123,5 @@ func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 	for _, x := range list {
 		t.add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), formatTime(x.RevisionTime), x.Node, formatTime(x.Time))
 	}
-	return t.print(a.Out)
+	return t.print(a.out.stdout)
 }

@@ -153,26 +153,6 @@ func isDigits(s string) bool {
 	return s != ""
 }
 
-// serviceAndTarget returns the daemon client and the parsed PATH argument.
-func (a *app) serviceAndTarget(arg string) (api.Service, api.Target, error) {
-	svc, err := a.service()
-	if err != nil {
-		return nil, api.Target{}, err
-	}
-	t, err := a.target(arg)
-	return svc, t, err
-}
-
-func (a *app) target(arg string) (api.Target, error) {
-	wd, _ := a.Getwd() // only relative paths need it, and the parser reports that
-	return ParseTarget(arg, wd)
-}
-
-func (a *app) targetRev(arg string) (api.Target, api.Rev, error) {
-	wd, _ := a.Getwd()
-	return ParseTargetRev(arg, wd, a.Now())
-}
-
 // onlyFolder returns the default folder for commands whose folder is optional. It fails unless
 // this node syncs exactly one.
 func onlyFolder(ctx context.Context, svc api.Service, verb string) (api.Target, error) {

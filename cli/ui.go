@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -43,7 +41,7 @@ stays valid until you use --reset-token.`,
 }
 
 func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -52,37 +50,29 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 		return err
 	}
 	if r.ResetToken {
-		fmt.Fprintln(a.Err, "replaced the token; earlier login URLs no longer work")
+		fmt.Fprintln(a.out.stderr, "replaced the token; earlier login URLs no longer work")
 	}
 	page, _, _ := strings.Cut(login.URL, "#")
 	switch {
-	case a.json:
-		return printJSON(a.Out, login)
+	case a.out.json:
+		return printJSON(a.out.stdout, login)
 	case printOnly:
-	case a.hasDisplay():
+	case a.env.hasDisplay():
 		// Other users can read the browser's command line, so it must not contain the token.
 		if err = openBrowser(login.OneTimeURL); err == nil {
-			_, err = fmt.Fprintf(a.Out, "opened %s in your browser\nfor another browser, get a login URL with `lockstep ui --print`\n", page)
+			_, err = fmt.Fprintf(a.out.stdout, "opened %s in your browser\nfor another browser, get a login URL with `lockstep ui --print`\n", page)
 			return err
 		}
-		fmt.Fprintf(a.Err, "could not start a browser: %s\nopen this URL, and keep it secret:\n", err)
+		fmt.Fprintf(a.out.stderr, "could not start a browser: %s\nopen this URL, and keep it secret:\n", err)
 	default:
 		if host, port, _ := net.SplitHostPort(login.Address); loopback(host) && page == "http://"+login.Address+"/" {
-			fmt.Fprintf(a.Err, "if your browser is on another machine, first run this there:\n  ssh -N -L %s:%s USER@THIS_MACHINE\n", port, login.Address)
-			fmt.Fprintf(a.Err, "if that machine also runs Lockstep, replace the first %s with a free port,\nand use that port in the URL\n\n", port)
+			fmt.Fprintf(a.out.stderr, "if your browser is on another machine, first run this there:\n  ssh -N -L %s:%s USER@THIS_MACHINE\n", port, login.Address)
+			fmt.Fprintf(a.out.stderr, "if that machine also runs Lockstep, replace the first %s with a free port,\nand use that port in the URL\n\n", port)
 		}
-		fmt.Fprintln(a.Err, "open this URL, and keep it secret:")
+		fmt.Fprintln(a.out.stderr, "open this URL, and keep it secret:")
 	}
-	_, err = fmt.Fprintln(a.Out, login.URL)
+	_, err = fmt.Fprintln(a.out.stdout, login.URL)
 	return err
-}
-
-// hasDisplay reports whether the user would see a browser that this process starts.
-func (a *app) hasDisplay() bool {
-	if runtime.GOOS == "darwin" || runtime.GOOS == "windows" {
-		return a.Getenv("SSH_CONNECTION") == ""
-	}
-	return a.Getenv("DISPLAY") != "" || a.Getenv("WAYLAND_DISPLAY") != ""
 }
 
 func openBrowser(url string) error {
@@ -96,17 +86,4 @@ func openBrowser(url string) error {
 	case <-time.After(browserWait):
 		return nil
 	}
-}
-
-// uiPort returns the port that the web UI prefers if ui_listen is not set.
-func (a *app) uiPort() (uint16, error) {
-	s := a.Getenv("LOCKSTEP_UI_PORT")
-	if s == "" {
-		return defaultUIPort, nil
-	}
-	port, err := strconv.ParseUint(s, 10, 16)
-	if err != nil {
-		return 0, badUsage("invalid LOCKSTEP_UI_PORT %q: use a port number, or 0 for any free port", s)
-	}
-	return uint16(port), nil
 }

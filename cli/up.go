@@ -52,7 +52,7 @@ A missing PATH is created if its parent exists or it is under $HOME.`,
 	}
 	o.node.flags(cmd, "node-name")
 	o.log.flags(cmd)
-	a.yesFlag(cmd)
+	a.prompt.yesFlag(cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the daemon in the background")
 	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine")
@@ -78,7 +78,7 @@ type upState struct {
 }
 
 func runUp(ctx context.Context, a *app, o upOptions) error {
-	home, err := a.home()
+	home, err := a.env.home()
 	if err != nil {
 		return err
 	}
@@ -86,11 +86,11 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 		return badUsage("up: --name and --prefer require a PATH")
 	}
 	if o.path != "" { // validate before spending the single-use token
-		r, err := a.addRequest(o.path, o.folder, o.prefer)
+		r, err := addRequest(a.env, o.path, o.folder, o.prefer)
 		if err != nil {
 			return err
 		}
-		if err := a.checkFolderPath(string(r.Path), home); err != nil {
+		if err := checkFolderPath(a.env, string(r.Path), home); err != nil {
 			return err
 		}
 	}
@@ -100,69 +100,90 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	if err := node.CheckFormat(home); err != nil {
 		return err
 	}
-	state := upState{home: home}
-	if hasNode(home) {
-		if err := a.useExistingNode(ctx, &state, o); err != nil {
-			return err
-		}
-	} else if err := a.createNode(ctx, &state, o); err != nil {
+	u := &upCommand{app: a, svc: a.daemon.serviceAt(home), opts: o, state: upState{home: home}}
+	return u.run(ctx)
+}
+
+// upCommand is one run of `lockstep up`, with options that have been validated.
+type upCommand struct {
+	app   *app
+	svc   api.Service
+	opts  upOptions
+	state upState
+}
+
+// run prepares the node, and starts its daemon unless it is running.
+func (u *upCommand) run(ctx context.Context) error {
+	prepare := u.createNode
+	if hasNode(u.state.home) {
+		prepare = u.useExistingNode
+	}
+	if err := prepare(ctx); err != nil {
 		return err
 	}
-	svc := a.Service(home)
-	if state.running {
-		return a.upReady(ctx, svc, o, state)
+	switch {
+	case u.state.running:
+		return u.ready(ctx)
+	case u.opts.detach:
+		u.state.detached = true
+		return runDetached(ctx, u.app.daemon, u.state.home, u.opts.log, u.ready)
 	}
-	state.detached = o.detach
-	ready := func(ctx context.Context) error { return a.upReady(ctx, svc, o, state) }
-	if o.detach {
-		return runDetached(ctx, a, home, o.log, ready)
-	}
-	return runDaemon(ctx, a, o.log, ready)
+	return runDaemon(ctx, u.app, u.opts.log, u.ready)
 }
 
 // createNode creates a node, in a new cluster or in the cluster of the token.
-func (a *app) createNode(ctx context.Context, state *upState, o upOptions) error {
-	n := o.node
-	if o.token == "" {
-		state.created = true
-		return a.Node.Init(node.InitOptions{Home: state.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
+func (u *upCommand) createNode(ctx context.Context) error {
+	n := u.opts.node
+	if u.opts.token == "" {
+		u.state.created = true
+		return u.app.node.Init(node.InitOptions{Home: u.state.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
 	}
-	state.joined = true
-	defer a.progress("joining").stop()
-	return a.Node.Join(ctx, node.JoinOptions{Home: state.home, Token: o.token, Name: n.name, Listen: n.listen, Advertise: n.advertise, Starting: true})
+	u.state.joined = true
+	defer u.app.out.progress("joining").stop()
+	return u.app.node.Join(ctx, node.JoinOptions{Home: u.state.home, Token: u.opts.token, Name: n.name, Listen: n.listen, Advertise: n.advertise, Starting: true})
 }
 
 // useExistingNode detects whether the node is running, and applies the token to it.
-func (a *app) useExistingNode(ctx context.Context, state *upState, o upOptions) error {
-	_, err := a.Service(state.home).Status(ctx, api.StatusRequest{})
-	state.running = err == nil
-	if o.token != "" {
-		r := api.JoinRequest{Token: o.token, Name: o.node.name}
-		if o.path != "" {
-			if r.Folder, err = a.addRequest(o.path, o.folder, o.prefer); err != nil {
-				return err
-			}
+func (u *upCommand) useExistingNode(ctx context.Context) error {
+	u.state.running = u.app.daemon.responds(ctx, u.state.home)
+	if u.opts.token != "" {
+		if err := u.applyToken(ctx); err != nil {
+			return err
 		}
-		same, err := node.TokenIsOf(state.home, o.token)
-		if err != nil {
-			return fmt.Errorf("join: %w; the node in %s was not changed", err, state.home)
-		}
-		if state.join, err = a.joinExisting(ctx, state.home, state.running, r); err != nil {
-			if !same || state.running {
-				return err
-			}
-			// A repeated join command must start the node even if its peers are offline.
-			fmt.Fprintf(a.Err, "warning: %s; starting the existing node\n", oneLine(err.Error()))
-		}
-		state.joined = state.join.Outcome == api.JoinNewMember
 	}
-	a.warnIgnoredOptions(state.home, o.node, state.join)
+	warnIgnoredOptions(u.app.out, u.state.home, u.opts.node, u.state.join)
+	return nil
+}
+
+// applyToken joins the existing node to the cluster of the token.
+func (u *upCommand) applyToken(ctx context.Context) error {
+	r := api.JoinRequest{Token: u.opts.token, Name: u.opts.node.name}
+	if u.opts.path != "" {
+		folder, err := addRequest(u.app.env, u.opts.path, u.opts.folder, u.opts.prefer)
+		if err != nil {
+			return err
+		}
+		r.Folder = folder
+	}
+	sameCluster, err := node.TokenIsOf(u.state.home, u.opts.token)
+	if err != nil {
+		return fmt.Errorf("join: %w; the node in %s was not changed", err, u.state.home)
+	}
+	u.state.join, err = newJoiner(u.app, u.state.home, u.state.running).join(ctx, r)
+	if err != nil {
+		if !sameCluster || u.state.running {
+			return err
+		}
+		// A repeated join command must start the node even if its peers are offline.
+		fmt.Fprintf(u.app.out.stderr, "warning: %s; starting the existing node\n", oneLine(err.Error()))
+	}
+	u.state.joined = u.state.join.Outcome == api.JoinNewMember
 	return nil
 }
 
 // checkFolderPath checks that dir is, or can become, a directory that does not overlap home. It does
 // not create dir, which may belong to an existing folder on an unmounted disk.
-func (a *app) checkFolderPath(dir, home string) error {
+func checkFolderPath(env *environment, dir, home string) error {
 	if isBelow(dir, home) {
 		return fmt.Errorf("up: %s is inside the node's home directory %s; choose another directory or a different --home", dir, home)
 	}
@@ -178,7 +199,7 @@ func (a *app) checkFolderPath(dir, home string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("up: %s cannot be read: %w", dir, err)
 	}
-	if rel, in := a.belowUserHome(dir); in && rel != "" {
+	if rel, in := env.belowUserHome(dir); in && rel != "" {
 		return nil
 	}
 	if st, err := os.Stat(filepath.Dir(dir)); err != nil || !st.IsDir() {
@@ -207,97 +228,81 @@ func realPath(p string) string {
 	}
 }
 
-// belowUserHome returns dir relative to $HOME and reports whether it lies inside $HOME.
-func (a *app) belowUserHome(dir string) (rel string, in bool) {
-	user := a.Getenv("HOME")
-	if !filepath.IsAbs(user) || filepath.Clean(user) == string(filepath.Separator) {
-		return "", false
-	}
-	rel, err := filepath.Rel(user, dir)
-	if err != nil || !filepath.IsLocal(rel) {
-		return "", false
-	}
-	if rel == "." {
-		rel = ""
-	}
-	return rel, true
-}
-
-// upReady adds the folder to the running node and prints the next steps.
-func (a *app) upReady(ctx context.Context, svc api.Service, o upOptions, state upState) error {
-	if err := a.waitForJoin(ctx, state.home, state.join); err != nil {
+// ready adds the folder to the running node and prints the next steps.
+func (u *upCommand) ready(ctx context.Context) error {
+	if err := waitForJoin(ctx, u.app, u.state.home, u.state.join); err != nil {
 		return err
 	}
-	st, err := svc.Status(ctx, api.StatusRequest{})
+	st, err := u.svc.Status(ctx, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	rep := upReport{out: a.line.above(a.Out), json: a.json, state: state, Home: state.home, Node: st.Node.Name, Address: st.Node.Address}
-	rep.Join = state.join
-	if state.detached {
-		rep.LogFile = node.Paths(state.home).LogFile
+	rep := upReport{out: u.app.out.results(), json: u.app.out.json, state: u.state, Home: u.state.home, Node: st.Node.Name, Address: st.Node.Address}
+	rep.Join = u.state.join
+	if u.state.detached {
+		rep.LogFile = node.Paths(u.state.home).LogFile
 	}
 	if err := rep.printNode(); err != nil {
 		return err
 	}
-	if st.Cluster.Halted && !state.running && (o.path == "" || a.hasFolderAt(st, o.path)) {
+	if st.Cluster.Halted && !u.state.running && (u.opts.path == "" || hasFolderAt(u.app.env, st, u.opts.path)) {
 		// The node must keep running in order to rejoin or to be recovered.
-		fmt.Fprintf(a.Err, "warning: %s\n", printable(st.Cluster.Notice))
+		fmt.Fprintf(u.app.out.stderr, "warning: %s\n", printable(st.Cluster.Notice))
 		return rep.printNextSteps()
 	}
-	if o.path != "" {
-		r, err := a.addRequest(o.path, o.folder, o.prefer)
+	if u.opts.path != "" {
+		r, err := addRequest(u.app.env, u.opts.path, u.opts.folder, u.opts.prefer)
 		if err != nil {
 			return err
 		}
-		res, known, err := ensureFolder(ctx, a, svc, r)
+		res, known, err := ensureFolder(ctx, u.app, u.svc, r)
 		if err != nil {
-			return a.explainAddError(state, err)
+			return u.explainAddError(err)
 		}
 		if err := rep.printFolder(res, known); err != nil {
 			return err
 		}
 	}
-	if err := rep.printOtherFolders(ctx, a, svc); err != nil {
+	if err := rep.printOtherFolders(ctx, u.app, u.svc); err != nil {
 		return err
 	}
-	warnAddress(a.Err, st.Node, node.Paths(state.home).Config)
-	if !state.joined && state.join.Outcome != api.JoinReconnected {
-		rep.invite(ctx, a, svc)
+	warnAddress(u.app.out.stderr, st.Node, node.Paths(u.state.home).Config)
+	if !u.state.joined && u.state.join.Outcome != api.JoinReconnected {
+		rep.invite(ctx, u.app, u.svc)
 	}
-	if err := rep.printNextSteps(); err != nil || a.json || state.running {
+	if err := rep.printNextSteps(); err != nil || u.app.out.json || u.state.running {
 		return err
 	}
-	if state.detached {
+	if u.state.detached {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, detachedSyncWait)
 		defer cancel()
 	}
 	if rep.Name == "" {
-		if state.joined {
-			return rep.waitForOtherFolders(ctx, a, svc)
+		if u.state.joined {
+			return rep.waitForOtherFolders(ctx, u.app, u.svc)
 		}
 		return nil
 	}
-	defer a.syncProgress(ctx, svc, "syncing", rep.Name)()
-	return rep.waitForSync(ctx, svc)
+	defer u.app.out.syncProgress(ctx, u.svc, "syncing", rep.Name)()
+	return rep.waitForSync(ctx, u.svc)
 }
 
 // hasFolderAt reports whether path is the root of one of the folders in st.
-func (a *app) hasFolderAt(st api.Status, path string) bool {
-	abs, err := a.absolute(path)
+func hasFolderAt(env *environment, st api.Status, path string) bool {
+	abs, err := env.absolute(path)
 	return err == nil && slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Path == realPath(abs) })
 }
 
 // explainAddError tells the user of a node that has just joined how to continue.
-func (a *app) explainAddError(state upState, err error) error {
-	if !state.joined {
+func (u *upCommand) explainAddError(err error) error {
+	if !u.state.joined {
 		return err
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeNoQuorum {
 		return e.WithHint("this node joined but has not heard from the leader; run `lockstep doctor` on another member, then run the same command again")
 	}
-	fmt.Fprintln(a.Err, "up: this node has joined; fix the error below and run the same command again")
+	fmt.Fprintln(u.app.out.stderr, "up: this node has joined; fix the error below and run the same command again")
 	return err
 }
 
@@ -323,10 +328,10 @@ func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 			return res, false, fmt.Errorf("up: create the folder's directory: %w", err)
 		}
 	}
-	if err := a.confirmMerge(ctx, svc, r); err != nil {
+	if err := confirmMerge(ctx, a, svc, r); err != nil {
 		return res, false, err
 	}
-	defer a.syncProgress(ctx, svc, "adding folder", r.Name)()
+	defer a.out.syncProgress(ctx, svc, "adding folder", r.Name)()
 	res, err = svc.FolderAdd(ctx, r)
 	return res, false, err
 }
@@ -411,15 +416,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 		return nil
 	}
 	u.listedOthers = true
-	return u.printLine("folders not on this node: %s; to sync one, run:\n  lockstep up --name %s %s", strings.Join(names, ", "), names[0], a.suggestPath(names[0]))
-}
-
-// suggestPath returns an example local path for a folder.
-func (a *app) suggestPath(name string) string {
-	if a.Getenv("HOME") != "" {
-		return "~/" + name
-	}
-	return name
+	return u.printLine("folders not on this node: %s; to sync one, run:\n  lockstep up --name %s %s", strings.Join(names, ", "), names[0], a.env.suggestPath(names[0]))
 }
 
 // invite builds the join command for the next machine. A failure is only a warning, because the
@@ -427,33 +424,15 @@ func (a *app) suggestPath(name string) string {
 func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 	inv, err := svc.Invite(ctx, api.InviteRequest{Role: "auto", TTL: upInviteTTL})
 	if err != nil {
-		fmt.Fprintf(a.Err, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
+		fmt.Fprintf(a.out.stderr, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
 		return
 	}
 	u.JoinCommand = "lockstep up --join " + inv.Token
 	u.Expires = inv.Expires
 	if u.Name != "" {
 		// Without --name, changing the path would create a separate folder.
-		u.JoinCommand += " --name " + u.Name + " " + a.portablePath(u.Path)
+		u.JoinCommand += " --name " + u.Name + " " + a.env.portablePath(u.Path)
 	}
-}
-
-// portablePath quotes path for a shell on another machine. It abbreviates $HOME to ~, which may be
-// a different directory there.
-func (a *app) portablePath(path string) string {
-	rel, in := a.belowUserHome(path)
-	if resolved, err := filepath.EvalSymlinks(a.Getenv("HOME")); !in && err == nil {
-		if r, err := filepath.Rel(resolved, path); err == nil && filepath.IsLocal(r) {
-			rel, in = r, true
-		}
-	}
-	switch {
-	case !in:
-		return shellQuote(path)
-	case rel == "" || rel == ".":
-		return "~"
-	}
-	return "~/" + shellQuote(filepath.ToSlash(rel))
 }
 
 // shellQuote quotes s for a POSIX shell, if necessary.
@@ -521,7 +500,7 @@ const folderDiscoveryTimeout = time.Minute
 
 // waitForOtherFolders polls until a newly joined node learns of the cluster's folders, and lists them.
 func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc api.Service) error {
-	for end := a.Now().Add(folderDiscoveryTimeout); !u.listedOthers && a.Now().Before(end); {
+	for end := a.env.now().Add(folderDiscoveryTimeout); !u.listedOthers && a.env.now().Before(end); {
 		select {
 		case <-ctx.Done():
 			return nil

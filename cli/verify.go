@@ -45,12 +45,12 @@ type verifyJSON struct {
 }
 
 func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
 	doc := verifyJSON{Found: []api.VerifyProblem{}}
-	bar := a.progress("verify")
+	bar := a.out.progress("verify")
 	doc.VerifyResult, err = svc.Verify(ctx, r, func(it api.VerifyItem) error {
 		if p := it.Progress; p != nil {
 			bar.set(position{bytes: p.Done, totalBytes: p.Total, detail: p.Phase})
@@ -58,21 +58,21 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 		if it.Problem == nil {
 			return nil
 		}
-		if a.json {
+		if a.out.json {
 			doc.Found = append(doc.Found, *it.Problem)
 			return nil
 		}
-		_, err := fmt.Fprint(a.line.above(a.Out), verifyText(*it.Problem, a.colour(a.Out)))
+		_, err := fmt.Fprint(a.out.results(), verifyText(*it.Problem, a.out.colour(a.out.stdout)))
 		return err
 	})
 	bar.stop()
 	if err != nil {
 		return err
 	}
-	if a.json {
-		err = printJSON(a.Out, doc)
+	if a.out.json {
+		err = printJSON(a.out.stdout, doc)
 	} else {
-		_, err = fmt.Fprint(a.Out, verifySummary(doc.VerifyResult))
+		_, err = fmt.Fprint(a.out.stdout, verifySummary(doc.VerifyResult))
 	}
 	if err != nil {
 		return err

@@ -17,18 +17,18 @@ func newVersionCommand(a *app) *cobra.Command {
 }
 
 func runVersion(a *app) error {
-	if a.json {
-		return printJSON(a.Out, struct {
+	if a.out.json {
+		return printJSON(a.out.stdout, struct {
 			Version string `json:"version"`
 			Go      string `json:"go"`
 			OS      string `json:"os"`
 			Arch    string `json:"arch"`
-		}{a.Node.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH})
+		}{a.node.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH})
 	}
-	_, err := fmt.Fprintln(a.Out, versionLine(a))
+	_, err := fmt.Fprintln(a.out.stdout, versionLine(a))
 	return err
 }
 
 func versionLine(a *app) string {
-	return fmt.Sprintf("lockstep %s (%s, %s/%s)", a.Node.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("lockstep %s (%s, %s/%s)", a.node.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

@@ -57,35 +57,35 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	if r.Folder != "" && !isName(r.Folder) {
 		return badUsage("wait: %q is not a valid folder name; see `lockstep folder ls`", r.Folder)
 	}
-	svc, err := a.service()
+	svc, err := a.daemon.service()
 	if err != nil {
 		return err
 	}
-	stop := a.syncProgress(ctx, svc, "wait", r.Folder)
+	stop := a.out.syncProgress(ctx, svc, "wait", r.Folder)
 	res, err := svc.Wait(ctx, r)
 	stop()
 	if err != nil {
 		return err
 	}
 	if len(res.Warnings) > 0 {
-		fmt.Fprintln(a.Err, "these paths are never synced:")
-		printPaths(a.Err, res.Warnings)
+		fmt.Fprintln(a.out.stderr, "these paths are never synced:")
+		printPaths(a.out.stderr, res.Warnings)
 	}
 	if len(res.Disconnected) > 0 {
-		fmt.Fprintf(a.Err, "stopped waiting for nodes that went offline: %s\n", strings.Join(res.Disconnected, ", "))
+		fmt.Fprintf(a.out.stderr, "stopped waiting for nodes that went offline: %s\n", strings.Join(res.Disconnected, ", "))
 	}
-	if a.json {
-		return printJSON(a.Out, res)
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
 	}
 	if len(res.Folders) == 0 {
-		fmt.Fprintln(a.Err, "this node has no folders; add one with `lockstep folder add PATH`")
+		fmt.Fprintln(a.out.stderr, "this node has no folders; add one with `lockstep folder add PATH`")
 	}
 	for _, f := range res.Folders {
-		if _, err := fmt.Fprintf(a.Out, "%s: %s (%s)\n", f.Name, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
+		if _, err := fmt.Fprintf(a.out.stdout, "%s: %s (%s)\n", f.Name, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
 			return err
 		}
 		if f.Replication != nil {
-			fmt.Fprintf(a.Out, "%s: %s\n", f.Name, f.Replication.Summary)
+			fmt.Fprintf(a.out.stdout, "%s: %s\n", f.Name, f.Replication.Summary)
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ For a directory or folder, also list up to 20 paths in it that are not in sync.`
 }
 
 func runWhy(ctx context.Context, a *app, arg string) error {
-	svc, t, err := a.serviceAndTarget(arg)
+	svc, t, err := a.daemon.serviceAndTarget(arg)
 	if err != nil {
 		return err
 	}
@@ -36,25 +36,25 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	if a.json {
-		return printJSON(a.Out, w)
+	if a.out.json {
+		return printJSON(a.out.stdout, w)
 	}
-	now := a.Now()
+	now := a.env.now()
 	name, text := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
 	wholeFolder := w.Path == "" && w.Step == "in_sync"
 	if wholeFolder {
 		text = w.Summary
 	}
-	fmt.Fprintf(a.Out, "%s  %s\n", printable(name), printable(text))
+	fmt.Fprintf(a.out.stdout, "%s  %s\n", printable(name), printable(text))
 	for _, b := range w.WaitingPaths {
-		fmt.Fprintf(a.Out, "  %s  %s\n", printable(b.Path), printable(render.Text(b.Explain(now)...)))
+		fmt.Fprintf(a.out.stdout, "  %s  %s\n", printable(b.Path), printable(render.Text(b.Explain(now)...)))
 	}
 	if more := w.Waiting - len(w.WaitingPaths); more > 0 {
-		fmt.Fprintf(a.Out, "  and %s more\n", count(uint64(more)))
+		fmt.Fprintf(a.out.stdout, "  and %s more\n", count(uint64(more)))
 	}
 	for _, r := range w.PeerReasons {
 		if wholeFolder && r.Is(reason.PathOnPeer) { // the summary has the other reasons
-			fmt.Fprintf(a.Out, "  %s\n", printable(render.Text(r)))
+			fmt.Fprintf(a.out.stdout, "  %s\n", printable(render.Text(r)))
 		}
 	}
 	return nil

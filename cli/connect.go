@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// connector connects to a node's daemon.
+type connector struct {
+	env *environment
+	// serviceAt returns a client for the daemon that uses the given home directory.
+	serviceAt func(home string) api.Service
+}
+
+// service returns a client for the selected node's daemon.
+func (c *connector) service() (api.Service, error) {
+	home, err := c.env.home()
+	if err != nil {
+		return nil, err
+	}
+	return c.serviceAt(home), nil
+}
+
+// serviceAndTarget returns the daemon client and the parsed PATH argument.
+func (c *connector) serviceAndTarget(arg string) (api.Service, api.Target, error) {
+	svc, err := c.service()
+	if err != nil {
+		return nil, api.Target{}, err
+	}
+	t, err := c.env.target(arg)
+	return svc, t, err
+}
+
+// responds reports whether a daemon is serving requests for home.
+func (c *connector) responds(ctx context.Context, home string) bool {
+	_, err := c.serviceAt(home).Status(ctx, api.StatusRequest{})
+	return err == nil
+}

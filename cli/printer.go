@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/term"
+)
+
+// printer writes a command's results to stdout, and its messages and progress to stderr.
+type printer struct {
+	stdout, stderr io.Writer
+	stdin          *os.File // only examined to detect a pipeline; may be nil
+	getenv         func(string) string
+	json           bool // --json
+	line           statusLine
+}
+
+// results returns stdout in a form that is safe to use while progress is displayed.
+func (p *printer) results() io.Writer { return p.line.above(p.stdout) }
+
+// messages returns stderr in a form that is safe to use while progress is displayed.
+func (p *printer) messages() io.Writer { return p.line.above(p.stderr) }
+
+// notice prints each non-empty message to stderr.
+func (p *printer) notice(list ...string) {
+	for _, s := range list {
+		if s != "" {
+			fmt.Fprintln(p.messages(), printable(s))
+		}
+	}
+}
+
+// colour reports whether output to w should be coloured.
+func (p *printer) colour(w io.Writer) bool { return p.getenv("NO_COLOR") == "" && p.terminal(w) }
+
+// terminal reports whether w is a terminal that supports escape sequences.
+func (p *printer) terminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && p.getenv("TERM") != "dumb" && term.IsTerminal(int(f.Fd()))
+}
