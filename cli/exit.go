@@ -62,14 +62,12 @@ func badUsage(format string, args ...any) error {
 
 // printError prints err on one line, followed by any paths that it carries.
 func printError(w io.Writer, err error) {
-	msg := err.Error()
+	msg := api.ErrorText(err)
 	if errors.Is(err, context.Canceled) {
 		msg = "interrupted"
 	}
 	fmt.Fprintf(w, "lockstep: %s\n", oneLine(msg))
-	if e, ok := errors.AsType[*api.Error](err); ok {
-		printPaths(w, e.Paths)
-	}
+	printPaths(w, api.AsError(err).Paths)
 }
 
 func printPaths(w io.Writer, paths []api.BlockedPath) {

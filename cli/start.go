@@ -10,6 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -135,7 +138,7 @@ func (o logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error)
 	default:
 		return nil, badUsage("invalid --log-level %q: use debug, info, warn or error", o.level)
 	}
-	opts := &slog.HandlerOptions{Level: level}
+	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: inWords}
 	switch o.format {
 	case "text":
 		return slog.New(slog.NewTextHandler(w, opts)), nil
@@ -241,4 +244,18 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 		return nil // a service manager would restart a daemon that reports a failure
 	}
 	return err
+}
+
+// inWords puts the errors and reasons in a log record into words, with their advice.
+func inWords(_ []string, attr slog.Attr) slog.Attr {
+	if attr.Value.Kind() != slog.KindAny {
+		return attr
+	}
+	switch value := attr.Value.Any().(type) {
+	case error:
+		return slog.String(attr.Key, api.ErrorText(value))
+	case *reason.Reason:
+		return slog.String(attr.Key, render.Text(value))
+	}
+	return attr
 }

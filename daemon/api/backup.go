@@ -81,7 +81,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	res.Folders, res.Uncommitted, res.IncompleteNames = nonNil(res.Folders), nonNil(res.Uncommitted), nonNil(res.IncompleteNames)
 	end := backupTrailer{Result: &res}
 	if err != nil {
-		end = backupTrailer{Error: asError(err)}
+		end = backupTrailer{Error: AsError(err)}
 	}
 	raw, _ := json.Marshal(end)
 	w.Header().Set(backupResultTrailer, asciiJSON(raw))

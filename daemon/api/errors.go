@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
@@ -54,9 +56,10 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.wrapped }
 
 // Errorf returns an Error of the given class. The format may wrap one error with %w.
+// It is for clients and servers. Components return a *reason.Error.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
-	return &Error{Code: code, Message: err.Error(), wrapped: errors.Unwrap(err)}
+	return &Error{Code: code, Message: ErrorText(err), wrapped: errors.Unwrap(err)}
 }
 
 // NewError returns an Error of the given class whose message and hint describe cause.
@@ -79,31 +82,103 @@ func (e *Error) WithPaths(paths []BlockedPath) *Error {
 	return &c
 }
 
-// CodeOf returns the code of the first *Error in err's chain, or CodeFailed if there is none.
-// It returns "" for nil.
+// CodeOf returns the class of err, or "" for nil.
 func CodeOf(err error) Code {
 	if err == nil {
 		return ""
 	}
-	if e, ok := errors.AsType[*Error](err); ok {
+	if e := outermost(err); e != nil {
 		return e.Code
 	}
 	return CodeFailed
 }
 
-// asError converts err into an *Error for sending to the client.
-func asError(err error) *Error {
-	if e, ok := errors.AsType[*Error](err); ok {
-		if e.Error() == err.Error() {
+// AsError converts err into an *Error for a client. The outermost *Error or *reason.Error in err's
+// chain determines the class.
+func AsError(err error) *Error {
+	text := ErrorText(err)
+	e := outermost(err)
+	if e == nil {
+		return &Error{Code: CodeFailed, Message: text, wrapped: err}
+	}
+	if e.Error() == text {
+		return e
+	}
+	c := *e // keep the class, but include the wrapping context in the message
+	c.Message = text
+	c.Hint = ""
+	c.Cause = nil
+	return &c
+}
+
+// ErrorText returns the text of err for users. It is err.Error(), except that each *reason.Error in
+// the chain is put into words and followed by its advice.
+func ErrorText(err error) string {
+	if e := convert(err); e != nil {
+		return e.Error()
+	}
+	text := err.Error()
+	for _, inner := range unwrap(err) {
+		plain := inner.Error()
+		if i := strings.LastIndex(text, plain); i >= 0 {
+			text = text[:i] + ErrorText(inner) + text[i+len(plain):]
+		}
+	}
+	return text
+}
+
+// Message returns the words for r, without advice, to fill a text field of a result.
+func Message(r *reason.Reason) string { return render.Message(r) }
+
+// outermost converts the first *Error or *reason.Error in err's chain. It returns nil if there is
+// none.
+func outermost(err error) *Error {
+	if e := convert(err); e != nil {
+		return e
+	}
+	for _, inner := range unwrap(err) {
+		if e := outermost(inner); e != nil {
 			return e
 		}
-		c := *e // keep the class, but include the wrapping context in the message
-		c.Message = err.Error()
-		c.Hint = ""
-		c.Cause = nil
-		return &c
 	}
-	return &Error{Code: CodeFailed, Message: err.Error(), wrapped: err}
+	return nil
+}
+
+// convert returns err as an *Error if it is itself an *Error or a *reason.Error, and otherwise nil.
+func convert(err error) *Error {
+	switch e := err.(type) { //nolint:errorlint // The callers walk the chain.
+	case *Error:
+		return e
+	case *reason.Error:
+		return describe(e)
+	}
+	return nil
+}
+
+// describe adds the class and the advice to a component's failure.
+func describe(failure *reason.Error) *Error {
+	e := &Error{Code: classOf(failure.Reason.Code), Hint: render.Advice(failure), wrapped: failure}
+	if inner := failure.Unwrap(); inner != nil {
+		e.Message = ErrorText(inner)
+	} else {
+		e.Cause = failure.Reason.Cause
+		e.Message = render.Message(e.Cause)
+	}
+	for _, item := range failure.Items {
+		e.Paths = append(e.Paths, BlockedPath{Path: item.Path, PathB64: item.PathB64, Reason: item.Note})
+	}
+	return e
+}
+
+// unwrap returns the errors that err wraps directly.
+func unwrap(err error) []error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // The callers walk the chain.
+		return slices.DeleteFunc(slices.Clone(joined.Unwrap()), func(inner error) bool { return inner == nil })
+	}
+	if inner := errors.Unwrap(err); inner != nil {
+		return []error{inner}
+	}
+	return nil
 }
 
 // HTTPStatus returns the status code of a response that carries an error of class c.

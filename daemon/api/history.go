@@ -481,7 +481,7 @@ func (s *Server) cat(w http.ResponseWriter, r *http.Request) {
 	}
 	result := "ok"
 	if err != nil {
-		raw, _ := json.Marshal(asError(err))
+		raw, _ := json.Marshal(AsError(err))
 		result = asciiJSON(raw)
 	}
 	w.Header().Set(catResultTrailer, result)

@@ -200,7 +200,7 @@ func (s *Server) reply(w http.ResponseWriter, v any, err error) {
 }
 
 func (s *Server) fail(w http.ResponseWriter, err error) {
-	e := asError(err)
+	e := AsError(err)
 	raw, _ := json.Marshal(e)
 	w.Header().Set("Content-Type", typeJSON)
 	w.WriteHeader(HTTPStatus(e.Code))

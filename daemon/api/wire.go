@@ -73,9 +73,9 @@ func (s *streamWriter) flush() error {
 // finish writes the last line: the error if there is one, else the result.
 func (s *streamWriter) finish(result any, err error) {
 	if err != nil {
-		_ = s.write(line{Error: asError(err)})
+		_ = s.write(line{Error: AsError(err)})
 	} else if raw, err := json.Marshal(result); err != nil {
-		_ = s.write(line{Error: asError(err)})
+		_ = s.write(line{Error: AsError(err)})
 	} else {
 		_ = s.write(line{End: raw})
 	}

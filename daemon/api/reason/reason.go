@@ -4,9 +4,16 @@
 // Programs make decisions on a reason's code and data. Package render turns a
 // reason into a sentence for people. To add a reason, declare its code here and
 // give it a message there.
+//
+// A component reports a failed request as an [Error], whose code selects the
+// advice in package render and the exit status in package api.
 package reason
 
-import "time"
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
 
 // Code identifies a kind of reason. Codes are part of the API, so their values
 // must not change. The comment beside each code lists the fields that it uses.
@@ -39,7 +46,26 @@ func New(code Code) *Reason { return &Reason{Code: code} }
 
 // Is reports whether r or one of its causes has the given code. r may be nil.
 func (r *Reason) Is(code Code) bool {
-	return r != nil && (r.Code == code || r.Cause.Is(code))
+	if r == nil {
+		return false
+	}
+	return r.Code == code || r.Cause.Is(code)
+}
+
+// String returns the code and the data for a developer, such as
+// `root_missing {"path":"/docs"}`. r may be nil.
+func (r *Reason) String() string {
+	if r == nil {
+		return ""
+	}
+	fields := *r
+	fields.Code = ""
+	data, err := json.Marshal(fields)
+	rest, hasData := strings.CutPrefix(string(data), `{"code":"",`)
+	if err != nil || !hasData {
+		return string(r.Code)
+	}
+	return string(r.Code) + " {" + rest
 }
 
 // InFolder returns a copy of r in which r and its causes name the given folder.

@@ -1,17 +1,35 @@
 package render
 
-import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+import (
+	"maps"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // message is the English wording of one reason code. A placeholder such as
 // {count} is the JSON name of a field of reason.Reason. A suffix, as in
 // {time:date}, selects another format. See expand.
 type message struct {
-	text string
+	text string // empty for the code of a reason.Error, which brings its own
 	one  string // singular form of text, if it differs
 	hint string // what the user can do or expect next
 }
 
-var messages = map[reason.Code]message{
+// table holds the wording of some codes.
+type table map[reason.Code]message
+
+// messages holds the wording of every code.
+var messages = merge(states, generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures)
+
+func merge(tables ...table) table {
+	all := table{}
+	for _, t := range tables {
+		maps.Copy(all, t)
+	}
+	return all
+}
+
+var states = table{
 	reason.InSync:          {text: "in sync at revision {revision} on {count} of {total} nodes"},
 	reason.InSyncAlone:     {text: "in sync at revision {revision} on this node only"},
 	reason.AllCommitted:    {text: "all local changes are committed"},

@@ -59,11 +59,20 @@ func Hint(r *reason.Reason) string {
 	return ""
 }
 
+// Advice returns the advice for e. Unlike Hint, it does not fall back on the
+// advice for the cause.
+func Advice(e *reason.Error) string {
+	return expand(messages[e.Reason.Code].hint, &e.Reason)
+}
+
 // Known reports whether there is at least one reason, and all the reasons and
 // their causes have a message.
 func Known(reasons ...*reason.Reason) bool {
 	for _, r := range reasons {
-		if r == nil || messages[r.Code].text == "" || r.Cause != nil && !Known(r.Cause) {
+		if r == nil || messages[r.Code].text == "" {
+			return false
+		}
+		if r.Cause != nil && !Known(r.Cause) {
 			return false
 		}
 	}
@@ -119,6 +128,8 @@ func expand(template string, r *reason.Reason) string {
 			return r.Detail
 		case "{cause}":
 			return Message(r.Cause)
+		case "{cause:hint}":
+			return Hint(r.Cause)
 		}
 		return name
 	})

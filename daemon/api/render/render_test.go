@@ -11,28 +11,40 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-// The codes are read from the source so that a new one cannot be overlooked.
-func TestEveryCodeRenders(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../reason/codes.go", nil, 0)
+// codesIn reads the codes from a file of package reason, so that a new one cannot be overlooked.
+func codesIn(t *testing.T, name string) []reason.Code {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), "../reason/"+name, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	codes := 0
+	var codes []reason.Code
 	for node := range ast.Preorder(file) {
-		lit, ok := node.(*ast.BasicLit)
-		if !ok {
-			continue
+		if lit, ok := node.(*ast.BasicLit); ok {
+			codes = append(codes, reason.Code(strings.Trim(lit.Value, `"`)))
 		}
-		codes++
+	}
+	return codes
+}
+
+func TestEveryCodeRenders(t *testing.T) {
+	codes, failures := codesIn(t, "codes.go"), codesIn(t, "failures.go")
+	for _, code := range codes {
 		for _, count := range []int{1, 2} {
-			r := &reason.Reason{Code: reason.Code(strings.Trim(lit.Value, `"`)), Count: count, Detail: "detail"}
+			r := &reason.Reason{Code: code, Count: count, Detail: "detail"}
 			if got := Text(r); !Known(r) || got == "" || strings.ContainsAny(got, "{}\n") {
 				t.Errorf("code %s with count %d renders as %q", r.Code, count, got)
 			}
 		}
 	}
-	if codes != len(messages) {
-		t.Errorf("found %d codes but %d messages", codes, len(messages))
+	for _, code := range failures {
+		_, listed := messages[code]
+		if got := Advice(reason.Errorf(code, "failed")); !listed || strings.ContainsAny(got, "{}\n") {
+			t.Errorf("code %s: listed: %t, advice: %q", code, listed, got)
+		}
+	}
+	if n := len(codes) + len(failures); n != len(messages) {
+		t.Errorf("found %d codes but %d messages", n, len(messages))
 	}
 }
 

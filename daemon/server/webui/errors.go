@@ -35,10 +35,7 @@ func toAPIError(err error) *apiError {
 	if e, ok := errors.AsType[*apiError](err); ok {
 		return e
 	}
-	body, ok := errors.AsType[*api.Error](err)
-	if !ok {
-		body = api.Errorf(api.CodeFailed, "%w", err)
-	}
+	body := api.AsError(err)
 	return &apiError{api.HTTPStatus(body.Code), body}
 }
 

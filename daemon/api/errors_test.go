@@ -1,0 +1,77 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+func TestAsError(t *testing.T) {
+	paused := reason.Errorf(reason.FolderPaused, "it is paused").WithFolder("docs")
+	const resume = "resume it with `lockstep folder resume docs`"
+	noQuorum := &reason.Reason{Code: reason.CommitNoQuorum, Detail: "tag", Nodes: []string{"b"}}
+	missing := &reason.Reason{Code: reason.FolderNotLocal, Folder: "docs"}
+	for name, tt := range map[string]struct {
+		err           error
+		code          api.Code
+		message, hint string
+		cause         *reason.Reason
+	}{
+		"ordinary": {err: errors.New("plain"), code: api.CodeFailed, message: "plain"},
+		"class":    {err: reason.Errorf(reason.InvalidRequest, "bad"), code: api.CodeUsage, message: "bad"},
+		"advice":   {err: paused, code: api.CodeFailed, message: "it is paused", hint: resume},
+		"wrapped": {
+			err:  fmt.Errorf("tag: %w (twice)", paused),
+			code: api.CodeFailed, message: "tag: it is paused; " + resume + " (twice)",
+		},
+		"joined": {
+			err:  errors.Join(errors.New("first"), reason.Errorf(reason.TimedOut, "late"), paused),
+			code: api.CodeTimeout, message: "first\nlate\nit is paused; " + resume,
+		},
+		"the outer class wins": {
+			err:  reason.Errorf(reason.TimedOut, "late: %w", paused),
+			code: api.CodeTimeout, message: "late: it is paused; " + resume,
+		},
+		"advice is not repeated": {
+			err:  fmt.Errorf("a: %w", api.Errorf(api.CodeUsage, "b: %w", paused)),
+			code: api.CodeUsage, message: "a: b: it is paused; " + resume,
+		},
+		"cause": {
+			err:  reason.Because(reason.CommitUnconfirmed, noQuorum).WithDetail("no tag was set"),
+			code: api.CodeNoQuorum, message: "tag: no quorum; b must be online to commit",
+			hint: "no tag was set; see `lockstep node ls`", cause: noQuorum,
+		},
+		"cause with its advice": {
+			err:  reason.Because(reason.Explained, missing),
+			code: api.CodeFailed, message: `folder "docs" is not on this node`,
+			hint: "add it with `lockstep folder add PATH --name docs`", cause: missing,
+		},
+		"wrapped cause without its advice": {
+			err:  fmt.Errorf("read: %w", reason.Because(reason.Failed, missing)),
+			code: api.CodeFailed, message: `read: folder "docs" is not on this node`,
+		},
+	} {
+		got := api.AsError(tt.err)
+		if got.Code != tt.code || got.Message != tt.message || got.Hint != tt.hint || got.Cause != tt.cause {
+			t.Errorf("%s: got %#v", name, got)
+		}
+		if code, text := api.CodeOf(tt.err), api.ErrorText(tt.err); code != tt.code || text != got.Error() {
+			t.Errorf("%s: class %s, text %q", name, code, text)
+		}
+	}
+}
+
+func TestAsErrorKeepsChainAndItems(t *testing.T) {
+	failure := reason.Errorf(reason.FilesDiffer, "add: %w", context.Canceled)
+	got := api.AsError(failure.WithItems([]reason.Item{{Path: "a", Note: "differs"}}))
+	if !errors.Is(got, context.Canceled) {
+		t.Error("the wrapped error was lost")
+	}
+	if len(got.Paths) != 1 || got.Paths[0] != (api.BlockedPath{Path: "a", Reason: "differs"}) {
+		t.Errorf("paths: %+v", got.Paths)
+	}
+}
