@@ -5,5 +5,5 @@
 //   - [Admission] issues invites and admits nodes.
 //
 // A component that finds the node's cluster state unusable returns a [FatalError],
-// which package recovery handles. Package admin removes members and changes roles.
+// which package rejoin handles. Package node/admin removes members and changes roles.
 package cluster

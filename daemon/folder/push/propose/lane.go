@@ -17,9 +17,10 @@ import (
 
 // Lane is the ordered stream of this node's proposals for one folder.
 type Lane struct {
-	p      *Proposer
-	folder id.Folder
-	kick   chan struct{} // wakes run; capacity 1
+	proposer *Proposer
+	local    *local.DB
+	folder   id.Folder
+	kick     chan struct{} // wakes run; capacity 1
 
 	unsynced chan struct{} // wakes syncLoop; capacity 1
 	durable  atomic.Uint64 // the highest sequence number that may be sent
@@ -36,7 +37,7 @@ type Lane struct {
 
 // Tx reserves a lane's next sequence number until Commit or Abort is called.
 type Tx struct {
-	l    *Lane
+	lane *Lane
 	seq  id.Sequence
 	hash id.Digest
 	done bool
@@ -48,12 +49,10 @@ func (l *Lane) Begin() *Tx {
 	// If the home directory was restored from a backup, the cluster may know higher sequence
 	// numbers than the local store. A read error can be ignored here because it is about to
 	// stop the node anyway.
-	v := l.p.opts.Machine.View()
-	if lane, err := v.Lane(l.p.opts.Self, l.folder); err == nil {
-		l.last = max(l.last, lane.Last)
+	if applied, err := l.proposer.lastApplied(l.folder); err == nil {
+		l.last = max(l.last, applied)
 	}
-	_ = v.Close()
-	return &Tx{l: l, seq: l.last + 1}
+	return &Tx{lane: l, seq: l.last + 1}
 }
 
 // Sequence returns the reserved sequence number.
@@ -64,8 +63,8 @@ func (t *Tx) Sequence() id.Sequence { return t.seq }
 func (t *Tx) Hash() id.Digest { return t.hash }
 
 // Commit adds cmd to the queue as part of b, commits b and schedules the proposal for sending.
-// The lane makes it durable in the background, before sending it. Commit always consumes b and ends the Tx. After an error the sequence number remains
-// unused.
+// The lane makes it durable in the background, before sending it. Commit always consumes b and
+// ends the Tx. After an error the sequence number remains unused.
 func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 	defer t.Abort()
 	body, err := meta.EncodeCommand(cmd)
@@ -73,14 +72,14 @@ func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 		b.Discard()
 		return err
 	}
-	b.Enqueue(local.Item{Lane: t.l.folder, Sequence: t.seq, Body: body.Marshal()})
+	b.Enqueue(local.Item{Lane: t.lane.folder, Sequence: t.seq, Body: body.Marshal()})
 	if err := b.Commit(false); err != nil {
 		return err
 	}
-	t.l.last = t.seq
+	t.lane.last = t.seq
 	t.hash = body.Hash
 	select {
-	case t.l.unsynced <- struct{}{}:
+	case t.lane.unsynced <- struct{}{}:
 	default:
 	}
 	return nil
@@ -97,7 +96,7 @@ func (l *Lane) wake() {
 func (t *Tx) Abort() {
 	if !t.done {
 		t.done = true
-		t.l.mu.Unlock()
+		t.lane.mu.Unlock()
 	}
 }
 
@@ -120,7 +119,7 @@ func (l *Lane) syncLoop(ctx context.Context) error {
 		last := l.last
 		l.mu.Unlock()
 		if uint64(last) > l.durable.Load() {
-			if err := l.p.opts.Local.Sync(); err != nil {
+			if err := l.local.Sync(); err != nil {
 				return fmt.Errorf("sync the queue: %w", err)
 			}
 			l.durable.Store(uint64(last))
@@ -147,7 +146,7 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-l.p.ready:
+	case <-l.proposer.ready:
 	}
 	next := id.Sequence(1)
 	answered := make(chan struct{}) // closed when all earlier proposals have a response
@@ -156,27 +155,27 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 		if l.rewind.Swap(false) {
 			next = 1
 		}
-		var it local.Item
-		err := l.p.opts.Local.Queue(l.folder, next, func(i local.Item) error { it = i; return errNext })
-		switch {
-		case err == nil, errors.Is(err, errNext) && uint64(it.Sequence) > l.durable.Load(): // nothing to send
+		it, found, err := l.firstQueued(next)
+		if err != nil {
+			return fmt.Errorf("read the queue: %w", err)
+		}
+		if !found || uint64(it.Sequence) > l.durable.Load() { // nothing to send
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-l.kick:
 			}
 			continue
-		case !errors.Is(err, errNext):
-			return fmt.Errorf("read the queue: %w", err)
 		}
-		if answered = l.start(ctx, g, it, answered); ctx.Err() != nil {
+		answered = l.start(ctx, g, it, answered)
+		if ctx.Err() != nil {
 			return nil
 		}
 		next = it.Sequence + 1
 		if l.owned.Load() {
 			continue
 		}
-		if err := l.p.waitForApplied(ctx, l.folder, it.Sequence); err != nil {
+		if err := l.proposer.waitForApplied(ctx, l.folder, it.Sequence); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -184,12 +183,24 @@ func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 		}
 		// An engine that takes over the lane concurrently can still read the outcome from the
 		// state machine.
-		b := l.p.opts.Local.NewBatch()
+		b := l.local.NewBatch()
 		b.Dequeue(l.folder, it.Sequence)
 		if err := b.Commit(false); err != nil {
 			return err
 		}
 	}
+}
+
+// firstQueued returns the first queued proposal whose sequence number is at least from.
+func (l *Lane) firstQueued(from id.Sequence) (first local.Item, found bool, err error) {
+	err = l.local.Queue(l.folder, from, func(it local.Item) error {
+		first = it
+		return errNext
+	})
+	if errors.Is(err, errNext) {
+		return first, true, nil
+	}
+	return first, false, err
 }
 
 // start begins to send a proposal, and returns when the next may follow. The result is closed when
@@ -204,7 +215,8 @@ func (l *Lane) start(ctx context.Context, g *errgroup.Group, it local.Item, earl
 	answered := make(chan struct{})
 	g.Go(func() error {
 		err := l.send(ctx, it, earlier)
-		if err != nil && (ctx.Err() == nil || errors.Is(err, ErrFenced)) {
+		stopping := ctx.Err() != nil && !errors.Is(err, ErrFenced)
+		if err != nil && !stopping {
 			return laneError(l.folder, it.Sequence, err)
 		}
 		await(ctx, earlier, nil)
@@ -249,7 +261,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 	if err != nil {
 		return err
 	}
-	env := meta.Envelope{Node: l.p.opts.Self, Session: l.p.session, Lane: l.folder, Sequence: it.Sequence}
+	env := l.proposer.envelope(l.folder, it.Sequence)
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		if l.isInvalid(it.Sequence, body) {
 			// A commit without a folder uses up the sequence number and is always refused.
@@ -257,7 +269,7 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 				return err
 			}
 		}
-		out, err := l.p.attempt(ctx, env, body)
+		out, err := l.proposer.attempt(ctx, env, body)
 		if err == nil {
 			err = refusalError(out)
 		}
@@ -268,18 +280,18 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 		if err == nil || errors.Is(err, ErrFenced) {
 			return err
 		}
-		l.p.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
-		l.p.checkMembership(out)
-		if await(ctx, earlier, nil); !sleep(ctx, pause) {
+		l.proposer.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
+		l.proposer.checkMembership(out)
+		await(ctx, earlier, nil)
+		if !sleep(ctx, pause) {
 			return ctx.Err()
 		}
-		v := l.p.opts.Machine.View()
-		_, known, verr := v.Outcome(l.p.opts.Self, l.folder, it.Sequence)
-		if cerr := v.Close(); verr == nil {
-			verr = cerr
+		known, err := l.proposer.hasOutcome(l.folder, it.Sequence)
+		if err != nil {
+			return err
 		}
-		if known || verr != nil {
-			return verr
+		if known {
+			return nil
 		}
 	}
 }
@@ -291,7 +303,9 @@ func (l *Lane) noteRefusal(s id.Sequence, body meta.Body, reason string) {
 	if s <= l.invalidUpTo {
 		return
 	}
-	l.refused = l.refused || l.owned.Load() && hasChanges(body)
+	if !l.refused && l.isOwnersCommit(body) {
+		l.refused = true
+	}
 	if reason == meta.ReasonReused || reason == meta.ReasonForgotten { // The home directory is an old copy.
 		l.invalidUpTo = l.last
 	}
@@ -310,10 +324,17 @@ func (l *Lane) InvalidateQueued() {
 func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return s <= l.invalidUpTo || l.refused && l.owned.Load() && hasChanges(body)
+	if s <= l.invalidUpTo {
+		return true
+	}
+	return l.refused && l.isOwnersCommit(body)
 }
 
-func hasChanges(body meta.Body) bool {
+// isOwnersCommit reports whether body changes files in a lane whose owner can queue it again.
+func (l *Lane) isOwnersCommit(body meta.Body) bool {
+	if !l.owned.Load() {
+		return false
+	}
 	cmd, _ := body.Command() // What cannot be decoded is not a commit.
 	return len(meta.Edits(cmd)) > 0
 }

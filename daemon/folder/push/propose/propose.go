@@ -233,18 +233,16 @@ func (p *Proposer) lane(folder id.Folder) (*Lane, error) {
 	if l, ok := p.lanes[folder]; ok {
 		return l, nil
 	}
-	l := &Lane{p: p, folder: folder, kick: make(chan struct{}, 1), unsynced: make(chan struct{}, 1)}
+	l := &Lane{proposer: p, local: p.opts.Local, folder: folder, kick: make(chan struct{}, 1), unsynced: make(chan struct{}, 1)}
 	last, err := p.opts.Local.LastSequence(folder)
 	if err != nil {
 		return nil, err
 	}
-	v := p.opts.Machine.View()
-	defer v.Close()
-	lane, err := v.Lane(p.opts.Self, folder)
+	applied, err := p.lastApplied(folder)
 	if err != nil {
 		return nil, err
 	}
-	l.last = max(last, lane.Last)
+	l.last = max(last, applied)
 	p.lanes[folder] = l
 	p.unstarted = append(p.unstarted, l)
 	select {
@@ -252,6 +250,25 @@ func (p *Proposer) lane(folder id.Folder) (*Lane, error) {
 	default:
 	}
 	return l, nil
+}
+
+// lastApplied returns the highest sequence number of a lane that the local state machine has applied.
+func (p *Proposer) lastApplied(folder id.Folder) (id.Sequence, error) {
+	v := p.opts.Machine.View()
+	defer v.Close()
+	lane, err := v.Lane(p.opts.Self, folder)
+	return lane.Last, err
+}
+
+// hasOutcome reports whether the local state machine has the outcome of a proposal.
+func (p *Proposer) hasOutcome(lane id.Folder, seq id.Sequence) (bool, error) {
+	v := p.opts.Machine.View()
+	_, known, err := v.Outcome(p.opts.Self, lane, seq)
+	return known, errors.Join(err, v.Close())
+}
+
+func (p *Proposer) envelope(lane id.Folder, seq id.Sequence) meta.Envelope {
+	return meta.Envelope{Node: p.opts.Self, Session: p.session, Lane: lane, Sequence: seq}
 }
 
 // Do proposes cmd in the cluster lane and returns its outcome once the local state machine has
@@ -310,11 +327,11 @@ func (p *Proposer) waitUntil(ctx context.Context, cond func(*meta.View) (bool, e
 	for {
 		v := p.opts.Machine.View()
 		ok, err := cond(v)
-		if cerr := v.Close(); err == nil {
-			err = cerr
-		}
-		if ok || err != nil {
+		if err := errors.Join(err, v.Close()); err != nil {
 			return err
+		}
+		if ok {
+			return nil
 		}
 		select {
 		case <-ctx.Done():
