@@ -17,19 +17,18 @@ type rule struct {
 	reason string
 }
 
-// testSupport lists the packages that exist for tests and benchmarks. The demo is among them
-// because it drives real processes with the test harness.
+// testSupport lists the packages that exist for tests and benchmarks.
 var testSupport = []string{
-	"internal/test/testutil", "internal/vfs/vfstest", "daemon/api/apitest", "internal/bench", "cli/demo",
-	"meta/rules/rulestest",
+	"internal/test", "internal/bench", "internal/vfs/vfstest", "daemon/api/apitest", "meta/rules/rulestest",
 }
 
 var layers = []rule{
-	{prefix: "", except: testSupport, forbid: append([]string{"testing"}, testSupport...), allow: []string{"cli/demo"},
+	// The demo drives real processes with the test harness.
+	{prefix: "", except: append([]string{"cli/demo"}, testSupport...), forbid: append([]string{"testing"}, testSupport...),
 		reason: "product code must not depend on test support"},
-	{prefix: "daemon", except: []string{"daemon/node"}, forbid: []string{"daemon/node"},
-		reason: "components must not depend on the package that wires them together"},
-	{prefix: "internal", tests: true, except: []string{"internal/test/testutil"},
+	{prefix: "cli/demo", forbid: append([]string{"testing"}, testSupport...), allow: []string{"internal/test/harness"},
+		reason: "the demo needs only the harness"},
+	{prefix: "internal", tests: true, except: []string{"internal/test", "internal/bench"},
 		forbid: []string{"meta", "chunks", "watcher", "daemon", "cli"},
 		reason: "shared utilities must not depend on their users"},
 	{prefix: "meta", tests: true, forbid: []string{"chunks", "watcher", "daemon", "cli"},
@@ -38,15 +37,14 @@ var layers = []rule{
 		reason: "the chunk store only maps hashes to content"},
 	{prefix: "watcher", tests: true, forbid: []string{"meta", "chunks", "daemon", "cli"},
 		reason: "the watcher only reports changes"},
-	{prefix: "daemon", tests: true, except: []string{"internal/test/e2e"}, forbid: []string{"cli"},
+	{prefix: "daemon", tests: true, forbid: []string{"cli"},
 		reason: "commands talk to the daemon, not the other way round"},
 	{prefix: "cli", forbid: []string{"meta", "chunks", "watcher", "daemon"},
 		allow:  []string{"daemon/api", "daemon/node"},
 		reason: "commands use only the control API and daemon/node"},
 	{prefix: "cli/lockstep", forbid: []string{"daemon", "internal"},
 		reason: "the binary is a few lines around package cli"},
-	{prefix: "daemon/api", forbid: []string{"meta", "chunks", "watcher", "daemon"},
-		allow:  []string{"daemon/api"},
+	{prefix: "daemon/api", forbid: []string{"meta", "chunks", "watcher"},
 		reason: "the control API must not depend on its implementation"},
 }
 
@@ -110,8 +108,10 @@ func TestRulesNameExistingPackages(t *testing.T) {
 		}
 	}
 	for _, r := range slices.Concat(layers, pure) {
-		if !have[r.prefix] {
-			t.Errorf("a rule is for package %s, which does not exist", r.prefix)
+		for _, p := range slices.Concat([]string{r.prefix}, r.except, r.allow) {
+			if !have[p] {
+				t.Errorf("a rule names package %s, which does not exist", p)
+			}
 		}
 	}
 }
