@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -86,7 +86,7 @@ func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 	return append(removals, installs...), cmp.Or(synced.Err(), blockedError(blocked))
 }
 
-func failedOps(ops []reconcile.Op, results []pull.Result) error {
+func failedOps(ops []reconcile.Op, results []materialize.Result) error {
 	var blocked []Blocked
 	for i, r := range results {
 		if r.Reason != nil {

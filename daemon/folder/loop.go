@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/dirtime"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
@@ -44,7 +45,7 @@ type loop struct {
 type job struct {
 	schedule.Job
 	files   *pull.Job
-	results []pull.Result
+	results []materialize.Result
 	err     error
 }
 
@@ -96,7 +97,7 @@ func (l *loop) run(ctx context.Context) error {
 		case j := <-l.events:
 			err = l.advance(j)
 		case <-l.opts.Wake:
-			l.pulls.Retry(pull.Missing)
+			l.pulls.Retry(materialize.Missing)
 			l.checker.Wake()
 		case r := <-requests:
 			l.serve(r)
@@ -165,7 +166,7 @@ func (l *loop) ingest(t trees) error {
 		}
 	}
 	if len(updates) > 0 {
-		l.pulls.Retry(pull.Raced)
+		l.pulls.Retry(materialize.Raced)
 	}
 	return err
 }
@@ -344,12 +345,12 @@ func (l *loop) advance(j *job) error {
 	l.pulls.Finish(j.Job, j.results)
 	for i, op := range j.Ops {
 		switch r := j.results[i]; {
-		case r.State == pull.Raced:
+		case r.State == materialize.Raced:
 			if !op.Old.Exists() {
 				restoreParents(l.ws, l.board.get().local, op.Path)
 			}
 			l.watch.Pause(0, op.Path, cmp.Or(op.From, op.Path))
-		case r.State == pull.Done && (r.Rescan || op.Kind == reconcile.Untrack):
+		case r.State == materialize.Done && (r.Rescan || op.Kind == reconcile.Untrack):
 			l.watch.Recheck(op.Path)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -220,7 +220,7 @@ func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
 		return err
 	}
 	err := e.do(ctx, func() error {
-		e.pulls.Retry(pull.Raced, pull.Busy, pull.Missing, pull.Blocked, pull.NoSpace)
+		e.pulls.Retry(materialize.Raced, materialize.Busy, materialize.Missing, materialize.Blocked, materialize.NoSpace)
 		return nil
 	})
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
@@ -22,7 +21,7 @@ import (
 // Commit runs the operations for which fits, the result of reconcile.Check, is true, and durably writes
 // their rows. It returns one result per operation. Only one Commit may run at a time, and nothing else
 // may change the rows involved. After an error, the folder must stop until Recover has run.
-func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
+func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, error) {
 	defer j.p.wakeSweeper()
 	defer j.Discard()
 	changing := &pathSet{make(map[id.Path]bool, len(j.tasks)), time.Now()}
@@ -53,8 +52,8 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
 	return j.results(), nil
 }
 
-func (j *Job) results() []Result {
-	results := make([]Result, len(j.tasks))
+func (j *Job) results() []materialize.Result {
+	results := make([]materialize.Result, len(j.tasks))
 	for i, t := range j.tasks {
 		results[i] = t.Result
 	}
@@ -96,7 +95,7 @@ func (j *Job) finish(results []materialize.Result) error {
 	}
 	for _, t := range j.tasks {
 		if t.pending() { // It is an Untrack, or the first half of a replacement.
-			t.State = Done
+			t.State = materialize.Done
 		}
 	}
 	if err := j.resolveFailures(); err != nil {
@@ -105,22 +104,15 @@ func (j *Job) finish(results []materialize.Result) error {
 	return j.p.record(j.tasks)
 }
 
+// accept takes the executor's result for t.
 func (t *task) accept(r materialize.Result) {
 	t.previous().displaced = r.Displaced
-	switch r.State {
-	case materialize.Done:
-		t.State = Done
-		t.Rescan = r.Dirty
-		t.New.Stat = r.Stat
-	case materialize.Raced:
-		t.fail(raced)
-	case materialize.Busy:
-		t.fail(failure(Busy, reason.FileBusy))
-	case materialize.Missing:
-		t.fail(missing(t))
-	default:
-		t.fail(ioFailure(reason.WriteFailed, r.Err))
+	if r.State != materialize.Done {
+		t.fail(t.withReason(r))
+		return
 	}
+	t.Result = r
+	t.New.Stat = r.Stat
 }
 
 // move renames entries. On a filesystem that folds names, a name cannot be changed to an equivalent
@@ -185,7 +177,7 @@ func (p *Puller) record(tasks []*task) error {
 	b := p.ws.Local.NewBatch()
 	var dropped []uint64
 	for _, t := range tasks {
-		if t.State == Done {
+		if t.State == materialize.Done {
 			if p.ws.IsRacy(t.New.Stat) || t.mayHaveExtraXattrs() && !p.opts.ReceiveOnly {
 				t.New.Stat.CTime = 0
 				t.Rescan = true
@@ -196,13 +188,13 @@ func (p *Puller) record(tasks []*task) error {
 		case file == 0:
 		case t.displaced != "":
 			b.SetDisplaced(p.ws.ID, t.displaced, file)
-			if t.State != Done { // The row remains as the base of whatever the user has put there.
+			if t.State != materialize.Done { // The row remains as the base of whatever the user has put there.
 				row := t.Old
 				row.File = 0
 				row.Unpacked = false
 				b.Update(p.ws.ID, reconcile.Update{Path: t.Path, Old: t.Old, New: row})
 			}
-		case t.State == Done && file != t.New.File:
+		case t.State == materialize.Done && file != t.New.File:
 			b.DropFile(file)
 			dropped = append(dropped, file)
 		}
@@ -228,7 +220,7 @@ func (p *Puller) indexChunks(tasks []*task) error {
 	files, anyPacked := map[uint64]chunks.File{}, false
 	for _, t := range tasks {
 		switch {
-		case t.State != Done || t.New.File == 0 || !t.writes():
+		case t.State != materialize.Done || t.New.File == 0 || !t.writes():
 		case t.packed: // New.File was only for the journal, in case the pack did not survive a crash.
 			t.New.File = 0
 			anyPacked = true
@@ -258,7 +250,7 @@ func (p *Puller) indexChunks(tasks []*task) error {
 func (p *Puller) trace(tasks []*task, step string) {
 	now := time.Now()
 	for _, t := range tasks {
-		if !t.failed() {
+		if !t.Failed() {
 			p.ws.Trace.For(len(tasks)).MarkAt(t.Path, step, now)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -31,9 +32,9 @@ func (j *Job) prepareDatabases(ctx context.Context, f vfs.FS) {
 		}
 		switch {
 		case errors.Is(err, sqlite.ErrBusy), errors.Is(err, vfs.ErrBusy):
-			t.fail(failure(Busy, reason.DatabaseOpen))
+			t.fail(failure(materialize.Busy, reason.DatabaseOpen))
 		case errors.Is(err, chunks.ErrMissing):
-			t.fail(failure(Missing, reason.ContentUnavailable))
+			t.fail(failure(materialize.Missing, reason.ContentUnavailable))
 		case err != nil:
 			t.fail(ioFailure(reason.WriteFailed, err))
 		case t.Kind != reconcile.Move && t.Old.HasOverlay():

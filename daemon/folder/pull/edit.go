@@ -12,7 +12,7 @@ import (
 
 // CheckEdit prepares a job of installs and removals for CommitEdit. It returns one result per
 // operation, which is zero unless the operation is known to fail.
-func (j *Job) CheckEdit(ctx context.Context) ([]Result, error) {
+func (j *Job) CheckEdit(ctx context.Context) ([]materialize.Result, error) {
 	f, err := j.p.ws.Open()
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (j *Job) CheckEdit(ctx context.Context) ([]Result, error) {
 		st, statErr := workspace.Lstat(f, t.Path)
 		switch err := errors.Join(j.staged.Err(i), statErr); {
 		case errors.Is(err, materialize.ErrMissing):
-			t.fail(failure(Missing, reason.ContentUnavailable))
+			t.fail(failure(materialize.Missing, reason.ContentUnavailable))
 		case err != nil:
 			t.fail(ioFailure(reason.StageFailed, err))
 		case st.Kind != expect.Kind, st.Kind != vfs.Dir && st.Kind != vfs.Absent && !st.Same(expect):
@@ -39,7 +39,7 @@ func (j *Job) CheckEdit(ctx context.Context) ([]Result, error) {
 }
 
 // CommitEdit is like Commit, but writes no rows, so the watcher finds the result as a local change.
-func (j *Job) CommitEdit() ([]Result, error) {
+func (j *Job) CommitEdit() ([]materialize.Result, error) {
 	staged := j.staged
 	if j.staged = nil; staged == nil {
 		return j.results(), nil

@@ -18,32 +18,50 @@ import (
 )
 
 var (
-	stale = failure(Stale, reason.ChangedDuringPull)
-	raced = failure(Raced, reason.ChangedDuringPull)
+	stale = failure(materialize.Stale, reason.ChangedDuringPull)
+	raced = failure(materialize.Raced, reason.ChangedDuringPull)
 )
 
-func failure(s State, code reason.Code) Result { return Result{State: s, Reason: reason.New(code)} }
+func failure(s materialize.State, code reason.Code) materialize.Result {
+	return materialize.Result{State: s, Reason: reason.New(code)}
+}
 
 // ioFailure describes err without its path, which is often a temporary one.
-func ioFailure(code reason.Code, err error) Result {
+func ioFailure(code reason.Code, err error) materialize.Result {
 	var pathErr *fs.PathError
 	for errors.As(err, &pathErr) {
 		err = pathErr.Err
 	}
 	if workspace.IsDiskFull(err) || errors.As(err, new(*materialize.NoSpaceError)) {
-		return Result{State: NoSpace, Reason: workspace.IOReason(reason.DiskFull, err)}
+		return materialize.Result{State: materialize.NoSpace, Reason: workspace.IOReason(reason.DiskFull, err)}
 	}
-	return Result{State: Blocked, Reason: workspace.IOReason(code, err)}
+	return materialize.Result{State: materialize.Blocked, Reason: workspace.IOReason(code, err)}
 }
 
-func missing(t *task) Result {
+// withReason adds the explanation for the user to a failure that the executor has reported.
+func (t *task) withReason(r materialize.Result) materialize.Result {
+	switch r.State {
+	case materialize.Raced:
+		r.Reason = reason.New(reason.ChangedDuringPull)
+	case materialize.Busy:
+		r.Reason = reason.New(reason.FileBusy)
+	case materialize.Missing:
+		r.Reason = reason.New(t.missingCode())
+	default:
+		return ioFailure(reason.WriteFailed, r.Err)
+	}
+	return r
+}
+
+// missingCode says what it means that no peer has t's content.
+func (t *task) missingCode() reason.Code {
 	switch {
 	case t.New.Name != ignore.Name:
-		return failure(Missing, reason.ContentUnavailable)
+		return reason.ContentUnavailable
 	case t.previous().Old.Exists():
-		return failure(Missing, reason.IgnoreUpdateUnavailable)
+		return reason.IgnoreUpdateUnavailable
 	}
-	return failure(Missing, reason.IgnoreFileUnavailable)
+	return reason.IgnoreFileUnavailable
 }
 
 // unstorable returns why the filesystem cannot hold the result of t, or nil if it can.
@@ -59,7 +77,7 @@ func unstorable(c vfs.Capabilities, t *task) *reason.Reason {
 
 // resolveFailures examines the disk to give failed tasks their final results, and fails their dependents.
 func (j *Job) resolveFailures() error {
-	if !slices.ContainsFunc(j.tasks, func(t *task) bool { return t.State > Stale }) {
+	if !slices.ContainsFunc(j.tasks, func(t *task) bool { return t.State > materialize.Stale }) {
 		return nil
 	}
 	f, err := j.p.ws.Open()
@@ -72,11 +90,11 @@ func (j *Job) resolveFailures() error {
 		switch {
 		case d.unmet(t):
 			t.fail(stale)
-		case t.State == Busy && t.Old.Kind == entry.Dir && t.Kind != reconcile.Move:
+		case t.State == materialize.Busy && t.Old.Kind == entry.Dir && t.Kind != reconcile.Move:
 			j.p.resolveNotEmpty(f, t)
-		case t.State == Raced || t.State == Blocked:
+		case t.State == materialize.Raced || t.State == materialize.Blocked:
 			if why := j.p.obstacle(f, t); why != nil {
-				t.fail(Result{State: Blocked, Reason: why})
+				t.fail(materialize.Result{State: materialize.Blocked, Reason: why})
 			}
 		}
 		d.add(t)
@@ -88,18 +106,18 @@ func (j *Job) resolveFailures() error {
 func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 	if p.opts.HasOnlyIgnored(f, t.Path) && !removeCaches(f, t.Path) {
 		if install := t.partner; install != nil {
-			install.Result = failure(Blocked, reason.IgnoredFilesInWay)
+			install.Result = failure(materialize.Blocked, reason.IgnoredFilesInWay)
 			install.partner = nil
 		}
-		t.Result = Result{State: Done}
+		t.Result = materialize.Result{State: materialize.Done}
 		t.partner = nil
 		return
 	}
 	if p.opts.ReceiveOnly {
-		t.fail(failure(Busy, reason.ContainsLocalFiles))
+		t.fail(failure(materialize.Busy, reason.ContainsLocalFiles))
 		return
 	}
-	t.fail(failure(Busy, reason.DirectoryNotEmpty))
+	t.fail(failure(materialize.Busy, reason.DirectoryNotEmpty))
 	names, _ := f.ReadDir(t.Path) // The general reason will do after an error.
 	for _, name := range names {
 		child, cause := t.Path.Join(name), &reason.Reason{Code: reason.NeverSynced}
@@ -111,7 +129,7 @@ func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 		default:
 			continue
 		}
-		t.fail(Result{State: Blocked, Reason: &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: cause}})
+		t.fail(materialize.Result{State: materialize.Blocked, Reason: &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: cause}})
 		return
 	}
 }
@@ -139,7 +157,7 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 			return reason.New(reason.SpecialFileInWay)
 		case st.Kind != vfs.Absent && !t.Old.Exists() && !p.opts.Only.Includes(path, st.Kind == vfs.Dir):
 			return reason.New(reason.ExcludedFilesInWay)
-		case t.State == Blocked && t.New.Kind == entry.Dir && t.Old.Mode != t.New.Mode && !t.writes() && belongsToOther(f, st):
+		case t.State == materialize.Blocked && t.New.Kind == entry.Dir && t.Old.Mode != t.New.Mode && !t.writes() && belongsToOther(f, st):
 			return &reason.Reason{Code: reason.NotOwner, Detail: fmt.Sprintf("%03o", vfs.WithoutSetID(t.New.Mode))}
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
@@ -276,10 +277,10 @@ func (n *node) scan() (changed []id.Path) {
 }
 
 // pull runs jobs until only failed entries and their dependents remain. It returns the failures.
-func (n *node) pull() map[id.Path]pull.Result {
+func (n *node) pull() map[id.Path]materialize.Result {
 	view := n.machine.View()
 	defer view.Close()
-	s, failed, deferred := n.state(view), map[id.Path]pull.Result{}, map[entry.ID]bool{}
+	s, failed, deferred := n.state(view), map[id.Path]materialize.Result{}, map[entry.ID]bool{}
 	ids := slices.SortedFunc(maps.Keys(n.head), func(a, b entry.ID) int { return bytes.Compare(a[:], b[:]) })
 	for range 20 {
 		plan := reconcile.PlanRemote(s, ids, func(e entry.ID) bool { return deferred[e] })
@@ -290,7 +291,7 @@ func (n *node) pull() map[id.Path]pull.Result {
 			results, err := n.puller.Stage(n.t.Context(), ops, n.index).Commit(n.t.Context(), reconcile.Check(s.Synced, s.Queued, ops))
 			check(n.t, err)
 			for i, r := range results {
-				if r.State != pull.Done && r.State != pull.Stale {
+				if r.State != materialize.Done && r.State != materialize.Stale {
 					failed[ops[i].Path], deferred[ops[i].ID()] = r, true
 				}
 			}

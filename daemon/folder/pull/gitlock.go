@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -34,17 +35,17 @@ func (t *task) gitLocks() (locks []id.Path) {
 }
 
 // checkGitLocks returns a failure and true if one of the locks exists.
-func checkGitLocks(f vfs.FS, locks []id.Path) (Result, bool) {
+func checkGitLocks(f vfs.FS, locks []id.Path) (materialize.Result, bool) {
 	for _, lock := range locks {
 		if st, err := f.Lstat(lock); err == nil && st.Kind == vfs.File {
-			r := Result{State: Busy, Reason: &reason.Reason{Code: reason.GitLocked, Path: string(lock)}}
+			r := materialize.Result{State: materialize.Busy, Reason: &reason.Reason{Code: reason.GitLocked, Path: string(lock)}}
 			if time.Since(st.MTime.Time()).Abs() > staleLockAge {
-				r.State = Blocked
+				r.State = materialize.Blocked
 			}
 			return r, true
 		}
 	}
-	return Result{}, false
+	return materialize.Result{}, false
 }
 
 // deferLocked fails the tasks whose files Git has locked.

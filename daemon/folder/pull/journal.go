@@ -101,7 +101,7 @@ func (p *Puller) replayJournal(displaced []materialize.DisplacedFile) error {
 	}
 	for i, fits := range reconcile.Check(tree, func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }, ops) {
 		if fits {
-			done[i].State = Done
+			done[i].State = materialize.Done
 		}
 	}
 	if tree.Err() != nil {

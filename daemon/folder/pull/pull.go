@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
@@ -45,29 +44,6 @@ type Options struct {
 	Scanned func() bool
 	// Only, if set, selects the paths that this node syncs.
 	Only *ignore.Only
-}
-
-// State is the outcome of an operation.
-type State uint8
-
-// States of a Result.
-const (
-	Done    State = iota + 1
-	Stale         // it did not fit, was canceled or depends on another operation; plan it again
-	Raced         // the disk differs from the row
-	Busy          // the file is open for writing, or the directory is not empty
-	Missing       // no online peer has the content
-	Blocked       // it needs the user's attention
-	NoSpace
-)
-
-// Result is what became of an operation.
-type Result struct {
-	State State
-	// Reason is set unless State is Done.
-	Reason *reason.Reason
-	// Rescan is true if State is Done but the user may have changed the entry.
-	Rescan bool
 }
 
 // A Puller changes one folder's disk. It is safe for concurrent use once Recover has returned.

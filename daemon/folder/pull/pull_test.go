@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
@@ -131,25 +131,25 @@ func TestFailures(t *testing.T) {
 		from, to string
 		user     func(*node) error
 		path     id.Path
-		state    pull.State
+		state    materialize.State
 		code     reason.Code
 	}{
-		"edited":        {"a=1", "a=2", write("a"), "a", pull.Raced, reason.ChangedDuringPull},
-		"name taken":    {"", "d/ d/e/ d/e/x=1", write("d"), "d", pull.Raced, reason.ChangedDuringPull},
-		"target taken":  {"a=1", "b=1@a", write("b"), "b", pull.Raced, reason.ChangedDuringPull},
-		"child edited":  {"d/ d/x=1", "d=2", write("d/x"), "d/x", pull.Raced, reason.ChangedDuringPull},
-		"child moved":   {"d/ d/x=1", "d=2", func(n *node) error { return n.user.Rename("d/x", "y", vfs.NoReplace) }, "d/x", pull.Raced, reason.ChangedDuringPull},
-		"child added":   {"d/ d/e/", "", write("d/e/x"), "d/e", pull.Busy, reason.DirectoryNotEmpty},
-		"open":          {"a=1", "a/ a/x=2", func(n *node) error { _, err := n.user.OpenWriter("a"); return err }, "a", pull.Busy, reason.FileBusy},
-		"ignored child": {"d/ d/x=1", "d=2", write("d/ignored"), "d", pull.Blocked, reason.IgnoredFilesInWay},
-		"special child": {"d/", "", func(n *node) error { return n.user.MakeOther("d/x") }, "d", pull.Blocked, reason.ChildBlocked},
-		"special file":  {"", "a=1", func(n *node) error { return n.user.MakeOther("a") }, "a", pull.Blocked, reason.SpecialFileInWay},
-		"locked parent": {"d/:600", "d/:600 d/x=1", deny, "d/x", pull.Blocked, reason.ParentMode},
-		"collision":     {"d/", "d/ D/ D/x=1", nil, "D", pull.Blocked, reason.NameCollision},
-		"new collision": {"", "d/ d/X=1 d/x=2", nil, "d/x", pull.Blocked, reason.NameCollision},
-		"missing":       {"", "d/ d/x=missing d/y=1", nil, "d/x", pull.Missing, reason.ContentUnavailable},
-		"too large":     {"", "d/ d/y=1 d/x=" + strings.Repeat("x", 9000), nil, "d/x", pull.NoSpace, reason.DiskFull},
-		"I/O error":     {"", "d/ d/x=1", func(n *node) error { n.disk.Fail(memfs.OpCreate, ".lockstep/tmp/*/*/x", 1, syscall.EIO); return nil }, "d/x", pull.Blocked, reason.WriteFailed},
+		"edited":        {"a=1", "a=2", write("a"), "a", materialize.Raced, reason.ChangedDuringPull},
+		"name taken":    {"", "d/ d/e/ d/e/x=1", write("d"), "d", materialize.Raced, reason.ChangedDuringPull},
+		"target taken":  {"a=1", "b=1@a", write("b"), "b", materialize.Raced, reason.ChangedDuringPull},
+		"child edited":  {"d/ d/x=1", "d=2", write("d/x"), "d/x", materialize.Raced, reason.ChangedDuringPull},
+		"child moved":   {"d/ d/x=1", "d=2", func(n *node) error { return n.user.Rename("d/x", "y", vfs.NoReplace) }, "d/x", materialize.Raced, reason.ChangedDuringPull},
+		"child added":   {"d/ d/e/", "", write("d/e/x"), "d/e", materialize.Busy, reason.DirectoryNotEmpty},
+		"open":          {"a=1", "a/ a/x=2", func(n *node) error { _, err := n.user.OpenWriter("a"); return err }, "a", materialize.Busy, reason.FileBusy},
+		"ignored child": {"d/ d/x=1", "d=2", write("d/ignored"), "d", materialize.Blocked, reason.IgnoredFilesInWay},
+		"special child": {"d/", "", func(n *node) error { return n.user.MakeOther("d/x") }, "d", materialize.Blocked, reason.ChildBlocked},
+		"special file":  {"", "a=1", func(n *node) error { return n.user.MakeOther("a") }, "a", materialize.Blocked, reason.SpecialFileInWay},
+		"locked parent": {"d/:600", "d/:600 d/x=1", deny, "d/x", materialize.Blocked, reason.ParentMode},
+		"collision":     {"d/", "d/ D/ D/x=1", nil, "D", materialize.Blocked, reason.NameCollision},
+		"new collision": {"", "d/ d/X=1 d/x=2", nil, "d/x", materialize.Blocked, reason.NameCollision},
+		"missing":       {"", "d/ d/x=missing d/y=1", nil, "d/x", materialize.Missing, reason.ContentUnavailable},
+		"too large":     {"", "d/ d/y=1 d/x=" + strings.Repeat("x", 9000), nil, "d/x", materialize.NoSpace, reason.DiskFull},
+		"I/O error":     {"", "d/ d/x=1", func(n *node) error { n.disk.Fail(memfs.OpCreate, ".lockstep/tmp/*/*/x", 1, syscall.EIO); return nil }, "d/x", materialize.Blocked, reason.WriteFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, memfs.Options{FoldCase: true, Capacity: 8000}, tc.from)

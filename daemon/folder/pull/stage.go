@@ -38,7 +38,7 @@ type Job struct {
 // task is the state of an operation. Its State is zero until the outcome is known.
 type task struct {
 	reconcile.Op
-	Result
+	materialize.Result
 	job *Job
 	// partner links a Remove and an Install that run as one replacement.
 	partner *task
@@ -54,7 +54,6 @@ type task struct {
 }
 
 func (t *task) pending() bool { return t.State == 0 }
-func (t *task) failed() bool  { return t.State > Done }
 
 // previous returns the task whose Old is on disk at t's path.
 func (t *task) previous() *task {
@@ -69,7 +68,7 @@ func (t *task) writes() bool {
 	return t.Kind == reconcile.Install && (t.replace || t.Old.Stat.Kind == vfs.Absent || t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target)
 }
 
-func (t *task) fail(r Result) {
+func (t *task) fail(r materialize.Result) {
 	if t.Result = r; t.partner != nil {
 		t.partner.Result = r
 	}
@@ -143,7 +142,7 @@ func (d *dependencies) unmet(t *task) bool {
 }
 
 func (d *dependencies) add(t *task) {
-	if !t.failed() {
+	if !t.Failed() {
 		return
 	}
 	if d.absent == nil {
@@ -194,7 +193,7 @@ func (j *Job) checkDisk(f vfs.FS) {
 		case err != nil && t.Kind != reconcile.Untrack:
 			t.fail(ioFailure(reason.WriteFailed, err))
 		case refusal != nil:
-			t.fail(Result{State: Blocked, Reason: refusal})
+			t.fail(materialize.Result{State: materialize.Blocked, Reason: refusal})
 		case !t.writes():
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {
@@ -345,7 +344,7 @@ func (j *Job) release() {
 	for _, t := range j.items {
 		t.source.Drop()
 		j.p.files.End(t.Path)
-		if t.State != Done && t.New.Size >= largeFile {
+		if t.State != materialize.Done && t.New.Size >= largeFile {
 			j.p.interrupted.Store(true)
 		}
 	}

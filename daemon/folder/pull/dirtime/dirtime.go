@@ -8,7 +8,7 @@ package dirtime
 import (
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -68,13 +68,13 @@ func (s *Setter) Begin(ops []reconcile.Op) {
 }
 
 // End takes the results of a job, which are parallel to its operations.
-func (s *Setter) End(ops []reconcile.Op, results []pull.Result) {
+func (s *Setter) End(ops []reconcile.Op, results []materialize.Result) {
 	for i, op := range ops {
 		eachDir(op, func(dir entry.ID, why cause) {
 			if s.busy[dir]--; s.busy[dir] == 0 {
 				delete(s.busy, dir)
 			}
-			if results[i].State == pull.Done {
+			if results[i].State == materialize.Done {
 				s.due[dir] = max(s.due[dir], why)
 			}
 		})

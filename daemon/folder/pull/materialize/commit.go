@@ -55,6 +55,8 @@ func (x *Executor) begin(s *Staged) (*commit, error) {
 
 func (c *commit) close() { _, _ = c.dirs.Close(), c.fs.Close() } // Only directories are open.
 
+func (c *commit) item(i int) *Item { return &c.staged.plan.items[i] }
+
 // Commit installs the staged items and returns their results in item order.
 //
 // If confirm is not nil, it is called with the index of each item first and may reject it. Once the
@@ -84,17 +86,14 @@ func (x *Executor) Commit(s *Staged, confirm func(item int) bool, record func([]
 
 // rejectItems sets the result of each item that failed to stage or is not confirmed.
 func (c *commit) rejectItems(confirm func(int) bool) {
-	p := c.staged.plan
 	for i := range c.res {
-		r := &c.res[i]
-		r.Item = &p.items[i]
 		switch err := c.staged.entries[i].err; {
 		case errors.Is(err, ErrMissing):
 			c.setResult(i, Missing, err)
 		case errors.Is(err, ErrChanged):
 			c.setResult(i, Raced, err)
 		case err != nil:
-			c.setResult(i, Failed, fmt.Errorf("stage %q: %w", r.Path, err))
+			c.setResult(i, Blocked, fmt.Errorf("stage %q: %w", c.item(i).Path, err))
 		case confirm != nil && !confirm(i):
 			c.setResult(i, Raced, ErrNotConfirmed)
 		}
@@ -106,7 +105,7 @@ func (c *commit) setResult(i int, s State, err error) {
 	if c.res[i].State == 0 {
 		c.res[i].State = s
 		c.res[i].Err = err
-		c.unfinished[c.res[i].Path.Dir()] = true
+		c.unfinished[c.item(i).Path.Dir()] = true
 	}
 }
 
@@ -133,14 +132,14 @@ func (c *commit) assemble() {
 				st.stat, err = c.fs.Lstat(st.treePath) // The rename changed the ctime.
 			}
 			if err != nil {
-				c.setResult(i, Failed, err)
+				c.setResult(i, Blocked, err)
 			}
 		}
 		if c.res[i].State != 0 {
 			rejected[p.items[i].Path] = true
 			changed[st.treePath.Dir()] = owner
 			if err := c.modifyStagedDir(st.treePath.Dir(), func() error { return removeAll(c.fs, st.treePath) }); err != nil {
-				c.setResult(owner, Failed, err)
+				c.setResult(owner, Blocked, err)
 			}
 		}
 	}
@@ -152,14 +151,14 @@ func (c *commit) syncStagedDirs(dirs map[id.Path]int) {
 	if useSyncAll(c.fs, len(dirs), syncfsMinFiles) {
 		if err := c.fs.SyncAll(); err != nil {
 			for _, owner := range dirs {
-				c.setResult(owner, Failed, err)
+				c.setResult(owner, Blocked, err)
 			}
 		}
 		return
 	}
 	for d, owner := range dirs {
 		if err := c.fs.SyncDir(d); err != nil && classify(err) != Raced { // Raced means that d itself was removed.
-			c.setResult(owner, Failed, err)
+			c.setResult(owner, Blocked, err)
 		}
 	}
 }
@@ -185,7 +184,7 @@ func (c *commit) runSteps() error {
 		if err := writeIntents(c.fs, p, list); isNoSpace(err) {
 			// Nothing has changed yet, so a full disk need not stop the folder.
 			for i := range c.res {
-				c.setResult(i, Failed, err)
+				c.setResult(i, Blocked, err)
 			}
 			return nil
 		} else if err != nil {
@@ -197,7 +196,7 @@ func (c *commit) runSteps() error {
 		return err
 	}
 	for n := range list {
-		if s := &c.staged.plan.steps[n]; c.res[s.item].State == 0 || c.res[s.item].State == Done {
+		if s := &c.staged.plan.steps[n]; !c.res[s.item].Failed() {
 			c.runStep(s, &list[n])
 		}
 	}
@@ -242,7 +241,7 @@ func (c *commit) intents() (list []intent, needed bool) {
 	for n := range p.steps {
 		s := &p.steps[n]
 		it := &p.items[s.item]
-		if st := c.res[s.item].State; st != 0 && st != Done {
+		if c.res[s.item].Failed() {
 			// The step will be skipped and its staged file may be partial. Log an intent that
 			// Recover ignores, so that list indexes still match step numbers.
 			list = append(list, intent{op: opRmdir, path: s.path})

@@ -351,7 +351,7 @@ func TestNoSpaceForIntentLog(t *testing.T) {
 	})
 	res, err := fx.x.Commit(s, nil, nil)
 	fx.must(err)
-	if res[0].State != Failed || !errors.Is(res[0].Err, syscall.ENOSPC) {
+	if res[0].State != Blocked || !errors.Is(res[0].Err, syscall.ENOSPC) {
 		t.Errorf("%+v", res[0])
 	}
 }

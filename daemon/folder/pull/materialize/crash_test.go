@@ -19,8 +19,8 @@ import (
 type crashImage struct {
 	mem      *memfs.FS
 	label    string
-	recorded map[id.Path]Result // results recorded before the crash
-	wrote    bool               // the user wrote userBytes before the crash
+	recorded map[id.Path]itemResult // results recorded before the crash
+	wrote    bool                   // the user wrote userBytes before the crash
 }
 
 // hasUserBytes reports whether any file on the disk contains userBytes.
@@ -35,7 +35,7 @@ func (cr crashImage) hasUserBytes(t testing.TB) (found bool) {
 var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power loss": memfs.PowerLoss, "power loss with partial writeback": memfs.PartialPowerLoss}
 
 // collectCrashes runs f and returns crash images taken before each mutating operation.
-func collectCrashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f func()) []crashImage {
+func collectCrashes(mem *memfs.FS, recorded *map[id.Path]itemResult, before func(n int), f func()) []crashImage {
 	var out []crashImage
 	n := 0
 	mem.Hook(func(c memfs.Call) error {
@@ -87,13 +87,13 @@ func TestCrashAnywhere(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScenario(t, o)
-			var recorded map[id.Path]Result
+			var recorded map[id.Path]itemResult
 			all := collectCrashes(s.mem, &recorded, nil, func() {
 				staged, err := s.x.Stage(context.Background(), s.items)
 				s.must(err)
 				_, err = s.x.Commit(staged, nil, func(rs []Result) error {
-					recorded = map[id.Path]Result{}
-					for _, r := range rs {
+					recorded = map[id.Path]itemResult{}
+					for _, r := range withItems(staged, rs) {
 						recorded[r.Path] = r
 					}
 					return nil
@@ -254,7 +254,7 @@ func TestErrorAnywhere(t *testing.T) {
 					s.t.Errorf("%q = %q, want the old or new version", p, got[p])
 				}
 			}
-			for _, r := range res {
+			for _, r := range withItems(staged, res) {
 				if err == nil && r.State == Done && got[r.Path] != newTree[r.Path] {
 					s.t.Errorf("%q = %q, want the new version for a Done result", r.Path, got[r.Path])
 				}

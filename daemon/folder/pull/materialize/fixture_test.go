@@ -310,19 +310,34 @@ func (fx *fixture) diff(old, want map[id.Path]entry.Entry) []Item {
 	return out
 }
 
+// itemResult is a result together with the item that it belongs to.
+type itemResult struct {
+	*Item
+	Result
+}
+
+// withItems pairs the results of committing s with its items.
+func withItems(s *Staged, results []Result) []itemResult {
+	paired := make([]itemResult, len(results))
+	for i, r := range results {
+		paired[i] = itemResult{&s.plan.items[i], r}
+	}
+	return paired
+}
+
 // run stages and commits, and returns the results by path.
-func (fx *fixture) run(items []Item) map[id.Path]Result {
+func (fx *fixture) run(items []Item) map[id.Path]itemResult {
 	fx.t.Helper()
 	s, err := fx.x.Stage(context.Background(), items)
 	fx.must(err)
 	return fx.commit(s)
 }
 
-func (fx *fixture) commit(s *Staged) map[id.Path]Result {
+func (fx *fixture) commit(s *Staged) map[id.Path]itemResult {
 	fx.t.Helper()
-	recorded := map[id.Path]Result{}
+	recorded := map[id.Path]itemResult{}
 	all, err := fx.x.Commit(s, nil, func(rs []Result) error {
-		for _, r := range rs {
+		for _, r := range withItems(s, rs) {
 			if _, dup := recorded[r.Path]; dup {
 				fx.t.Errorf("%q was recorded twice", r.Path)
 			}
@@ -331,7 +346,7 @@ func (fx *fixture) commit(s *Staged) map[id.Path]Result {
 		return nil
 	})
 	fx.must(err)
-	for _, r := range all {
+	for _, r := range withItems(s, all) {
 		if recorded[r.Path].State != r.State {
 			fx.t.Errorf("%q: recorded as %v, returned as %v", r.Path, recorded[r.Path].State, r.State)
 		}
@@ -340,14 +355,14 @@ func (fx *fixture) commit(s *Staged) map[id.Path]Result {
 }
 
 // checkAllDone checks that every result is Done and that its stat matches the disk.
-func (fx *fixture) checkAllDone(res map[id.Path]Result) {
+func (fx *fixture) checkAllDone(res map[id.Path]itemResult) {
 	fx.t.Helper()
 	for p, r := range res {
 		if r.State != Done {
 			fx.t.Errorf("%q: %v: %v", p, r.State, r.Err)
 			continue
 		}
-		if st := fx.stat(p); !r.Dirty && !st.Same(r.Stat) {
+		if st := fx.stat(p); !r.Rescan && !st.Same(r.Stat) {
 			fx.t.Errorf("%q: result has stat %+v, disk has %+v", p, r.Stat, st)
 		}
 	}

@@ -125,7 +125,7 @@ func (g *guard) release() {
 }
 
 // updateAttrs sets a file's mode and mtime in place. The lease ensures that the new mtime does
-// not hide a concurrent write. Without a lease, the result is Dirty.
+// not hide a concurrent write. Without a lease, the result has Rescan set.
 func (c *commit) updateAttrs(s *step) error {
 	it := &c.staged.plan.items[s.item]
 	expect := s.expect
@@ -168,7 +168,7 @@ func (c *commit) updateAttrs(s *step) error {
 	c.markDone(s.item, st)
 	if !g.leased() {
 		c.res[s.item].Stat.Invalidate()
-		c.res[s.item].Dirty = true
+		c.res[s.item].Rescan = true
 	}
 	return nil
 }

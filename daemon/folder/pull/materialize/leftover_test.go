@@ -132,7 +132,7 @@ func TestSupersededBigFileIsDropped(t *testing.T) {
 	}
 	res, err := fx.x.Commit(staged, nil, nil)
 	fx.must(err)
-	for _, r := range res {
+	for _, r := range withItems(staged, res) {
 		if r.State != Done {
 			t.Errorf("%q: %v, %v", r.Item.Path, r.State, r.Err)
 		}

@@ -46,57 +46,6 @@ type Item struct {
 	Tag any
 }
 
-// State is the outcome of an Item.
-type State uint8
-
-const (
-	// Done means that Want was installed.
-	Done State = iota + 1
-	// Raced means that the path was not in the expected state or that the item was not
-	// confirmed. The user's change is intact, and the caller should rescan the path.
-	Raced
-	// Busy means that the file is open for writing or that a directory to be removed is not
-	// empty. Nothing changed, and the caller should retry later.
-	Busy
-	// Missing means that Content.Fill returned ErrMissing.
-	Missing
-	// Failed means that an operation failed with Result.Err. The path is unchanged.
-	Failed
-)
-
-// String returns the lowercase name of the state.
-func (s State) String() string {
-	switch s {
-	case Done:
-		return "done"
-	case Raced:
-		return "raced"
-	case Busy:
-		return "busy"
-	case Missing:
-		return "missing"
-	case Failed:
-		return "failed"
-	}
-	return "unknown state"
-}
-
-// Result reports the outcome of one Item.
-type Result struct {
-	// Item points into the slice that was passed to Stage.
-	*Item
-	State State
-	// Stat is the stat to record with Version if State is Done. It is zero for a deletion.
-	Stat vfs.Stat
-	// Dirty is set if State is Done but the user may already have changed the new file. The
-	// caller should record Stat and then rescan the path.
-	Dirty bool
-	// Displaced is the location of the displaced file, if any, until Sweep removes it.
-	Displaced id.Path
-	// Err is the cause if State is not Done.
-	Err error
-}
-
 // FillRequest asks for the content of one file.
 type FillRequest struct {
 	Path   id.Path // final path, for logging and for choosing a source

@@ -263,23 +263,23 @@ func (m *matrix) run(r race) []visit {
 }
 
 // prepare creates the initial tree of c and returns a function that applies c.
-func (fx *fixture) prepare(c change) func() map[id.Path]Result {
+func (fx *fixture) prepare(c change) func() map[id.Path]itemResult {
 	fx.t.Helper()
 	for _, p := range (&model{entries: c.old}).paths(false) {
 		fx.create(p, c.old[p])
 	}
 	if c.move == nil {
 		items := fx.diff(c.old, c.want)
-		return func() map[id.Path]Result { return fx.run(items) }
+		return func() map[id.Path]itemResult { return fx.run(items) }
 	}
 	m := Move{From: c.move.From, To: c.move.To, Expect: fx.stat(c.move.From)}
-	return func() map[id.Path]Result {
-		var r Result
-		fx.must(fx.x.Move([]Move{m}, func(all []Result) error { r = all[0]; return nil }))
+	return func() map[id.Path]itemResult {
+		var r itemResult
+		fx.must(fx.x.Move([]Move{m}, func(all []Result) error { r.Result = all[0]; return nil }))
 		if r.Item = (&Item{Want: c.want[m.To], Was: c.old[m.From], Expect: m.Expect}); r.State != Done {
-			return map[id.Path]Result{m.From: r}
+			return map[id.Path]itemResult{m.From: r}
 		}
-		return map[id.Path]Result{m.To: r}
+		return map[id.Path]itemResult{m.To: r}
 	}
 }
 
@@ -298,12 +298,12 @@ func (fx *fixture) sweepAll() {
 }
 
 // checkResults checks that no item failed and that no recorded stat hides a change by the user.
-func (fx *fixture) checkResults(res map[id.Path]Result) {
+func (fx *fixture) checkResults(res map[id.Path]itemResult) {
 	fx.t.Helper()
 	got := tree(fx.t, fx.user)
 	for p, r := range res {
 		st := fx.stat(p)
-		if r.State == Done && !r.Dirty && st.Same(r.Stat) {
+		if r.State == Done && !r.Rescan && st.Same(r.Stat) {
 			if want := fx.treeOf(map[id.Path]entry.Entry{p: r.Want})[p]; got[p] != want {
 				fx.t.Errorf("%q is recorded as %q, but the disk has %q", p, want, got[p])
 			}
@@ -313,7 +313,7 @@ func (fx *fixture) checkResults(res map[id.Path]Result) {
 				fx.t.Errorf("%q (%v) is still recorded as %q, but the disk has %q", p, r.State, was, got[p])
 			}
 		}
-		if r.State == Failed {
+		if r.State == Blocked {
 			fx.t.Errorf("%q failed: %v", p, r.Err)
 		}
 	}

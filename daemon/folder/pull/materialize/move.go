@@ -18,9 +18,9 @@ type Move struct {
 	InUse func(vfs.FS, id.Path) bool
 }
 
-// Move runs moves in order, makes them durable and passes their results, which have no Item, to
-// record. If an entry may have changed, its result is Dirty and keeps the expected stat. Errors must
-// be handled like those of Commit.
+// Move runs moves in order, makes them durable and passes their results to record. If an entry
+// may have changed, its result has Rescan set and keeps the expected stat. Errors must be
+// handled like those of Commit.
 func (x *Executor) Move(moves []Move, record func([]Result) error) error {
 	c, err := x.begin(&Staged{plan: &plan{}})
 	if err != nil {
@@ -71,7 +71,7 @@ func (c *commit) move(m Move) (Result, error) {
 	if st = c.withOriginalMode(m.To, st); err == nil && unchanged && g.intact() && st.SameIgnoringCTime(m.Expect) {
 		return Result{Stat: st}, nil
 	}
-	return Result{Stat: m.Expect, Dirty: true}, nil
+	return Result{Stat: m.Expect, Rescan: true}, nil
 }
 
 // movedDir updates the paths of the directories that are yet to be synced.

@@ -182,7 +182,7 @@ func (l labelled) Fatal(a ...any) {
 	l.TB.Fatal(abbreviate(l.label + ": " + fmt.Sprint(a...)))
 }
 
-func (s *scenario) check(res map[id.Path]Result, wrote bool) {
+func (s *scenario) check(res map[id.Path]itemResult, wrote bool) {
 	s.t.Helper()
 	for range 3 {
 		s.advance(2 * time.Minute)
@@ -200,7 +200,7 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 	for p, r := range res {
 		st := s.stat(p)
 		switch {
-		case r.State == Done && !r.Dirty && st.Same(r.Stat):
+		case r.State == Done && !r.Rescan && st.Same(r.Stat):
 			if want := s.treeOf(map[id.Path]entry.Entry{p: r.Want})[p]; got[p] != want {
 				s.t.Errorf("%q is recorded as %q, but the disk has %q", p, want, got[p])
 			}
@@ -209,7 +209,7 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 				s.t.Errorf("%q (%v) is still recorded as %q, but the disk has %q", p, r.State, was, got[p])
 			}
 		}
-		if r.State == Failed {
+		if r.State == Blocked {
 			s.t.Errorf("%q failed: %v", p, r.Err)
 		}
 	}

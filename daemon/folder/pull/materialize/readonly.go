@@ -39,8 +39,8 @@ func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, f func() error) er
 		open.Mode |= 0o300
 		for _, p := range []id.Path{d, to} { // d itself may be what is renamed.
 			in := intent{op: opDirMode, path: p, expect: open, new: st}
-			if i, ok := c.staged.plan.byPath[p]; ok && c.res[i].Want.Kind == entry.Dir {
-				in.new.Mode = c.res[i].Want.Mode
+			if i, ok := c.staged.plan.byPath[p]; ok && c.item(i).Want.Kind == entry.Dir {
+				in.new.Mode = c.item(i).Want.Mode
 			}
 			list = append(list, in)
 		}

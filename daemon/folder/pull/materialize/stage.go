@@ -75,7 +75,7 @@ type stagedEntry struct {
 }
 
 // Stage durably writes the new entries of items to .lockstep/tmp. The failure of a single file
-// is not an error; Commit reports it as Missing or Failed.
+// is not an error; Commit reports it as Missing or Blocked.
 //
 // Stage returns a *NoSpaceError, ErrBadPlan, the context's error, or a filesystem error that
 // affects all files, such as a failed fsync. If ctx is canceled, the files staged so far remain

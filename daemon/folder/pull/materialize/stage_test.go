@@ -203,7 +203,7 @@ func TestConfirm(t *testing.T) {
 	rejected := map[id.Path]bool{"f": true, "g": true, "k/z": true, "p/q": true, "s1": true}
 	res, err := s.x.Commit(staged, func(i int) bool { return !rejected[s.items[i].Path] }, nil)
 	s.must(err)
-	for _, r := range res {
+	for _, r := range withItems(staged, res) {
 		if rejected[r.Path] != (r.State == Raced) || (r.Path == "p") != (r.State == Busy) {
 			t.Errorf("%q: %v %v", r.Path, r.State, r.Err)
 		}
@@ -214,8 +214,8 @@ func TestConfirm(t *testing.T) {
 	if st := s.stat("p/q"); st.Kind != vfs.File {
 		t.Errorf("p/q has kind %v, want file", st.Kind)
 	}
-	byPath := map[id.Path]Result{}
-	for _, r := range res {
+	byPath := map[id.Path]itemResult{}
+	for _, r := range withItems(staged, res) {
 		byPath[r.Path] = r
 	}
 	s.check(byPath, false)

@@ -16,7 +16,7 @@ import (
 // item's later steps are skipped.
 func (c *commit) runStep(s *step, in *intent) {
 	if err := failpoint.Hit("materialize/before-step"); err != nil {
-		c.setResult(s.item, Failed, err)
+		c.setResult(s.item, Blocked, err)
 		return
 	}
 	var err error
@@ -67,7 +67,7 @@ func classify(err error) State {
 		errors.Is(err, vfs.ErrEscape), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EISDIR):
 		return Raced
 	}
-	return Failed
+	return Blocked
 }
 
 // markDone records that item i is installed and has the stat st.
@@ -193,14 +193,14 @@ func (c *commit) install(s *step, in *intent) error {
 }
 
 // doneIfVanished reports whether a newly installed file or symlink is already gone, as happens
-// in a spool directory. If so, it marks the item Done and Dirty, so that the removal counts as
+// in a spool directory. If so, it marks the item Done and sets Rescan, so that the removal counts as
 // a change to the new version. Installing the file again would undo that change.
 func (c *commit) doneIfVanished(s *step, now, installed vfs.Stat) bool {
 	if now.Kind != vfs.Absent || installed.Kind == vfs.Dir {
 		return false
 	}
 	c.markDone(s.item, installed)
-	c.res[s.item].Dirty = true
+	c.res[s.item].Rescan = true
 	return true
 }
 
@@ -224,7 +224,7 @@ func (c *commit) verifyInstalled(s *step, in *intent) error {
 	written := st.Kind == vfs.File && c.exchanged.Ino == st.Ino && c.exchanged.CTime != st.CTime
 	if st = c.withOriginalMode(s.path, st); written || !st.SameIgnoringCTime(in.new) {
 		c.markDone(s.item, in.new) // The user has modified the new version.
-		c.res[s.item].Dirty = true
+		c.res[s.item].Rescan = true
 		return nil
 	}
 	c.markDone(s.item, st)
@@ -317,7 +317,7 @@ func (c *commit) replaceDir(s *step, in *intent) error {
 		if err := c.rmdirAt(s.path); err != nil {
 			return err
 		}
-		if err = c.renameAt("materialize/removed-dir", in.stage, s.path, vfs.NoReplace); classify(err) == Failed {
+		if err = c.renameAt("materialize/removed-dir", in.stage, s.path, vfs.NoReplace); classify(err) == Blocked {
 			c.fatal = fmt.Errorf("replace directory %q: %w", s.path, err) // Recover recreates it; see putBack.
 		}
 		return err

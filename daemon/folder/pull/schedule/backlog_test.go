@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -68,15 +68,15 @@ func (r receiver) commit(counts ...int) {
 }
 
 // runNext plans once and finishes the jobs with the given outcome.
-func (r receiver) runNext(outcome pull.State) (jobs []Job, ok bool) {
+func (r receiver) runNext(outcome materialize.State) (jobs []Job, ok bool) {
 	_, jobs, ok = r.Next(r.state())
 	for _, job := range jobs {
 		for _, op := range job.Ops {
-			if op.New.Stat.Kind = vfs.File; outcome == pull.Done {
+			if op.New.Stat.Kind = vfs.File; outcome == materialize.Done {
 				r.synced[op.ID()] = op.New
 			}
 		}
-		r.Finish(job, slices.Repeat([]pull.Result{{State: outcome}}, len(job.Ops)))
+		r.Finish(job, slices.Repeat([]materialize.Result{{State: outcome}}, len(job.Ops)))
 	}
 	return jobs, ok
 }
@@ -85,7 +85,7 @@ func TestLargeRevisionNeedsFewItems(t *testing.T) {
 	const files = 5 * maxItems
 	r := newReceiver()
 	r.commit(files)
-	for ok := true; ok; _, ok = r.runNext(pull.Done) {
+	for ok := true; ok; _, ok = r.runNext(materialize.Done) {
 		s, left := r.status(), files-len(r.synced)
 		if s.Counts[InProgress] != left || s.Bytes != int64(left) || (s.Applied == 1) != (left == 0) {
 			t.Fatalf("%d files are left, but the status is %+v", left, s)
@@ -102,7 +102,7 @@ func TestLargeRevisionNeedsFewItems(t *testing.T) {
 func TestEditOvertakesBacklog(t *testing.T) {
 	r := newReceiver()
 	r.commit(2*maxItems, 1, maxItems)
-	if jobs, _ := r.runNext(pull.Done); len(jobs) != 1 || jobs[0].Lane != Express || jobs[0].Ops[0].Path != id.Path(fmt.Sprint(2*maxItems)) {
+	if jobs, _ := r.runNext(materialize.Done); len(jobs) != 1 || jobs[0].Lane != Express || jobs[0].Ops[0].Path != id.Path(fmt.Sprint(2*maxItems)) {
 		t.Error("the first job is not the edit")
 	}
 	if s := r.status(); s.Applied != 0 {
@@ -115,7 +115,7 @@ func TestFailuresDoNotHoldUpBacklog(t *testing.T) {
 	r := newReceiver()
 	r.commit(files)
 	for ok := true; ok; {
-		_, ok = r.runNext(pull.Missing)
+		_, ok = r.runNext(materialize.Missing)
 	}
 	if s := r.status(); s.Counts[Missing] != files || s.Attempted != 1 || s.Applied != 0 {
 		t.Errorf("counts %v, attempted %d, applied %d", s.Counts, s.Attempted, s.Applied)

@@ -4,16 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestManyMissingFilesAreRetriedRarely(t *testing.T) {
 	for files, want := range map[int]time.Duration{1: 5 * time.Second, 6000: time.Minute} {
-		q, job, results := New(), Job{Ops: make([]reconcile.Op, files)}, make([]pull.Result, files)
+		q, job, results := New(), Job{Ops: make([]reconcile.Op, files)}, make([]materialize.Result, files)
 		for i := range files {
-			job.Ops[i].New.ID, results[i].State = entry.ID{1, byte(i), byte(i >> 8)}, pull.Missing
+			job.Ops[i].New.ID, results[i].State = entry.ID{1, byte(i), byte(i >> 8)}, materialize.Missing
 			q.index(&item{id: job.Ops[i].ID(), phase: running})
 		}
 		for range 12 {

@@ -15,7 +15,7 @@ import (
 	"unique"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -58,7 +58,7 @@ const (
 	queued  phase = iota
 	running       // it is in a job
 	waiting       // the planner said so; see item.wait
-	failed        // its operation failed; see item.result
+	failed        // its operation failed; see item.failure
 )
 
 // item is an entry that may differ from the head.
@@ -76,8 +76,10 @@ type item struct {
 	since, changedSince id.Revision
 
 	wait reconcile.Wait
-	// result is the last failure. It stays during a retry, so that the status does not flicker.
-	result       pull.Result
+	// failure and cause describe the last failed attempt. They stay during a retry, so that the status
+	// does not flicker.
+	failure      materialize.State
+	cause        *reason.Reason
 	stuckAt      time.Time
 	retryAt      time.Time
 	retryBackoff time.Duration
@@ -88,6 +90,11 @@ func (it *item) path() id.Path { return it.dir.Value().Join(it.name) }
 func (it *item) setPath(p id.Path) {
 	it.dir = unique.Make(p.Dir())
 	it.name = strings.Clone(p.Base())
+}
+
+func (it *item) clearFailure() {
+	it.failure = 0
+	it.cause = nil
 }
 
 // Queue holds the work of one folder. It is not safe for concurrent use.
@@ -129,7 +136,7 @@ func (q *Queue) index(it *item) {
 	if it.phase <= running {
 		q.active[it.since]++
 	}
-	if it.phase > running || it.result.Reason != nil {
+	if it.phase > running || it.cause != nil {
 		q.stuck[it.id] = it
 		it.stuckAt = cmp.Or(it.stuckAt, time.Now())
 	}
@@ -170,7 +177,7 @@ func (q *Queue) setPhase(it *item, p phase, wait reconcile.Wait) {
 	it.phase = p
 	it.wait = wait
 	if p == waiting {
-		it.result = pull.Result{}
+		it.clearFailure()
 	}
 	if q.index(it); p == queued {
 		q.lanes[it.lane] = append(q.lanes[it.lane], it)
@@ -311,49 +318,50 @@ func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.Rem
 }
 
 // backoffs gives the first and the longest pause before a retry. Known causes end a pause early.
-var backoffs = map[pull.State][2]time.Duration{
-	pull.Raced:   {50 * time.Millisecond, 10 * time.Second},
-	pull.Busy:    {50 * time.Millisecond, time.Second},
-	pull.Missing: {250 * time.Millisecond, 5 * time.Second},
-	pull.Blocked: {time.Second, 30 * time.Second},
-	pull.NoSpace: {2 * time.Second, 30 * time.Second},
+var backoffs = map[materialize.State][2]time.Duration{
+	materialize.Raced:   {50 * time.Millisecond, 10 * time.Second},
+	materialize.Busy:    {50 * time.Millisecond, time.Second},
+	materialize.Missing: {250 * time.Millisecond, 5 * time.Second},
+	materialize.Blocked: {time.Second, 30 * time.Second},
+	materialize.NoSpace: {2 * time.Second, 30 * time.Second},
 }
 
 // nextBackoff doubles a pause up to its limit. The limit for missing content grows with the number
 // of entries, so that a node stays nearly idle if the author of a large import goes offline.
-func (q *Queue) nextBackoff(state pull.State, last time.Duration) time.Duration {
+func (q *Queue) nextBackoff(state materialize.State, last time.Duration) time.Duration {
 	first, limit := backoffs[state][0], backoffs[state][1]
-	if state == pull.Missing {
+	if state == materialize.Missing {
 		limit = max(limit, min(time.Duration(len(q.stuck))*10*time.Millisecond, 10*time.Minute))
 	}
 	return min(max(2*last, first), limit)
 }
 
 // Finish takes the results of a job, which are parallel to its operations.
-func (q *Queue) Finish(job Job, results []pull.Result) {
+func (q *Queue) Finish(job Job, results []materialize.Result) {
 	q.jobs[job.Lane]--
 	for i, op := range job.Ops {
 		it, result := q.items[op.ID()], results[i]
 		changed := it.changedSince != 0
 		q.unindex(it)
-		if result.State == pull.Done && !op.Partial {
+		if result.State == materialize.Done && !op.Partial {
 			it.since = cmp.Or(it.changedSince, it.since)
 		}
 		it.changedSince = 0
-		it.result = (pull.Result{})
-		if result.State != pull.Done && result.State != pull.Stale {
-			it.result = pull.Result{State: result.State, Reason: cmp.Or(result.Reason, reason.New(reason.AwaitingPull))}
+		it.clearFailure()
+		if result.State != materialize.Done && result.State != materialize.Stale {
+			it.failure = result.State
+			it.cause = cmp.Or(result.Reason, reason.New(reason.AwaitingPull))
 		}
 		q.index(it)
 		switch {
-		case result.State == pull.Done && !op.Partial && !changed:
+		case result.State == materialize.Done && !op.Partial && !changed:
 			q.remove(it.id)
-		case it.result.Reason == nil || changed:
+		case it.cause == nil || changed:
 			q.setPhase(it, queued, reconcile.Wait{})
 			q.Recheck(it.id)
 		default:
-			if it.result.Reason.Is(reason.GitLocked) {
-				result.State = pull.Busy // No event reports the end of a lock, and the user's next command needs the file.
+			if it.cause.Is(reason.GitLocked) {
+				result.State = materialize.Busy // No event reports the end of a lock, and the user's next command needs the file.
 			}
 			it.retryBackoff = q.nextBackoff(result.State, it.retryBackoff)
 			it.retryAt = time.Now().Add(it.retryBackoff)
@@ -378,7 +386,7 @@ func (q *Queue) Deadline() time.Time {
 }
 
 // Retry resumes the failed entries that are due, and those that failed in one of the given ways.
-func (q *Queue) Retry(states ...pull.State) {
+func (q *Queue) Retry(states ...materialize.State) {
 	if q.retryAt.IsZero() && q.jobs == [Bulk + 1]int{} {
 		return
 	}
@@ -386,10 +394,10 @@ func (q *Queue) Retry(states ...pull.State) {
 	q.retryAt = time.Time{}
 	for _, it := range q.stuck {
 		switch {
-		case it.phase == running && slices.Contains(states, it.result.State):
+		case it.phase == running && slices.Contains(states, it.failure):
 			it.retryBackoff = 0 // This attempt may have failed already.
 		case it.phase != failed:
-		case !now.Before(it.retryAt) || slices.Contains(states, it.result.State):
+		case !now.Before(it.retryAt) || slices.Contains(states, it.failure):
 			q.resume(it)
 		default:
 			q.retryBy(it.retryAt)

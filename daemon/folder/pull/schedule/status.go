@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -114,7 +114,7 @@ var (
 	awaitingPull   = reason.New(reason.AwaitingPull)
 	awaitingCommit = reason.New(reason.AwaitingCommit)
 	sendOnly       = reason.New(reason.SendOnly)
-	failureClasses = map[pull.State]Class{pull.Missing: Missing, pull.NoSpace: NoSpace, pull.Blocked: Blocked}
+	failureClasses = map[materialize.State]Class{materialize.Missing: Missing, materialize.NoSpace: NoSpace, materialize.Blocked: Blocked}
 )
 
 // maxChain limits how far explain follows dependencies, which can briefly form a cycle.
@@ -126,7 +126,7 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	for i := 0; i < maxChain && q.items[root.wait.On] != nil; i++ {
 		root = q.items[root.wait.On]
 	}
-	p := Pending{Path: it.path(), Since: it.stuckAt, Reason: cmp.Or(root.result.Reason, awaitingPull)}
+	p := Pending{Path: it.path(), Since: it.stuckAt, Reason: cmp.Or(root.cause, awaitingPull)}
 	switch {
 	case root.wait.Reason == reconcile.SendOnly:
 		p.Class = Skipped
@@ -137,8 +137,8 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	case root.wait.Reason == reconcile.Reserved:
 		p.Class = Undecided
 		p.Reason = inTransaction
-	case root.result.Reason != nil:
-		if p.Class = failureClasses[root.result.State]; p.Class == InProgress {
+	case root.cause != nil:
+		if p.Class = failureClasses[root.failure]; p.Class == InProgress {
 			class, cause := obstacle(root.path())
 			p.Class = class
 			p.Reason = cmp.Or(cause, p.Reason)
