@@ -1,7 +1,6 @@
 package pull
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,8 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, er
 			t.fail(stale)
 		}
 		if t.pending() {
-			changing.paths[t.Path], changing.paths[cmp.Or(t.From, t.Path)] = true, true
+			changing.paths[t.Path] = true
+			changing.paths[t.Source()] = true
 		}
 	}
 	j.failDependents()
@@ -66,9 +66,13 @@ func (j *Job) install(pending []*task) error {
 		if !t.pending() || t.Kind != reconcile.Install {
 			continue
 		}
-		if t.New.Stat = j.staged.Stat(i); !t.writes() {
+		t.New.Stat = j.staged.Stat(i)
+		if !t.writes() {
 			t.New.Storage = t.Old.Storage
-		} else if t.New.Fsynced = true; t.New.Size > 0 {
+			continue
+		}
+		t.New.Fsynced = true
+		if t.New.Size > 0 {
 			t.New.File = j.p.ws.Local.NewFile()
 		}
 	}
@@ -139,14 +143,18 @@ func (j *Job) move(tasks []*task) error {
 	}
 	// A detour would change the paths of earlier moves below it, so it runs in its turn.
 	for _, d := range detours {
-		t, tree := d.partner, p.ws.Local.Tree(p.ws.ID)
+		t := d.partner
 		i := slices.Index(tasks, t)
 		if err := j.rename(append(tasks[:i:i], d)); err != nil {
 			return err
 		}
-		if t.From, t.Old, tasks = d.Path, tree.Get(t.Old.ID), tasks[i:]; tree.Err() != nil {
-			return tree.Err()
+		tree := p.ws.Local.Tree(p.ws.ID)
+		t.From = d.Path
+		t.Old = tree.Get(t.Old.ID)
+		if err := tree.Err(); err != nil {
+			return err
 		}
+		tasks = tasks[i:]
 	}
 	return j.rename(tasks)
 }
@@ -178,7 +186,8 @@ func (p *Puller) record(tasks []*task) error {
 	var dropped []uint64
 	for _, t := range tasks {
 		if t.State == materialize.Done {
-			if p.ws.IsRacy(t.New.Stat) || t.mayHaveExtraXattrs() && !p.opts.ReceiveOnly {
+			mayProposeXattrs := t.mayHaveExtraXattrs() && !p.opts.ReceiveOnly
+			if p.ws.IsRacy(t.New.Stat) || mayProposeXattrs {
 				t.New.Stat.CTime = 0
 				t.Rescan = true
 			}
@@ -217,7 +226,8 @@ func (p *Puller) record(tasks []*task) error {
 // their chunks. It must precede their rows, or a file could be replaced without being packed. A file
 // whose manifest is unreadable is hashed again instead.
 func (p *Puller) indexChunks(tasks []*task) error {
-	files, anyPacked := map[uint64]chunks.File{}, false
+	files := map[uint64]chunks.File{}
+	anyPacked := false
 	for _, t := range tasks {
 		switch {
 		case t.State != materialize.Done || t.New.File == 0 || !t.writes():

@@ -1,7 +1,6 @@
 package pull
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -22,12 +21,12 @@ import (
 func (j *Job) prepareDatabases(ctx context.Context, f vfs.FS) {
 	scanned := j.p.opts.Scanned != nil && j.p.opts.Scanned()
 	for _, t := range j.tasks {
-		if !t.pending() || t.Kind != reconcile.Move && t.Kind != reconcile.Remove && !t.writes() {
+		if !t.pending() || !t.changesInode() {
 			continue
 		}
 		err := j.p.consolidate(ctx, f, t)
 		arrives := t.Kind == reconcile.Move || t.Old.Stat.Kind == vfs.Absent
-		if err == nil && arrives && sqlite.IsValidSize(t.New.Size) && (!scanned || j.p.ws.Databases.Has(t.Path)) {
+		if err == nil && arrives && j.p.mayHaveOrphans(t, scanned) {
 			err = j.p.setOrphansAside(f, t.Path)
 		}
 		switch {
@@ -43,14 +42,26 @@ func (j *Job) prepareDatabases(ctx context.Context, f vfs.FS) {
 	}
 }
 
+// mayHaveOrphans reports whether t may bring a database to a path that has another one's sidecars.
+// Those are known only once the folder has been scanned.
+func (p *Puller) mayHaveOrphans(t *task, scanned bool) bool {
+	if !sqlite.IsValidSize(t.New.Size) {
+		return false
+	}
+	return !scanned || p.ws.Databases.Has(t.Path)
+}
+
 // consolidate turns a database that t takes away from its path into a single, closed file.
 func (p *Puller) consolidate(ctx context.Context, f vfs.FS, t *task) (err error) {
-	switch from := cmp.Or(t.From, t.Path); {
+	from := t.Source()
+	switch {
 	case sqlite.Owner(f, from) != "" && t.New.Kind != entry.Dir:
 		return p.checkSidecarPath(ctx, f, t)
 	case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir && len(p.ws.OpenDatabases(f, from)) > 0:
 		return sqlite.ErrBusy
-	case t.Old.Stat.Kind == vfs.File && (sqlite.IsValidSize(t.Old.Size) || p.ws.Databases.Has(from)):
+	case t.Old.Stat.Kind != vfs.File:
+		return nil
+	case sqlite.IsValidSize(t.Old.Size) || p.ws.Databases.Has(from):
 		t.database, err = workspace.Consolidate(f, from)
 	}
 	return err
@@ -60,13 +71,22 @@ func (p *Puller) consolidate(ctx context.Context, f vfs.FS, t *task) (err error)
 // The head has a sidecar only if it synced before its database did. The wait ends when a node that has
 // both commits the sidecar's deletion.
 func (p *Puller) checkSidecarPath(ctx context.Context, f vfs.FS, t *task) error {
-	if st, err := f.Lstat(t.Path); err != nil || st.Kind != vfs.Absent || !t.writes() || t.New.Kind != entry.File {
-		return cmp.Or(err, sqlite.ErrBusy)
+	st, err := f.Lstat(t.Path)
+	if err != nil {
+		return err
+	}
+	createsFile := st.Kind == vfs.Absent && t.writes() && t.New.Kind == entry.File
+	if !createsFile {
+		return sqlite.ErrBusy
 	}
 	r := fetch.Reader(ctx, p.ws.Chunks, p.opts.Peers, p.ws.ID, nil, workspace.FileOf(t.New.Content))
 	defer r.Close()
-	if isSidecar, err := sqlite.WouldBeSidecar(t.Path, r); err != nil || isSidecar {
-		return cmp.Or(err, sqlite.ErrBusy)
+	isSidecar, err := sqlite.WouldBeSidecar(t.Path, r)
+	if err != nil {
+		return err
+	}
+	if isSidecar {
+		return sqlite.ErrBusy
 	}
 	return nil
 }
@@ -94,8 +114,12 @@ func (p *Puller) setOrphansAside(f vfs.FS, db id.Path) error {
 	if len(orphans) == 0 {
 		return nil
 	}
-	if st, err := f.Lstat(db); err != nil || st.Kind != vfs.Absent {
+	st, err := f.Lstat(db)
+	if err != nil {
 		return err
+	}
+	if st.Kind != vfs.Absent {
+		return nil
 	}
 	dir, err := vfs.NewRevertedDir(f, "")
 	if err != nil {
@@ -103,7 +127,10 @@ func (p *Puller) setOrphansAside(f vfs.FS, db id.Path) error {
 	}
 	for _, from := range orphans {
 		to := dir + "/" + from
-		if err := cmp.Or(vfs.Mkdirs(f, to.Dir()), f.Rename(from, to, vfs.NoReplace)); err != nil {
+		if err := vfs.Mkdirs(f, to.Dir()); err != nil {
+			return err
+		}
+		if err := f.Rename(from, to, vfs.NoReplace); err != nil {
 			return err
 		}
 		p.ws.Log.Warn("a file of a deleted database was moved aside", "path", from, "at", to)

@@ -27,7 +27,7 @@ type sweeper struct {
 // keepers have them.
 func (s sweeper) Rescue(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
 	return s.retire(d, func(file uint64) error {
-		if s.ws.Covered(d.WasVersion.ID, d.Was.Hash) && (d.Was.Size > s.ws.CacheRoom() || s.ws.Chunks.Space().Low) {
+		if s.ws.Covered(d.WasVersion.ID, d.Was.Hash) && s.lacksRoomFor(d.Was.Size) {
 			return s.ws.Chunks.Files().Drop(file)
 		}
 		err := s.ws.Chunks.Files().Retire(ctx, file, h)
@@ -38,11 +38,19 @@ func (s sweeper) Rescue(ctx context.Context, d materialize.DisplacedFile, h vfs.
 	})
 }
 
+// lacksRoomFor reports whether size bytes exceed the cache, or the disk is nearly full.
+func (s sweeper) lacksRoomFor(size int64) bool {
+	return size > s.ws.CacheRoom() || s.ws.Chunks.Space().Low
+}
+
 // retire forgets the number of a displaced file, if it has one, after pack has succeeded.
 func (s sweeper) retire(d materialize.DisplacedFile, pack func(file uint64) error) error {
 	file, err := s.ws.Local.DisplacedFile(s.ws.ID, d.File)
-	if err != nil || file == 0 {
+	if err != nil {
 		return err
+	}
+	if file == 0 {
+		return nil
 	}
 	if err := pack(file); err != nil {
 		return err
@@ -64,8 +72,12 @@ func (s sweeper) Reingest(ctx context.Context, d materialize.DisplacedFile, h vf
 		return err
 	}
 	if s.opts.Damaged != nil {
-		if damaged, err := s.opts.Damaged(ctx, d, h); damaged || err != nil {
+		damaged, err := s.opts.Damaged(ctx, d, h)
+		if err != nil {
 			return err
+		}
+		if damaged {
+			return nil
 		}
 	}
 	if s.opts.ReceiveOnly {
@@ -76,16 +88,22 @@ func (s sweeper) Reingest(ctx context.Context, d materialize.DisplacedFile, h vf
 
 func (s sweeper) propose(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
 	defer s.ws.Chunks.Lease()() // Nothing refers to the chunks until the change is queued.
-	content, sum := entry.Content{Target: d.Target}, id.Sum([]byte(d.Target))
+	content := entry.Content{Target: d.Target}
+	sum := id.Sum([]byte(d.Target))
 	if h != nil {
 		file, err := s.ws.Chunks.Ingest(ctx, h, d.Stat.Size, chunks.Pack)
 		if err = errors.Join(err, s.ws.Chunks.Sync(ctx)); err != nil {
 			return err
 		}
-		content, sum = workspace.ContentOf(file), file.Content
+		content = workspace.ContentOf(file)
+		sum = file.Content
 	}
-	if queued, err := s.ws.Local.LateWrite(s.ws.ID, d.File); err != nil || queued == sum {
+	queued, err := s.ws.Local.LateWrite(s.ws.ID, d.File)
+	if err != nil {
 		return err
+	}
+	if queued == sum {
+		return nil
 	}
 	c, err := s.change(d, entry.Entry{Kind: reconcile.KindOf(d.Stat), Content: content, Attributes: reconcile.AttributesOf(d.Stat)})
 	if err != nil {
@@ -112,7 +130,8 @@ func (s sweeper) change(d materialize.DisplacedFile, value entry.Entry) (entry.C
 		c.New.Location = head.Location
 		c.New.Attributes = reconcile.KeepUnstorable(s.ws.Capabilities(), c.New, c.Old)
 		shared := workspace.ValuesOf(head.Entry)
-		c.Old.Attributes, c.New.Attributes = workspace.WithValues(c.Old.Attributes, shared), workspace.WithValues(c.New.Attributes, shared)
+		c.Old.Attributes = workspace.WithValues(c.Old.Attributes, shared)
+		c.New.Attributes = workspace.WithValues(c.New.Attributes, shared)
 		return c, nil
 	}
 	c.ID = newID()

@@ -41,7 +41,8 @@ func (j *Job) CheckEdit(ctx context.Context) ([]materialize.Result, error) {
 // CommitEdit is like Commit, but writes no rows, so the watcher finds the result as a local change.
 func (j *Job) CommitEdit() ([]materialize.Result, error) {
 	staged := j.staged
-	if j.staged = nil; staged == nil {
+	j.staged = nil
+	if staged == nil {
 		return j.results(), nil
 	}
 	defer j.p.wakeSweeper()

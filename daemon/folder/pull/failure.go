@@ -1,7 +1,6 @@
 package pull
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -69,7 +68,8 @@ func unstorable(c vfs.Capabilities, t *task) *reason.Reason {
 	if c.NoSymlinks && t.New.Kind == entry.Symlink && t.writes() {
 		return reason.New(reason.SymlinkUnsupported)
 	}
-	if err := c.CheckName(t.New.Name); err != nil && (t.New.Name != t.Old.Name || t.Old.Lost()) {
+	needsName := t.New.Name != t.Old.Name || t.Old.Lost()
+	if err := c.CheckName(t.New.Name); err != nil && needsName {
 		return &reason.Reason{Code: reason.NameUnsupported, Detail: err.Error()}
 	}
 	return nil
@@ -120,7 +120,8 @@ func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 	t.fail(failure(materialize.Busy, reason.DirectoryNotEmpty))
 	names, _ := f.ReadDir(t.Path) // The general reason will do after an error.
 	for _, name := range names {
-		child, cause := t.Path.Join(name), &reason.Reason{Code: reason.NeverSynced}
+		child := t.Path.Join(name)
+		cause := &reason.Reason{Code: reason.NeverSynced}
 		switch st, err := f.Lstat(child); {
 		case st.Kind == vfs.Other:
 			cause.Detail = "FIFOs, sockets and devices are never synced"
@@ -141,15 +142,18 @@ func removeCaches(f vfs.FS, dir id.Path) bool {
 	if slices.ContainsFunc(names, func(name string) bool { return !ignore.IsCache(name) }) {
 		return false
 	}
+	emptied := err == nil
 	for _, name := range names {
-		err = cmp.Or(err, f.Unlink(dir.Join(name)))
+		if f.Unlink(dir.Join(name)) != nil {
+			emptied = false
+		}
 	}
-	return err == nil
+	return emptied
 }
 
 // obstacle returns what is in t's way, if it is something that a scan would not resolve.
 func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
-	for _, path := range slices.Compact([]id.Path{t.Path, cmp.Or(t.From, t.Path)}) {
+	for _, path := range slices.Compact([]id.Path{t.Path, t.Source()}) {
 		switch st, err := f.Lstat(path); {
 		case errors.Is(err, fs.ErrPermission), errors.Is(err, vfs.ErrMount):
 			return inaccessible(f, path)
@@ -157,7 +161,7 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 			return reason.New(reason.SpecialFileInWay)
 		case st.Kind != vfs.Absent && !t.Old.Exists() && !p.opts.Only.Includes(path, st.Kind == vfs.Dir):
 			return reason.New(reason.ExcludedFilesInWay)
-		case t.State == materialize.Blocked && t.New.Kind == entry.Dir && t.Old.Mode != t.New.Mode && !t.writes() && belongsToOther(f, st):
+		case t.State == materialize.Blocked && t.changesDirMode() && belongsToOther(f, st):
 			return &reason.Reason{Code: reason.NotOwner, Detail: fmt.Sprintf("%03o", vfs.WithoutSetID(t.New.Mode))}
 		}
 	}

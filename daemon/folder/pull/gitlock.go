@@ -19,7 +19,7 @@ const staleLockAge = 30 * time.Second
 // gitLocks returns the lock files that Git would take to do what t does. Their holder has read the
 // old file, so what it writes would pass for an edit of the new one.
 func (t *task) gitLocks() (locks []id.Path) {
-	if t.Kind != reconcile.Move && t.Kind != reconcile.Remove && !t.writes() {
+	if !t.changesInode() {
 		return nil
 	}
 	for _, p := range []id.Path{t.Path, t.From} {

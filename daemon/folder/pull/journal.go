@@ -30,11 +30,15 @@ func (j *Job) writeJournal(tasks []*task) error {
 	var row []byte
 	for _, t := range tasks {
 		e := t.ID()
-		record = append(append(record, byte(t.Kind)), e[:]...)
-		record = fields.AppendText(fields.AppendText(record, string(t.Path)), string(t.From))
-		record = fields.AppendText(append(record, t.New.Parent[:]...), t.New.Name)
+		record = append(record, byte(t.Kind))
+		record = append(record, e[:]...)
+		record = fields.AppendText(record, string(t.Path))
+		record = fields.AppendText(record, string(t.From))
+		record = append(record, t.New.Parent[:]...)
+		record = fields.AppendText(record, t.New.Name)
 		row = local.AppendRow(row[:0], t.New)
-		record = append(binary.AppendUvarint(record, uint64(len(row))), row...)
+		record = binary.AppendUvarint(record, uint64(len(row)))
+		record = append(record, row...)
 	}
 	ws := j.p.ws
 	b := ws.Local.NewBatch()
@@ -64,7 +68,8 @@ func decodeJournal(record []byte, tree *local.Tree) (tasks []*task, err error) {
 			return nil, errJournal
 		}
 		t.replace = t.New.Stat.Kind != vfs.Absent
-		if t.Old = tree.Get(e); t.Old.Exists() || t.Kind == reconcile.Install {
+		t.Old = tree.Get(e)
+		if t.Old.Exists() || t.Kind == reconcile.Install {
 			tasks = append(tasks, t)
 		}
 	}
@@ -78,8 +83,11 @@ func (p *Puller) replayJournal(displaced []materialize.DisplacedFile) error {
 		return err
 	}
 	record, err := p.ws.Local.Journal(p.ws.ID)
-	if err != nil || len(record) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(record) == 0 {
+		return nil
 	}
 	tree := p.ws.Local.Tree(p.ws.ID)
 	tasks, err := decodeJournal(record, tree)
@@ -99,7 +107,8 @@ func (p *Puller) replayJournal(displaced []materialize.DisplacedFile) error {
 	for i, t := range done {
 		ops[i] = t.Op
 	}
-	for i, fits := range reconcile.Check(tree, func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }, ops) {
+	nothingQueued := func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }
+	for i, fits := range reconcile.Check(tree, nothingQueued, ops) {
 		if fits {
 			done[i].State = materialize.Done
 		}
@@ -132,7 +141,8 @@ func findCompleted(f vfs.FS, tasks []*task, displaced []materialize.DisplacedFil
 		if st, err := workspace.Lstat(f, path); err != nil || !t.recover(st) {
 			continue
 		}
-		if done = append(done, t); t.Kind == reconcile.Move && t.Old.Kind == entry.Dir {
+		done = append(done, t)
+		if t.Kind == reconcile.Move && t.Old.Kind == entry.Dir {
 			laterMoves = append(laterMoves, t)
 		}
 	}
@@ -142,8 +152,13 @@ func findCompleted(f vfs.FS, tasks []*task, displaced []materialize.DisplacedFil
 
 // sameInode compares sizes and times if the filesystem has no inode numbers.
 func sameInode(a, b vfs.Stat) bool {
-	return a.Kind == b.Kind && a.Kind != vfs.Absent && a.Ino == b.Ino &&
-		(a.Ino != 0 || a.Kind == vfs.Dir || a.Size == b.Size && a.MTime == b.MTime)
+	switch {
+	case a.Kind != b.Kind || a.Kind == vfs.Absent || a.Ino != b.Ino:
+		return false
+	case a.Ino != 0 || a.Kind == vfs.Dir:
+		return true
+	}
+	return a.Size == b.Size && a.MTime == b.MTime
 }
 
 // recover reports whether t was carried out, given the stat of its path. It leaves a stat in the new
@@ -155,7 +170,8 @@ func (t *task) recover(st vfs.Stat) bool {
 	case t.Kind == reconcile.Move:
 		return sameInode(st, t.Old.Stat)
 	case t.Kind == reconcile.Remove:
-		return t.displaced != "" || t.Old.Kind == entry.Dir && st.Kind != vfs.Dir
+		dirIsGone := t.Old.Kind == entry.Dir && st.Kind != vfs.Dir
+		return t.displaced != "" || dirIsGone
 	case t.writes():
 		if t.New.Kind == entry.Dir {
 			t.New.Stat.Mode = t.New.Mode // It was staged with write permission.
@@ -168,8 +184,10 @@ func (t *task) recover(st vfs.Stat) bool {
 	}
 	// Attributes are set one at a time.
 	want, have := t.New.Attributes, reconcile.AttributesOf(st)
-	if t.New = t.Old; have.Mode == want.Mode {
-		t.New.Mode, t.New.Stat.Mode = want.Mode, st.Mode
+	t.New = t.Old
+	if have.Mode == want.Mode {
+		t.New.Mode = want.Mode
+		t.New.Stat.Mode = st.Mode
 	}
 	if have.ModTime == want.ModTime {
 		t.New.ModTime = want.ModTime

@@ -16,11 +16,12 @@ import (
 func (t *task) want() entry.Entry {
 	e, old := t.New.Entry.WithoutLocation(), t.previous().Old
 	e.Mode = vfs.WithoutSetID(e.Mode)
+	hadFile := old.Stat.Kind == vfs.File || old.Aside.Path != ""
 	switch {
 	case e.Kind == entry.Dir && old.Stat.Kind == vfs.Dir:
-		e.Mode = e.Mode | old.Stat.Mode&attrs.Setgid
+		e.Mode |= old.Stat.Mode & attrs.Setgid
 		e.ModTime = entry.Time{}
-	case e.Kind == entry.File && (old.Stat.Kind == vfs.File || old.Aside.Path != ""):
+	case e.Kind == entry.File && hadFile:
 		onDisk := cmp.Or(old.Stat.Mode, old.Aside.Mode)
 		withheld := (old.Mode &^ onDisk) & 0o77 // See attrs.Preserve.
 		e.Mode &^= withheld
@@ -44,8 +45,13 @@ func (t *task) mayHaveExtraXattrs() bool {
 	return t.Kind == reconcile.Install && (t.Old.Unapplied&^t.New.Unapplied)&attrs.Xattrs != 0
 }
 
-// markReplacements finds the tasks whose attributes cannot be changed in place. A file's other hard
-// links may be outside the folder, and a symlink cannot be leased.
+// canChangeInPlace reports whether an entry can get new attributes without a new inode. A file's other
+// hard links may be outside the folder, and a symlink cannot be leased.
+func canChangeInPlace(f vfs.FS, st vfs.Stat) bool {
+	return st.Nlink <= 1 && st.Kind != vfs.Symlink && !belongsToOther(f, st)
+}
+
+// markReplacements finds the tasks whose attributes cannot be changed in place.
 func (j *Job) markReplacements(f vfs.FS) {
 	for _, t := range j.tasks {
 		if !t.pending() || t.Kind != reconcile.Install || t.New.Kind == entry.Dir || t.writes() {
@@ -53,7 +59,7 @@ func (j *Job) markReplacements(f vfs.FS) {
 		}
 		if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) != 0 || t.attrsToApply() != 0 {
 			st, err := f.Lstat(t.Path)
-			t.replace = err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink || belongsToOther(f, st))
+			t.replace = err == nil && !canChangeInPlace(f, st)
 		}
 	}
 }

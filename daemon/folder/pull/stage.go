@@ -65,11 +65,50 @@ func (t *task) previous() *task {
 
 // writes reports whether t creates an inode, as opposed to changing or removing one.
 func (t *task) writes() bool {
-	return t.Kind == reconcile.Install && (t.replace || t.Old.Stat.Kind == vfs.Absent || t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target)
+	if t.Kind != reconcile.Install {
+		return false
+	}
+	if t.replace || t.Old.Stat.Kind == vfs.Absent {
+		return true
+	}
+	return t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target
+}
+
+// changesInode reports whether t brings an inode to a path or takes one away from it.
+func (t *task) changesInode() bool {
+	return t.Kind == reconcile.Move || t.Kind == reconcile.Remove || t.writes()
+}
+
+// displacesFile reports whether t removes or replaces a file.
+func (t *task) displacesFile() bool {
+	if t.Old.Stat.Kind != vfs.File {
+		return false
+	}
+	return t.Kind == reconcile.Remove || t.writes()
+}
+
+// changesDirMode reports whether t gives an existing directory another mode.
+func (t *task) changesDirMode() bool {
+	return t.New.Kind == entry.Dir && t.Old.Mode != t.New.Mode && !t.writes()
+}
+
+// canReplace reports whether t and the task that frees its path can be one atomic step.
+func (t *task) canReplace(leaving *task) bool {
+	bothDirs := leaving.Old.Kind == entry.Dir && t.New.Kind == entry.Dir
+	return leaving.Kind == reconcile.Remove && leaving.Old.Location == t.New.Location && !bothDirs
+}
+
+// needsItem reports whether t is carried out as a materialize.Item of its own.
+func (t *task) needsItem() bool {
+	if t.Kind == reconcile.Remove {
+		return t.partner == nil
+	}
+	return t.Kind == reconcile.Install
 }
 
 func (t *task) fail(r materialize.Result) {
-	if t.Result = r; t.partner != nil {
+	t.Result = r
+	if t.partner != nil {
 		t.partner.Result = r
 	}
 }
@@ -115,8 +154,9 @@ func (j *Job) pairReplacements() {
 	for _, t := range j.tasks {
 		switch old := leaving[key(t)]; {
 		case old == nil || !t.New.Exists():
-		case old.Kind == reconcile.Remove && old.Old.Location == t.New.Location && (old.Old.Kind != entry.Dir || t.New.Kind != entry.Dir):
-			t.partner, old.partner = old, t
+		case t.canReplace(old):
+			t.partner = old
+			old.partner = t
 		default:
 			t.fail(stale)
 		}
@@ -138,7 +178,8 @@ func (j *Job) failDependents() {
 type dependencies struct{ absent, notEmpty map[entry.ID]bool }
 
 func (d *dependencies) unmet(t *task) bool {
-	return d.absent[t.New.Parent] || !t.New.Exists() && d.notEmpty[t.Old.ID]
+	keepsChildren := !t.New.Exists() && d.notEmpty[t.Old.ID]
+	return d.absent[t.New.Parent] || keepsChildren
 }
 
 func (d *dependencies) add(t *task) {
@@ -167,7 +208,10 @@ func (j *Job) prepare(ctx context.Context) error {
 	j.prepareDatabases(ctx, f)
 	j.checkDisk(f)
 	j.flushOld(f)
-	if err := j.packOld(ctx, f, func(t *task) bool { return t.Kind == reconcile.Untrack && !j.p.ws.Covered(t.Old.ID, t.Old.Hash) }); err != nil {
+	untracksNeededCopy := func(t *task) bool {
+		return t.Kind == reconcile.Untrack && !j.p.ws.Covered(t.Old.ID, t.Old.Hash)
+	}
+	if err := j.packOld(ctx, f, untracksNeededCopy); err != nil {
 		return err
 	}
 	for {
@@ -188,7 +232,8 @@ func (j *Job) checkDisk(f vfs.FS) {
 	dirs := vfs.NewDirCache(f)
 	defer dirs.Close()
 	for _, t := range filter(j.tasks, (*task).pending) {
-		expect, refusal := t.previous().Old.Stat, unstorable(j.p.ws.Capabilities(), t)
+		expect := t.previous().Old.Stat
+		refusal := unstorable(j.p.ws.Capabilities(), t)
 		switch err := t.Path.Check(); {
 		case err != nil && t.Kind != reconcile.Untrack:
 			t.fail(ioFailure(reason.WriteFailed, err))
@@ -216,12 +261,15 @@ const (
 // would look like a late write. That costs at most a conflict copy, so errors are only logged.
 func (j *Job) flushOld(f vfs.FS) {
 	recent := filter(j.tasks, func(t *task) bool {
-		return t.pending() && t.Old.Stat.Kind == vfs.File && !t.Old.Fsynced && (t.Kind == reconcile.Remove || t.writes()) &&
-			time.Since(time.Unix(0, t.Old.Stat.CTime)) < writebackDelay
+		if !t.pending() || !t.displacesFile() || t.Old.Fsynced {
+			return false
+		}
+		return time.Since(time.Unix(0, t.Old.Stat.CTime)) < writebackDelay
 	})
 	var err error
 	if len(recent) >= syncfsMinFiles && !vfs.CapabilitiesOf(f).NoSyncAll {
-		recent, err = nil, f.SyncAll()
+		err = f.SyncAll()
+		recent = nil
 	}
 	for _, t := range recent {
 		if h, openErr := f.Open(t.Path); openErr == nil {
@@ -254,9 +302,7 @@ func (j *Job) packOld(ctx context.Context, f vfs.FS, selected func(*task) bool) 
 
 func (j *Job) download(ctx context.Context) (err error) {
 	j.failDependents()
-	j.items = filter(j.tasks, func(t *task) bool {
-		return t.pending() && (t.Kind == reconcile.Install || t.Kind == reconcile.Remove && t.partner == nil)
-	})
+	j.items = filter(j.tasks, func(t *task) bool { return t.pending() && t.needsItem() })
 	if len(j.items) == 0 {
 		return nil
 	}
@@ -354,7 +400,8 @@ func (j *Job) release() {
 
 // Discard abandons the job. Large downloads stay available to a later one. After Commit it does nothing.
 func (j *Job) Discard() {
-	if j.release(); j.staged != nil {
+	j.release()
+	if j.staged != nil {
 		j.p.exec.Discard(j.staged)
 		j.staged = nil
 	}

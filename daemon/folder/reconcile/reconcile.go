@@ -163,6 +163,14 @@ func (p Policy) includes(path id.Path, kind entry.Kind) bool {
 	return p.Includes == nil || p.Includes(path, kind == entry.Dir)
 }
 
+// Wants reports whether v is live and at a path that the node syncs. paths are those of v's tree.
+func (p Policy) Wants(v entry.Version, paths Paths) bool {
+	if !v.IsLive() {
+		return false
+	}
+	return p.Includes == nil || p.includes(paths.Of(v.Location), v.Kind)
+}
+
 // Update replaces the record Old with New. Either may be zero. Path is that of New, or else of Old.
 type Update struct {
 	Path     id.Path

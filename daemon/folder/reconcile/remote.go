@@ -34,6 +34,9 @@ type Op struct {
 // ID returns the entry that op changes.
 func (op Op) ID() entry.ID { return cmp.Or(op.New.ID, op.Old.ID) }
 
+// Source returns the path that op's entry has beforehand. It differs from Path only for a Move.
+func (op Op) Source() id.Path { return cmp.Or(op.From, op.Path) }
+
 // Wait is an entry that must be planned again. For a Dependency, that is due when On has changed.
 type Wait struct {
 	ID, On entry.ID

@@ -39,7 +39,10 @@ type Setter struct {
 // New returns a Setter. queued reports whether an entry has an undecided change, and recheck has the
 // watcher examine paths. A send-only node keeps its own times.
 func New(ws *workspace.Workspace, sendOnly bool, queued func(entry.ID) bool, recheck func(...id.Path)) *Setter {
-	return &Setter{ws, sendOnly, queued, recheck, map[entry.ID]cause{}, map[entry.ID]int{}, 0}
+	return &Setter{
+		ws: ws, sendOnly: sendOnly, queued: queued, recheck: recheck,
+		due: map[entry.ID]cause{}, busy: map[entry.ID]int{},
+	}
 }
 
 // Add takes reconcile.RemotePlan.DirTimes.
@@ -71,7 +74,8 @@ func (s *Setter) Begin(ops []reconcile.Op) {
 func (s *Setter) End(ops []reconcile.Op, results []materialize.Result) {
 	for i, op := range ops {
 		eachDir(op, func(dir entry.ID, why cause) {
-			if s.busy[dir]--; s.busy[dir] == 0 {
+			s.busy[dir]--
+			if s.busy[dir] == 0 {
 				delete(s.busy, dir)
 			}
 			if results[i].State == materialize.Done {
@@ -96,8 +100,11 @@ func (s *Setter) Started() int64 {
 // be committed meanwhile. An error halts the folder.
 func (s *Setter) Flush(trees reconcile.State, treeErr func() error) error {
 	updates := s.plan(trees)
-	if err := treeErr(); err != nil || len(updates) == 0 {
+	if err := treeErr(); err != nil {
 		return err
+	}
+	if len(updates) == 0 {
+		return nil
 	}
 	disk, _, err := s.ws.Local.DiskState(s.ws.ID)
 	if err != nil {
@@ -110,7 +117,8 @@ func (s *Setter) Flush(trees reconcile.State, treeErr func() error) error {
 	defer f.Close()
 	b := s.ws.Local.NewBatch()
 	for _, u := range updates {
-		if u.New.Stat = s.set(f, u); u.New != u.Old {
+		u.New.Stat = s.set(f, u)
+		if u.New != u.Old {
 			// Otherwise the new ctime would look like a move that has to be fsynced.
 			u.New.Fsynced = u.Old.Epoch <= disk.Durable
 			b.Update(s.ws.ID, u)
@@ -132,7 +140,8 @@ func (s *Setter) plan(trees reconcile.State) (updates []reconcile.Update) {
 		if head := trees.Remote.Head(dir); head.IsLive() && !s.sendOnly && !s.queued(dir) {
 			next.ModTime = head.ModTime
 		}
-		if old.Stat.Kind != vfs.Dir || next == old && why == headDiffers {
+		needsNothing := next == old && why == headDiffers
+		if old.Stat.Kind != vfs.Dir || needsNothing {
 			delete(s.due, dir)
 		} else if p := paths.Of(old.Location); !trees.Reserved.Contains(p) {
 			updates = append(updates, reconcile.Update{Path: p, Old: old, New: next})

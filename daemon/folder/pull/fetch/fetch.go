@@ -408,11 +408,14 @@ func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 	}
 	nodes := func(ctx context.Context, ids []id.Digest) error { return PullNodes(ctx, s, p, folder, prefer, ids) }
 	for piece, err := range s.Assemble(ctx, file, nodes) {
-		if ahead = append(ahead, piece); err == nil && (ahead[0].Local || piece.Offset-ahead[0].Offset >= readAhead) {
-			err = flush()
-		}
 		if err != nil {
 			return err
+		}
+		ahead = append(ahead, piece)
+		if ahead[0].Local || piece.Offset-ahead[0].Offset >= readAhead {
+			if err := flush(); err != nil {
+				return err
+			}
 		}
 	}
 	return flush()

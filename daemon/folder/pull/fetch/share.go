@@ -69,8 +69,11 @@ func (src *Source) Drop() {
 		return
 	}
 	src.dropped = true
-	if s.stale += src.added; 2*s.stale > len(s.cur)+len(s.old) {
-		s.cur, s.old, s.stale = withoutDropped(s.cur), withoutDropped(s.old), 0
+	s.stale += src.added
+	if 2*s.stale > len(s.cur)+len(s.old) {
+		s.cur = withoutDropped(s.cur)
+		s.old = withoutDropped(s.old)
+		s.stale = 0
 	}
 }
 
@@ -97,7 +100,8 @@ func (src *Source) add(d id.Digest, offset int64, n int) {
 		return
 	}
 	if len(s.cur) >= maxShared {
-		s.cur, s.old = make(map[id.Digest]sharedChunk), s.cur
+		s.old = s.cur
+		s.cur = make(map[id.Digest]sharedChunk)
 	}
 	s.cur[d] = sharedChunk{src, offset, n}
 	src.added++
@@ -203,7 +207,8 @@ func (s *Share) expect(want []Want) (done func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, w := range want {
-			if s.expected[w.ID]--; s.expected[w.ID] <= 0 {
+			s.expected[w.ID]--
+			if s.expected[w.ID] <= 0 {
 				delete(s.expected, w.ID)
 			}
 		}

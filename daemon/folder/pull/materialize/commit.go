@@ -53,7 +53,11 @@ func (x *Executor) begin(s *Staged) (*commit, error) {
 	}, nil
 }
 
-func (c *commit) close() { _, _ = c.dirs.Close(), c.fs.Close() } // Only directories are open.
+// close ignores errors, because only directories are open.
+func (c *commit) close() {
+	_ = c.dirs.Close()
+	_ = c.fs.Close()
+}
 
 func (c *commit) item(i int) *Item { return &c.staged.plan.items[i] }
 
@@ -264,17 +268,29 @@ func (c *commit) intents() (list []intent, needed bool) {
 			in.new = vfs.Stat{Kind: vfs.File, Mode: vfs.WithoutSetID(it.Want.Mode), MTime: it.Want.ModTime}
 		case opDirMode:
 			in.new = vfs.Stat{Kind: vfs.Dir, Mode: it.Want.Mode}
-			if st := c.staged.entries[s.item].stat; p.roles[s.item].lateMode {
-				in.expect = st
+			if p.roles[s.item].lateMode {
+				in.expect = c.staged.entries[s.item].stat
 			}
 		}
 		list = append(list, in)
-		if s.op != opRmdir && (s.op != opInstall || s.expect.Kind != vfs.Absent) &&
-			(s.op != opDirMode || in.expect.Mode != in.new.Mode) {
+		if in.needsLog() {
 			needed = true
 		}
 	}
 	return list, needed
+}
+
+// needsLog reports whether Recover may have to complete or undo the step.
+func (in *intent) needsLog() bool {
+	switch in.op {
+	case opRmdir:
+		return false
+	case opInstall:
+		return in.expect.Kind != vfs.Absent
+	case opDirMode:
+		return in.expect.Mode != in.new.Mode
+	}
+	return true
 }
 
 // sync makes the batch's directory changes durable, starting with the directories that hold

@@ -79,7 +79,7 @@ func (c *commit) preserveUserEntry(in *intent, p, path id.Path) {
 	if err == nil && st.Kind == vfs.Absent {
 		return
 	}
-	if err == nil && (st.Kind == vfs.File || st.Kind == vfs.Symlink) {
+	if err == nil && isFileOrSymlink(st) {
 		to := p
 		if in.kept != "" && p != in.kept {
 			if err = c.rename(p, in.kept, vfs.NoReplace); err == nil {
@@ -386,9 +386,8 @@ func unlinkIfUnchanged(dirs vfs.DirPool, p id.Path, st vfs.Stat, g *guard) error
 // file. If it fails, displaced files are moved individually.
 func (c *commit) moveStagingToKept() {
 	s := c.staged
-	if s.dir == "" || !slices.ContainsFunc(s.plan.steps, func(st step) bool {
-		return st.op == opInstall && (st.expect.Kind == vfs.File || st.expect.Kind == vfs.Symlink)
-	}) {
+	replacesFile := func(st step) bool { return st.op == opInstall && isFileOrSymlink(st.expect) }
+	if s.dir == "" || !slices.ContainsFunc(s.plan.steps, replacesFile) {
 		return
 	}
 	to := keptDir.Join(s.dir.Base())

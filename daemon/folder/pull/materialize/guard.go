@@ -112,6 +112,9 @@ func (g *guard) checkNoWriters() error {
 
 func (g *guard) leased() bool { return g.lease != nil }
 
+// detectsWrites reports whether the entry with the stat st cannot be written without g noticing.
+func (g *guard) detectsWrites(st vfs.Stat) bool { return g.leased() || st.Kind != vfs.File }
+
 // intact reports whether no writer has tried to break the lease. It is true if there is no
 // lease.
 func (g *guard) intact() bool { return g.lease == nil || g.lease.Held() }
@@ -134,7 +137,8 @@ func (c *commit) updateAttrs(s *step) error {
 		return err
 	}
 	defer g.release()
-	if expect.Kind == vfs.Symlink || attrsMatch(expect, it.Want) && it.Adjust == nil {
+	upToDate := attrsMatch(expect, it.Want) && it.Adjust == nil
+	if expect.Kind == vfs.Symlink || upToDate {
 		c.markDone(s.item, expect)
 		return nil
 	}
@@ -158,7 +162,8 @@ func (c *commit) updateAttrs(s *step) error {
 	if err != nil {
 		return err
 	}
-	if c.attrs++; !useSyncAll(c.fs, c.attrs, syncfsMinFiles) {
+	c.attrs++
+	if !useSyncAll(c.fs, c.attrs, syncfsMinFiles) {
 		if err := g.h.Sync(); err != nil {
 			// Restore the old attributes so that a retry dirties the inode again. The kernel
 			// may not retry a failed write by itself.
@@ -217,10 +222,13 @@ func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want entry.Entr
 		return st, errors.Join(err, h.Chmod(was.Mode), h.SetMTime(was.MTime))
 	}
 	st, err = h.Stat()
-	if err == nil && (st.Size != was.Size || st.Mode != set.Mode) {
-		err = ErrChanged
+	if err != nil {
+		return st, err
 	}
-	return st, err
+	if st.Size != was.Size || st.Mode != set.Mode {
+		return st, ErrChanged
+	}
+	return st, nil
 }
 
 // setDirMode sets a directory's mode. It runs after all steps inside the directory.

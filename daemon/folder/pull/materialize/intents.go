@@ -166,9 +166,7 @@ func writeIntents(fsys vfs.FS, p id.Path, list []intent) error {
 	if err == nil {
 		err = h.Sync()
 	}
-	if cerr := h.Close(); err == nil {
-		err = cerr
-	}
+	err = closeAfter(h, err)
 	if err == nil {
 		err = fsys.SyncDir(p.Dir())
 	}
@@ -185,9 +183,7 @@ func readIntents(fsys vfs.FS, p id.Path) ([]intent, error) {
 		return nil, fmt.Errorf("read intent log: %w", err)
 	}
 	b, err := io.ReadAll(io.LimitReader(h, maxIntentsFile+1))
-	if cerr := h.Close(); err == nil {
-		err = cerr
-	}
+	err = closeAfter(h, err)
 	if err != nil {
 		return nil, fmt.Errorf("read intent log %q: %w", p, err)
 	}
@@ -196,4 +192,13 @@ func readIntents(fsys vfs.FS, p id.Path) ([]intent, error) {
 		return nil, fmt.Errorf("read intent log %q: %w", p, err)
 	}
 	return list, nil
+}
+
+// closeAfter closes h. It returns err, the result of using h, or else the error of closing.
+func closeAfter(h vfs.Handle, err error) error {
+	closeErr := h.Close()
+	if err != nil {
+		return err
+	}
+	return closeErr
 }

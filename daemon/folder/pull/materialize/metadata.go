@@ -9,7 +9,13 @@ import (
 
 // hasKindOf reports whether a staged file or symlink can take over the metadata of the entry with the stat st.
 func (it *Item) hasKindOf(st vfs.Stat) bool {
-	return it.Want.Kind == entry.File && st.Kind == vfs.File || it.Want.Kind == entry.Symlink && st.Kind == vfs.Symlink
+	switch st.Kind {
+	case vfs.File:
+		return it.Want.Kind == entry.File
+	case vfs.Symlink:
+		return it.Want.Kind == entry.Symlink
+	}
+	return false
 }
 
 // findDefaults determines what each new entry inherits, and whether the staging directory provides it.

@@ -58,7 +58,7 @@ func (c *commit) move(m Move) (Result, error) {
 	if m.InUse != nil && m.InUse(c.fs, m.From) {
 		return Result{}, vfs.ErrBusy
 	}
-	unchanged := err == nil && (g.leased() || st.Kind != vfs.File)
+	unchanged := err == nil && g.detectsWrites(st)
 	if err := c.renameAt("materialize/before-move", m.From, m.To, vfs.NoReplace); err != nil {
 		return Result{}, err
 	}
@@ -68,7 +68,8 @@ func (c *commit) move(m Move) (Result, error) {
 	if err = failpoint.Hit("materialize/moved"); err == nil {
 		st, err = c.fs.Lstat(m.To)
 	}
-	if st = c.withOriginalMode(m.To, st); err == nil && unchanged && g.intact() && st.SameIgnoringCTime(m.Expect) {
+	st = c.withOriginalMode(m.To, st)
+	if err == nil && unchanged && g.intact() && st.SameIgnoringCTime(m.Expect) {
 		return Result{Stat: st}, nil
 	}
 	return Result{Stat: m.Expect, Rescan: true}, nil

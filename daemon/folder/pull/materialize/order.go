@@ -25,8 +25,9 @@ const (
 
 func (p *plan) priority(i int) priority {
 	it := &p.items[i]
+	displacesNothing := it.Expect.Kind == vfs.Absent || it.Expect.Kind == vfs.Dir
 	switch {
-	case it.Want.Kind == entry.Dir && (it.Expect.Kind == vfs.Absent || it.Expect.Kind == vfs.Dir):
+	case it.Want.Kind == entry.Dir && displacesNothing:
 		return priorityData // sortByRank accounts for its contents.
 	case it.Expect.Kind != vfs.Absent:
 		return priorityReplaced

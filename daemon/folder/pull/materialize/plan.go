@@ -152,7 +152,7 @@ func (p *plan) install(i int) {
 	switch {
 	case it.Want.Kind == entry.Dir && expect.Kind == vfs.Dir:
 		return // The last phase sets its mode.
-	case (expect.Kind == vfs.File || expect.Kind == vfs.Symlink) && it.WasVersion.ID == it.Version.ID && it.Was.SameContent(it.Want) && !it.Replace:
+	case isFileOrSymlink(expect) && it.WasVersion.ID == it.Version.ID && it.Was.SameContent(it.Want) && !it.Replace:
 		p.add(step{op: opAttr, item: i, path: it.Path, expect: expect})
 		return
 	}
@@ -186,6 +186,8 @@ func (p *plan) planCleanup() {
 }
 
 func (p *plan) add(s step) { p.steps = append(p.steps, s) }
+
+func isFileOrSymlink(st vfs.Stat) bool { return st.Kind == vfs.File || st.Kind == vfs.Symlink }
 
 func writable(mode uint32) bool { return mode&0o300 == 0o300 }
 

@@ -207,8 +207,11 @@ func (r *recovery) step(in *intent) error {
 // expected.
 func (r *recovery) restoreIfUnexpected(in *intent) error {
 	st, err := r.lstat(in.kept)
-	if err != nil || st.Kind == vfs.Absent || st.SameIgnoringCTime(in.expect) {
+	if err != nil {
 		return err
+	}
+	if st.Kind == vfs.Absent || st.SameIgnoringCTime(in.expect) {
+		return nil
 	}
 	return r.putBack(in.kept, in.path)
 }
@@ -221,8 +224,11 @@ func (r *recovery) putBack(p, path id.Path) error {
 		return err
 	}
 	st, err := r.lstat(p)
-	if err != nil || st.Kind == vfs.File || st.Kind == vfs.Symlink || st.Kind == vfs.Absent {
+	if err != nil {
 		return err
+	}
+	if isFileOrSymlink(st) || st.Kind == vfs.Absent {
+		return nil
 	}
 	return MoveToRecoveredName(r.fs, p, path, r.markDirty)
 }
@@ -274,14 +280,14 @@ func (r *recovery) recoverInstall(in *intent) error {
 		if st, err = r.lstat(in.stage); err != nil {
 			return err
 		}
-	} else if at.Kind == vfs.Absent && (st.Kind == vfs.File || st.Kind == vfs.Symlink) {
+	} else if at.Kind == vfs.Absent && isFileOrSymlink(st) {
 		err := r.rename(in.stage, in.path, vfs.NoReplace)
 		if classify(err) != Raced {
 			return err
 		}
 		// The path is no longer available, so leave the entry for Sweep to reingest.
 	}
-	if st.Kind == vfs.File || st.Kind == vfs.Symlink {
+	if isFileOrSymlink(st) {
 		return r.rename(in.stage, in.kept, vfs.NoReplace)
 	}
 	return r.putBack(in.stage, in.path)
@@ -319,8 +325,11 @@ func (r *recovery) stagedUnmodified(in *intent) bool {
 // the user.
 func (r *recovery) restoreVacated(in *intent) error {
 	at, err := r.lstat(in.path)
-	if err != nil || at.Kind != vfs.Absent || in.expect.Kind == vfs.Absent {
+	if err != nil {
 		return err
+	}
+	if at.Kind != vfs.Absent || in.expect.Kind == vfs.Absent {
+		return nil
 	}
 	if in.expect.Kind == vfs.Dir {
 		err = r.fs.Mkdir(in.path, in.expect.Mode)
@@ -347,9 +356,13 @@ func (r *recovery) restoreVacated(in *intent) error {
 // since.
 func (r *recovery) recoverAttrs(in *intent) error {
 	st, err := r.lstat(in.path)
-	if err != nil || st.Kind != vfs.File || st.Ino != in.expect.Ino || st.Size != in.expect.Size ||
-		st.MTime != in.expect.MTime || st.Mode != in.new.Mode || st.MTime == in.new.MTime {
+	if err != nil {
 		return err
+	}
+	unchanged := st.Kind == vfs.File && st.Ino == in.expect.Ino && st.Size == in.expect.Size && st.MTime == in.expect.MTime
+	halfDone := st.Mode == in.new.Mode && st.MTime != in.new.MTime
+	if !unchanged || !halfDone {
+		return nil
 	}
 	if err := failpoint.Hit("materialize/recover-mtime"); err != nil {
 		return err
@@ -368,8 +381,12 @@ func (r *recovery) recoverAttrs(in *intent) error {
 // recoverDirMode sets the final mode of a directory that still has its old or temporary mode.
 func (r *recovery) recoverDirMode(in *intent) error {
 	st, err := r.lstat(in.path)
-	if err != nil || st.Kind != vfs.Dir || st.Ino != in.expect.Ino || st.Mode != in.expect.Mode || st.Mode == in.new.Mode {
+	if err != nil {
 		return err
+	}
+	unchanged := st.Kind == vfs.Dir && st.Ino == in.expect.Ino && st.Mode == in.expect.Mode
+	if !unchanged || st.Mode == in.new.Mode {
+		return nil
 	}
 	return r.chmod(in.path, st, in.new.Mode)
 }
@@ -443,8 +460,11 @@ func (x *Executor) loadDisplacedFile(fsys vfs.FS, batch string, in *intent) (*di
 			return nil, err // This is the unused staged entry.
 		}
 	}
-	if err != nil || st.Kind != vfs.File && st.Kind != vfs.Symlink {
+	if err != nil {
 		return nil, err
+	}
+	if !isFileOrSymlink(st) {
+		return nil, nil
 	}
 	k := &displacedEntry{
 		DisplacedFile: DisplacedFile{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},

@@ -309,16 +309,25 @@ func (x *Executor) fillAll(ctx context.Context, fsys vfs.FS, s *Staged, files []
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(x.opts.Workers)
 	for len(files) > 0 && gctx.Err() == nil {
-		n, size := 0, int64(0)
-		for n < len(files) && n < fillFiles && (n == 0 || size+s.plan.items[files[n]].Want.Size <= fillBytes) {
-			size += s.plan.items[files[n]].Want.Size
-			n++
-		}
+		n := s.batchLen(files)
 		part := files[:n]
 		files = files[n:]
 		g.Go(func() error { return x.fill(gctx, fsys, s, part, sync) })
 	}
 	return errors.Join(g.Wait(), ctx.Err())
+}
+
+// batchLen returns how many of the first files to fill together. That is at least one.
+func (s *Staged) batchLen(files []int) int {
+	var size int64
+	for n, i := range files {
+		size += s.plan.items[i].Want.Size
+		isFull := n == fillFiles || size > fillBytes
+		if n > 0 && isFull {
+			return n
+		}
+	}
+	return len(files)
 }
 
 // fill stages one batch of files. It returns only errors that affect all files and stores the
@@ -410,7 +419,8 @@ func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int, sync bool) error {
 	}
 	// The mtime is not checked because filesystems may round or clamp it. FAT has a resolution
 	// of two seconds, and old ext4 timestamps end in 2038.
-	if st.Size != want.Size || st.Mode != want.Mode && !vfs.CapabilitiesOf(fsys).NoPermissions {
+	wrongMode := st.Mode != want.Mode && !vfs.CapabilitiesOf(fsys).NoPermissions
+	if st.Size != want.Size || wrongMode {
 		return fmt.Errorf("staged file has size %d and mode %o, expected size %d and mode %o", st.Size, st.Mode, want.Size, want.Mode)
 	}
 	s.entries[i].stat = st
@@ -494,11 +504,11 @@ func (e *NoSpaceError) Error() string {
 func (x *Executor) ensureSpace(fsys vfs.FS, need uint64, items []Item) error {
 	for last := false; ; last = true {
 		free, total, err := fsys.Space()
-		if errors.Is(err, vfs.ErrNotSupported) || err == nil && total == 0 {
-			return nil // Some network filesystems do not report their size.
-		}
-		if err != nil {
+		if err != nil && !errors.Is(err, vfs.ErrNotSupported) {
 			return fmt.Errorf("stage files: %w", err)
+		}
+		if err != nil || total == 0 {
+			return nil // Some network filesystems do not report their size.
 		}
 		keep := min(x.opts.Reserve.Of(total), free)
 		if need == 0 || free-keep >= need {
@@ -526,7 +536,8 @@ func (s *Staged) bytesNeeded(fsys vfs.FS) (bytes uint64) {
 				size -= min(size, st.Allocated)
 			}
 		}
-		if bytes += size; bytes < size {
+		bytes += size
+		if bytes < size {
 			return math.MaxUint64 // Sizes come from other nodes and may overflow.
 		}
 	}

@@ -222,7 +222,8 @@ func (c *commit) verifyInstalled(s *step, in *intent) error {
 		return ErrChanged
 	}
 	written := st.Kind == vfs.File && c.exchanged.Ino == st.Ino && c.exchanged.CTime != st.CTime
-	if st = c.withOriginalMode(s.path, st); written || !st.SameIgnoringCTime(in.new) {
+	st = c.withOriginalMode(s.path, st)
+	if written || !st.SameIgnoringCTime(in.new) {
 		c.markDone(s.item, in.new) // The user has modified the new version.
 		c.res[s.item].Rescan = true
 		return nil
@@ -260,7 +261,8 @@ func (c *commit) replace(s *step, in *intent) error {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
 	if st, err := c.fs.Lstat(in.kept); err == nil {
-		c.trackDisplaced(in, in.kept, s.path, st, g.intact() && (g.leased() || st.Kind == vfs.Symlink))
+		guarded := g.leased() || st.Kind == vfs.Symlink
+		c.trackDisplaced(in, in.kept, s.path, st, g.intact() && guarded)
 	} else {
 		c.trackDisplaced(in, in.kept, s.path, s.expect, false)
 	}
@@ -350,10 +352,13 @@ func (c *commit) checkEmptyDir(p id.Path, expect vfs.Stat) error {
 		return ErrChanged
 	}
 	names, err := c.fs.ReadDir(p)
-	if err == nil && (len(names) > 0 || c.unfinished[p]) {
+	if err != nil {
+		return err
+	}
+	if len(names) > 0 || c.unfinished[p] {
 		return errNotEmpty
 	}
-	return err
+	return nil
 }
 
 var errNotEmpty = fmt.Errorf("directory is not empty: %w", vfs.ErrBusy)

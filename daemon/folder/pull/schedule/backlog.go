@@ -39,16 +39,17 @@ func (b *backlog) push(since id.Revision, d deferred) {
 	}
 	last := &b.groups[len(b.groups)-1]
 	last.entries = append(last.entries, d)
-	b.count = b.count + 1
-	b.bytes = b.bytes + d.bytes
+	b.count++
+	b.bytes += d.bytes
 }
 
 func (b *backlog) pop() group {
 	g := b.groups[0]
-	b.groups[0], b.groups = group{}, b.groups[1:]
+	b.groups[0] = group{} // Its entries can be freed.
+	b.groups = b.groups[1:]
 	for _, d := range g.entries {
-		b.count = b.count - 1
-		b.bytes = b.bytes - d.bytes
+		b.count--
+		b.bytes -= d.bytes
 	}
 	return g
 }
@@ -78,17 +79,22 @@ func (q *Queue) isFull() bool { return q.backlog.count > 0 || len(q.items) >= ma
 // needsRefill reports whether the backlog should supply items. Those that cannot proceed must not hold
 // it up, so it also does when nothing else is left to run.
 func (q *Queue) needsRefill() bool {
+	if q.backlog.count == 0 {
+		return false
+	}
 	idle := q.jobs[Normal] == 0 && len(q.lanes[Normal]) < jobEntries
-	return q.backlog.count > 0 && (len(q.items) < maxItems || idle)
+	return len(q.items) < maxItems || idle
 }
 
 // refill gives items to the oldest entries of the backlog.
 func (q *Queue) refill(s reconcile.State) {
 	for q.needsRefill() {
-		g, c := q.backlog.pop(), newComparer(q, s)
+		g := q.backlog.pop()
+		c := newComparer(q, s)
 		c.since = g.since
 		for _, d := range g.entries {
-			if have, want := c.Synced.Get(d.id), c.head(d.id); q.items[d.id] != nil || c.differs(have, want) {
+			have, want := c.Synced.Get(d.id), c.head(d.id)
+			if q.items[d.id] != nil || c.differs(have, want) {
 				c.add(have, want)
 			}
 		}

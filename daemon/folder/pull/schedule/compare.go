@@ -44,13 +44,13 @@ func stageOf(p id.Path, want entry.Version, isNew bool) stage {
 		return ignoreFiles
 	case repository == "" || want.State == entry.Redirected:
 		return stage{}
-	case !want.IsLive() && (isObject || want.Kind == entry.Dir):
+	case !want.IsLive() && isObject, !want.IsLive() && want.Kind == entry.Dir:
 		return stage{repository, gitDeletedObjects}
 	case !want.IsLive():
 		return stage{repository, gitDeletedFiles}
 	case isObject && p.Dir().Base() == "pack":
 		return stage{repository, gitPacks}
-	case isObject || p.Dir().Base() == "objects" && len(p.Base()) == 2:
+	case isObject || isLooseObjectDir(p):
 		return stage{repository, gitLooseObjects}
 	case want.Kind == entry.Dir:
 		return stage{}
@@ -59,6 +59,9 @@ func stageOf(p id.Path, want entry.Version, isNew bool) stage {
 	}
 	return stage{repository, gitEdits}
 }
+
+// isLooseObjectDir reports whether p, which is in a Git directory, has a name like "objects/1f".
+func isLooseObjectDir(p id.Path) bool { return p.Dir().Base() == "objects" && len(p.Base()) == 2 }
 
 // Repositories yields the Git directories that differ from the head, some more than once.
 func (q *Queue) Repositories(yield func(id.Path) bool) {
@@ -114,8 +117,11 @@ func (q *Queue) ResumeReserved() {
 
 // HasCompared reports whether the queue has all differences up to a revision.
 func (q *Queue) HasCompared(revision id.Revision) bool {
+	if q.head < revision || q.recheckAll || len(q.recheck) > 0 {
+		return false
+	}
 	since, hasBacklog := q.backlog.oldest()
-	return q.head >= revision && !q.recheckAll && len(q.recheck) == 0 && (!hasBacklog || since > revision)
+	return !hasBacklog || since > revision
 }
 
 // Head returns the revision of the last Update.
@@ -181,7 +187,8 @@ func (c *comparer) assignLanes() {
 	}
 	for _, it := range c.added {
 		// A bulk file is only planned there, and then moves to its own lane.
-		if isExpress && (it.bytes <= expressBytes || it.bytes >= bulkBytes) {
+		sizeFits := it.bytes <= expressBytes || it.bytes >= bulkBytes
+		if isExpress && sizeFits {
 			it.lane = Express
 			c.express++
 		}
@@ -232,7 +239,8 @@ func (c *comparer) compare(e entry.ID) {
 func (c *comparer) compareTree(dir entry.ID) {
 	synced := map[entry.ID]bool{}
 	for have := range c.Synced.Children(dir) {
-		if synced[have.ID] = true; !c.done[have.ID] {
+		synced[have.ID] = true
+		if !c.done[have.ID] {
 			c.compareRecord(have, c.head(have.ID))
 		}
 	}
@@ -244,12 +252,14 @@ func (c *comparer) compareTree(dir entry.ID) {
 }
 
 func (c *comparer) isWanted(v entry.Version) bool {
-	return v.IsLive() && (c.Includes == nil || c.Includes(c.remotePaths.Of(v.Location), v.Kind == entry.Dir))
+	return c.Wants(v, c.remotePaths)
 }
 
 func (c *comparer) differs(have reconcile.Record, want entry.Version) bool {
-	wanted := c.isWanted(want)
-	return have.Exists() != wanted || wanted && (have.Entry != want.Entry || have.Version != want.Version || have.Lost())
+	if !c.isWanted(want) {
+		return have.Exists()
+	}
+	return !have.Exists() || have.Entry != want.Entry || have.Version != want.Version || have.Lost()
 }
 
 func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
@@ -260,10 +270,19 @@ func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
 		c.addOrDefer(have, want)
 	}
 	// With a filter, moving a directory can include or exclude anything in it.
-	if (c.q.recheckAll || c.Includes != nil) && (have.Kind == entry.Dir || want.Kind == entry.Dir && c.isWanted(want)) {
+	descends := c.q.recheckAll || c.Includes != nil
+	if descends && c.mayHaveChildren(have, want) {
 		c.done[want.ID] = true
 		c.compareTree(want.ID)
 	}
+}
+
+// mayHaveChildren reports whether an entry is a directory on this node, or is to become one.
+func (c *comparer) mayHaveChildren(have reconcile.Record, want entry.Version) bool {
+	if have.Kind == entry.Dir {
+		return true
+	}
+	return want.Kind == entry.Dir && c.isWanted(want)
 }
 
 // addOrDefer takes a differing entry that has no item. Entries of a stage always get one, because
@@ -272,7 +291,8 @@ func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
 func (c *comparer) addOrDefer(have reconcile.Record, want entry.Version) {
 	p, size := c.pathOf(have, want), downloadSize(have, want)
 	c.arrived(p)
-	if c.found++; !c.q.isFull() || c.Includes != nil || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
+	c.found++
+	if !c.q.isFull() || c.Includes != nil || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
 		c.add(have, want)
 	} else {
 		c.undecided = append(c.undecided, deferred{want.ID, size})
@@ -293,7 +313,8 @@ func (c *comparer) pathOf(have reconcile.Record, want entry.Version) id.Path {
 }
 
 func downloadSize(have reconcile.Record, want entry.Version) int64 {
-	if want.IsLive() && (have.Content != want.Content || have.Lost()) {
+	hasContent := have.Content == want.Content && !have.Lost()
+	if want.IsLive() && !hasContent {
 		return want.Size
 	}
 	return 0

@@ -132,7 +132,7 @@ func New() *Queue {
 // index and unindex must enclose every change to an item.
 func (q *Queue) index(it *item) {
 	q.items[it.id] = it
-	q.bytes = q.bytes + it.bytes
+	q.bytes += it.bytes
 	if it.phase <= running {
 		q.active[it.since]++
 	}
@@ -147,7 +147,8 @@ func (q *Queue) index(it *item) {
 func (q *Queue) unindex(it *item) {
 	q.bytes -= it.bytes
 	if it.phase <= running {
-		if q.active[it.since]--; q.active[it.since] == 0 {
+		q.active[it.since]--
+		if q.active[it.since] == 0 {
 			delete(q.active, it.since)
 		}
 	}
@@ -167,7 +168,8 @@ func link[K comparable](sets map[K]map[*item]bool, key K, it *item) {
 }
 
 func unlink[K comparable](sets map[K]map[*item]bool, key K, it *item) {
-	if delete(sets[key], it); len(sets[key]) == 0 {
+	delete(sets[key], it)
+	if len(sets[key]) == 0 {
 		delete(sets, key)
 	}
 }
@@ -179,7 +181,8 @@ func (q *Queue) setPhase(it *item, p phase, wait reconcile.Wait) {
 	if p == waiting {
 		it.clearFailure()
 	}
-	if q.index(it); p == queued {
+	q.index(it)
+	if p == queued {
 		q.lanes[it.lane] = append(q.lanes[it.lane], it)
 	}
 }
@@ -226,10 +229,7 @@ func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, 
 		}
 		if ids := q.take(lane); len(ids) > 0 {
 			s.Limit = 2 * jobEntries
-			plan = reconcile.PlanRemote(s, ids, func(e entry.ID) bool {
-				it := q.items[e]
-				return it != nil && (it.phase == running || it.phase == failed || q.awaitsRepair(it))
-			})
+			plan = reconcile.PlanRemote(s, ids, q.isBusy)
 			return plan, q.apply(newComparer(q, s), lane, ids, plan), true
 		}
 	}
@@ -237,16 +237,27 @@ func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, 
 	return plan, nil, q.needsRefill()
 }
 
+// isBusy reports whether the planner must leave an entry alone.
+func (q *Queue) isBusy(e entry.ID) bool {
+	it := q.items[e]
+	if it == nil {
+		return false
+	}
+	return it.phase == running || it.phase == failed || q.awaitsRepair(it)
+}
+
 func (q *Queue) take(lane Lane) (ids []entry.ID) {
 	var size int64
 	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < jobEntries && pathBytes < jobPathBytes; {
 		it := q.lanes[lane][0]
 		if it.bytes < bulkBytes || lane == Bulk {
-			if size += it.bytes; size > jobBytes && len(ids) > 0 {
+			size += it.bytes
+			if size > jobBytes && len(ids) > 0 {
 				break
 			}
 		}
-		q.lanes[lane][0], q.lanes[lane] = nil, q.lanes[lane][1:]
+		q.lanes[lane][0] = nil // The item can be freed.
+		q.lanes[lane] = q.lanes[lane][1:]
 		if q.items[it.id] != it || it.phase != queued {
 			continue
 		}
@@ -276,7 +287,8 @@ func (q *Queue) anyBefore(s stage) *item {
 func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.RemotePlan) (jobs []Job) {
 	mentioned := make(map[entry.ID]bool, len(ids))
 	get := func(e entry.ID) *item {
-		if mentioned[e] = true; q.items[e] == nil {
+		mentioned[e] = true
+		if q.items[e] == nil {
 			c.add(c.Synced.Get(e), c.head(e))
 		}
 		return q.items[e]

@@ -68,13 +68,15 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 	s.Counts[InProgress] = len(q.items) - len(q.stuck) + q.backlog.count
 	for _, it := range q.stuck {
 		p := q.explain(it, obstacle)
-		if s.Counts[p.Class]++; p.Class <= NoSpace {
+		s.Counts[p.Class]++
+		if p.Class <= NoSpace {
 			s.Applied = min(s.Applied, int64(it.since)-1)
 		} else {
 			s.Bytes -= it.bytes
 		}
 		// Local changes wait for a missing ignore file, so the user has to know about it.
-		if p.Class == NoSpace || p.Class == Blocked || p.Class == Missing && it.stage == ignoreFiles {
+		isMissingIgnoreFile := p.Class == Missing && it.stage == ignoreFiles
+		if p.Class == NoSpace || p.Class == Blocked || isMissingIgnoreFile {
 			s.Blocked = append(s.Blocked, p)
 		} else if p.Class < NoSpace && len(s.Waiting) < maxWaiting {
 			s.Waiting = append(s.Waiting, p)
@@ -102,7 +104,10 @@ func (q *Queue) Within(dir id.Path, obstacle Obstacle) iter.Seq[Pending] {
 func (q *Queue) Affecting(p id.Path, synced reconcile.Synced, obstacle Obstacle) (Pending, bool) {
 	subtree, paths := reconcile.Subtrees{p}, reconcile.SyncedPaths(synced)
 	for _, it := range q.items {
-		if r := synced.Get(it.id); subtree.Overlaps(it.path()) || r.Exists() && subtree.Overlaps(paths.Of(r.Location)) {
+		if subtree.Overlaps(it.path()) {
+			return q.explain(it, obstacle), true
+		}
+		if r := synced.Get(it.id); r.Exists() && subtree.Overlaps(paths.Of(r.Location)) {
 			return q.explain(it, obstacle), true
 		}
 	}
@@ -138,7 +143,8 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 		p.Class = Undecided
 		p.Reason = inTransaction
 	case root.cause != nil:
-		if p.Class = failureClasses[root.failure]; p.Class == InProgress {
+		p.Class = failureClasses[root.failure]
+		if p.Class == InProgress {
 			class, cause := obstacle(root.path())
 			p.Class = class
 			p.Reason = cmp.Or(cause, p.Reason)
@@ -147,8 +153,10 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	because := func(code reason.Code) *reason.Reason {
 		return &reason.Reason{Code: code, Path: string(root.path()), Cause: p.Reason}
 	}
+	awaitsLocalRule := p.Class == LocalOnly && it.stage == forgottenEntries
+	needsUser := p.Class == Blocked || awaitsLocalRule
 	switch {
-	case root == it || p.Class != Blocked && (p.Class != LocalOnly || it.stage != forgottenEntries):
+	case root == it || !needsUser:
 	case it.stage == forgottenEntries:
 		p.Class = Blocked
 		p.Reason = because(reason.IgnoreFileBlocked)
