@@ -58,6 +58,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 	if p := cmd.Parent(); p != nil {
 		parent = p.Name()
 	}
+	addsFolder := cmd.Name() == "up" || cmd.Name() == "add"
 	switch {
 	case word == "KEY=VALUE" && parent == "node":
 		return completeNodeSetting(args[1:], toComplete)
@@ -76,7 +77,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 		return c.fromDaemon(toComplete, nodeNames)
 	case word == "ID" && parent == "conflicts":
 		return c.fromDaemon(toComplete, conflictIDs)
-	case word == "PATH" && (cmd.Name() == "up" || cmd.Name() == "add"), word == "DIR", word == "NEWPATH":
+	case word == "PATH" && addsFolder, word == "DIR", word == "NEWPATH":
 		return nil, cobra.ShellCompDirectiveFilterDirs
 	case word == "PATH":
 		return c.path(toComplete)
@@ -203,7 +204,7 @@ func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path strin
 		return nil, err
 	}
 	for _, f := range list {
-		if t.Folder != "" && f.Name != t.Folder || t.Folder == "" && !inside(f.Path, string(t.Local)) {
+		if !containsTarget(f, t) {
 			continue
 		}
 		tags, err := svc.Tags(ctx, api.TagsRequest{Folder: f.Name})
@@ -222,9 +223,21 @@ func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path strin
 	return nil, nil
 }
 
+// containsTarget reports whether t refers to something in f.
+func containsTarget(f api.Folder, t api.Target) bool {
+	if t.Folder != "" {
+		return f.Name == t.Folder
+	}
+	return inside(f.Path, string(t.Local))
+}
+
 // inside reports whether path is root or lies under it. Both paths must be clean.
 func inside(root, path string) bool {
-	return root != "" && (path == root || strings.HasPrefix(path, strings.TrimSuffix(root, string(filepath.Separator))+string(filepath.Separator)))
+	if root == "" {
+		return false
+	}
+	const separator = string(filepath.Separator)
+	return path == root || strings.HasPrefix(path, strings.TrimSuffix(root, separator)+separator)
 }
 
 // tagNames lists all folders' tags.

@@ -162,10 +162,14 @@ func conflictID(ctx context.Context, svc api.Service, verb, arg string) (r api.C
 	if !ok {
 		name, number = "", arg
 	}
-	if r.Number, err = strconv.ParseUint(number, 10, 64); err != nil || !isDigits(number) || r.Number == 0 || name != "" && !isName(name) {
+	r.Number, err = strconv.ParseUint(number, 10, 64)
+	validNumber := err == nil && isDigits(number) && r.Number > 0
+	validName := name == "" || isName(name)
+	if !validNumber || !validName {
 		return r, badUsage("%s: invalid conflict ID %q: use FOLDER#N as listed by `lockstep conflicts`, such as docs#1", verb, arg)
 	}
-	if r.Folder = name; name == "" {
+	r.Folder = name
+	if name == "" {
 		t, err := onlyFolder(ctx, svc, verb)
 		if err != nil {
 			return r, err

@@ -164,7 +164,9 @@ func conflictDiffs(ctx context.Context, svc api.Service, d api.ConflictDetail, s
 	out := []conflictDiff{}
 	for _, pair := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
 		x, y := sides[pair[0]], sides[pair[1]]
-		if x.side == nil && (y.side == nil || x.name == "base") {
+		bothAbsent := x.side == nil && y.side == nil
+		noBase := x.side == nil && x.name == "base"
+		if bothAbsent || noBase {
 			continue
 		}
 		c := conflictDiff{From: x.name, To: y.name}

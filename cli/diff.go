@@ -17,6 +17,17 @@ type diffOptions struct {
 	patch, stat, nameOnly bool
 }
 
+// formats counts the output formats that were selected.
+func (o diffOptions) formats() int {
+	n := 0
+	for _, selected := range []bool{o.patch, o.stat, o.nameOnly} {
+		if selected {
+			n++
+		}
+	}
+	return n
+}
+
 func newDiffCommand(a *app) *cobra.Command {
 	var o diffOptions
 	cmd := &cobra.Command{
@@ -37,7 +48,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
   lockstep diff docs:notes.txt@head~1`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.patch && o.stat || o.patch && o.nameOnly || o.stat && o.nameOnly {
+			if o.formats() > 1 {
 				return badUsage("diff: use only one of --patch, --stat and --name-only")
 			}
 			r, err := diffRequest(a.env, args)

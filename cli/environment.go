@@ -69,7 +69,8 @@ func (e *environment) absolute(path string) (string, error) {
 	if filepath.IsAbs(path) {
 		return filepath.Clean(path), nil
 	}
-	if filepath.VolumeName(path) != "" || path != "" && os.IsPathSeparator(path[0]) {
+	rooted := path != "" && os.IsPathSeparator(path[0])
+	if rooted || filepath.VolumeName(path) != "" {
 		return filepath.Abs(path) // D:notes or \notes on Windows
 	}
 	wd, err := e.getwd()

@@ -407,7 +407,8 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	r := api.FolderSetRequest{Name: name, Set: make(map[string]string)}
 	for _, p := range pairs {
 		k, v, ok := strings.Cut(p, "=")
-		if !ok || k == "" || v == "" && k != "only" {
+		missingValue := v == "" && k != "only"
+		if !ok || k == "" || missingValue {
 			return badUsage("folder set: invalid setting %q: use KEY=VALUE; see `lockstep folder set --help`", p)
 		}
 		if _, twice := r.Set[k]; twice {

@@ -142,7 +142,8 @@ func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 	t.right = map[int]bool{0: true}
 	rowsAdded := false
 	for _, r := range rows {
-		if verbose && r.status != "not read" || r.paths.Count > 0 {
+		showIfEmpty := verbose && r.status != "not read"
+		if r.paths.Count > 0 || showIfEmpty {
 			t.add(count(uint64(r.paths.Count)), r.status, r.action)
 			rowsAdded = true
 		}
@@ -150,8 +151,11 @@ func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 	if !rowsAdded {
 		return nil
 	}
-	if err := t.print(w); err != nil || !verbose {
+	if err := t.print(w); err != nil {
 		return err
+	}
+	if !verbose {
+		return nil
 	}
 	for _, r := range rows {
 		if r.paths.Count == 0 || r.status == "identical" {

@@ -129,7 +129,8 @@ func (p position) advance(detail string, left int64) position {
 func syncActivity(st api.Status, folder string) (summary string, left int64) {
 	var all []string
 	for _, f := range st.Folders {
-		if folder != "" && f.Name != folder || f.State == api.StateIdle {
+		selected := folder == "" || f.Name == folder
+		if !selected || f.State == api.StateIdle {
 			continue
 		}
 		left += f.PendingBytes

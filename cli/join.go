@@ -141,13 +141,20 @@ const joinRestartTimeout = time.Minute
 // waitForJoin waits until the daemon runs the node described by res, if any, and has tried to add
 // each pending folder. That reads all their files, so it has no time limit.
 func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) error {
-	defer a.out.syncProgress(ctx, a.daemon.serviceAt(home), "adding folders", "")()
-	for deadline := a.env.now().Add(joinRestartTimeout); ; {
-		st, err := a.daemon.serviceAt(home).Status(ctx, api.StatusRequest{})
+	svc := a.daemon.serviceAt(home)
+	defer a.out.syncProgress(ctx, svc, "adding folders", "")()
+	deadline := a.env.now().Add(joinRestartTimeout)
+	for {
+		st, err := svc.Status(ctx, api.StatusRequest{})
+		rightNode := res.ID == "" || st.Node.ID == res.ID
 		switch {
-		case err == nil && (res.ID == "" || st.Node.ID == res.ID):
-			if done, err := reportPendingFolders(a.out, home); done || err != nil || st.Cluster.Halted {
+		case err == nil && rightNode:
+			done, err := reportPendingFolders(a.out, home)
+			if err != nil {
 				return err
+			}
+			if done || st.Cluster.Halted {
+				return nil
 			}
 		case res.ID == "":
 			return err

@@ -108,8 +108,10 @@ func (p *progress) sample(elapsed time.Duration) (now, then progressSample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now = progressSample{p.at, elapsed}
-	if done, _ := now.work(); done == 0 || len(p.samples) > 0 && now.bytes < p.samples[len(p.samples)-1].bytes {
-		p.samples = nil // the transfer has not started, or has restarted
+	done, _ := now.work()
+	restarted := len(p.samples) > 0 && now.bytes < p.samples[len(p.samples)-1].bytes
+	if done == 0 || restarted {
+		p.samples = nil
 	}
 	p.samples = append(p.samples, now)
 	for len(p.samples) > 1 && elapsed-p.samples[1].elapsed >= rateWindow {
@@ -197,7 +199,8 @@ type statusLine struct {
 func (l *statusLine) show(tty *os.File, text []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.shown = nil; !backgroundJob(tty) {
+	l.shown = nil
+	if !backgroundJob(tty) {
 		fmt.Fprintf(tty, "%s%s", eraseLine, text)
 		l.shown = tty
 	}

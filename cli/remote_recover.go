@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,7 +108,9 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 		defer a.out.syncProgress(ctx, svc, "writing files", "")()
 		for _, f := range res.Folders { // a blocked folder must not cut the others short
 			_, err := svc.Wait(ctx, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
-			first = cmp.Or(first, err)
+			if first == nil {
+				first = err
+			}
 		}
 		return first
 	}
@@ -124,7 +125,10 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 		stop()
 		return nil
 	})
-	return cmp.Or(err, result)
+	if err != nil {
+		return err
+	}
+	return result
 }
 
 func printRecovered(out *printer, res node.RestoreResult, readOnly bool) error {

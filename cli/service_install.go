@@ -117,8 +117,12 @@ func findService(ctx context.Context, env *environment, o serviceOptions) (*node
 	}
 	s := &nodeService{manager: m.name, name: "lockstep", home: home, file: m.systemFile}
 	content, err := os.ReadFile(s.file)
-	s.system = o.system || !o.user && (os.Geteuid() == 0 || strings.Contains(string(content), m.quote(home)))
-	if !s.system && !o.user {
+	switch {
+	case o.system || o.user:
+		s.system = o.system
+	case os.Geteuid() == 0 || strings.Contains(string(content), m.quote(home)):
+		s.system = true
+	default:
 		p := packagedService(ctx, env, home, true)
 		s.system = p != nil && p.installed && p.home == home
 	}
@@ -133,10 +137,11 @@ func findService(ctx context.Context, env *environment, o serviceOptions) (*node
 	s.content = string(content)
 	runsNode := strings.Contains(s.content, m.quote(home))
 	// A generated user unit has the same name as the packaged one, and hides it.
-	if !s.installed || s.system && !runsNode {
+	hidesPackaged := s.installed && !s.system
+	if !hidesPackaged && !runsNode {
 		switch p := packagedService(ctx, env, home, s.system); {
 		case p == nil:
-		case p.home == home && (p.installed || runningPackagedExecutable()):
+		case p.home == home && p.installed, p.home == home && runningPackagedExecutable():
 			return p, p.checkManager(ctx)
 		case p.installed && !s.system:
 			return nil, fmt.Errorf("the user service runs the node in %s, not %s; select that node with --home, or use --system", p.home, home)
@@ -192,7 +197,8 @@ func (s *nodeService) installConfig() (*service.Config, error) {
 		return nil, err
 	}
 	// Running as anyone but the owner would leave files that the owner cannot change.
-	if uid := ownerID(st); s.system {
+	uid := ownerID(st)
+	if s.system {
 		owner, err := user.LookupId(strconv.Itoa(uid))
 		if err != nil {
 			return nil, fmt.Errorf("look up the owner of %s: %w; see `lockstep service print --help`", s.home, err)
@@ -206,7 +212,8 @@ func (s *nodeService) installConfig() (*service.Config, error) {
 	}
 	if !s.systemd() {
 		c.Arguments = []string{"--home", s.home, "daemon", "--log-to-file"}
-		c.Option["RunAtLoad"], c.Option["LogDirectory"] = true, s.home
+		c.Option["RunAtLoad"] = true
+		c.Option["LogDirectory"] = s.home
 		c.Option["KeepAlive"] = false // it would undo `lockstep stop`
 		return c, nil
 	}

@@ -168,13 +168,17 @@ func changeKind(x api.PathChange) string {
 // changeSize formats the SIZE column: the size, the change in size, or the changed attribute.
 func changeSize(x api.PathChange) string {
 	file := func(s *api.PathState) bool { return s != nil && s.Kind == "file" }
+	if x.Action == "attributes" && x.Old != nil && x.New != nil {
+		switch {
+		case x.Old.Mode != x.New.Mode:
+			return x.Old.Mode + " -> " + x.New.Mode
+		case x.Old.User != x.New.User || x.Old.Group != x.New.Group:
+			return "owner"
+		case !slices.Equal(x.Old.Xattrs, x.New.Xattrs):
+			return "xattrs"
+		}
+	}
 	switch {
-	case x.Action == "attributes" && x.Old != nil && x.New != nil && x.Old.Mode != x.New.Mode:
-		return x.Old.Mode + " -> " + x.New.Mode
-	case x.Action == "attributes" && x.Old != nil && x.New != nil && (x.Old.User != x.New.User || x.Old.Group != x.New.Group):
-		return "owner"
-	case x.Action == "attributes" && x.Old != nil && x.New != nil && !slices.Equal(x.Old.Xattrs, x.New.Xattrs):
-		return "xattrs"
 	case x.Action == "attributes" && x.New != nil && x.New.MTime != nil:
 		return "mtime"
 	case file(x.Old) && file(x.New) && x.Old.Size != x.New.Size:

@@ -143,7 +143,8 @@ func statusWatcher(a *app) func(api.Status) error {
 	return func(st api.Status) error {
 		next := make(map[string]string)
 		printChange := func(name, key, line string) error {
-			if next[name] = key; last[name] == key {
+			next[name] = key
+			if last[name] == key {
 				return nil
 			}
 			_, err := fmt.Fprintf(a.out.stdout, "%s  %s  %s\n", formatTime(a.env.now()), name, line)

@@ -136,7 +136,7 @@ func isName(s string) bool {
 	for i, c := range []byte(s) {
 		switch {
 		case c >= 'a' && c <= 'z', c >= '0' && c <= '9':
-		case i > 0 && (c == '.' || c == '_' || c == '-'):
+		case i > 0 && strings.IndexByte("._-", c) >= 0:
 		default:
 			return false
 		}

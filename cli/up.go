@@ -82,7 +82,8 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.path == "" && (o.folder != "" || o.prefer != "") {
+	needsPath := o.folder != "" || o.prefer != ""
+	if needsPath && o.path == "" {
 		return badUsage("up: --name and --prefer require a PATH")
 	}
 	if o.path != "" { // validate before spending the single-use token
@@ -237,15 +238,22 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rep := upReport{out: u.app.out.results(), json: u.app.out.json, state: u.state, Home: u.state.home, Node: st.Node.Name, Address: st.Node.Address}
-	rep.Join = u.state.join
+	rep := upReport{
+		out:     u.app.out.results(),
+		json:    u.app.out.json,
+		state:   u.state,
+		Home:    u.state.home,
+		Node:    st.Node.Name,
+		Address: st.Node.Address,
+		Join:    u.state.join,
+	}
 	if u.state.detached {
 		rep.LogFile = node.Paths(u.state.home).LogFile
 	}
 	if err := rep.printNode(); err != nil {
 		return err
 	}
-	if st.Cluster.Halted && !u.state.running && (u.opts.path == "" || hasFolderAt(u.app.env, st, u.opts.path)) {
+	if st.Cluster.Halted && !u.state.running && !u.addsFolder(st) {
 		// The node must keep running in order to rejoin or to be recovered.
 		fmt.Fprintf(u.app.out.stderr, "warning: %s\n", printable(st.Cluster.Notice))
 		return rep.printNextSteps()
@@ -270,9 +278,17 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if !u.state.joined && u.state.join.Outcome != api.JoinReconnected {
 		rep.invite(ctx, u.app, u.svc)
 	}
-	if err := rep.printNextSteps(); err != nil || u.app.out.json || u.state.running {
+	if err := rep.printNextSteps(); err != nil {
 		return err
 	}
+	if u.app.out.json || u.state.running {
+		return nil
+	}
+	return u.followFirstSync(ctx, &rep)
+}
+
+// followFirstSync reports the outcome of the first sync after up has started the daemon.
+func (u *upCommand) followFirstSync(ctx context.Context, rep *upReport) error {
 	if u.state.detached {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, detachedSyncWait)
@@ -288,10 +304,16 @@ func (u *upCommand) ready(ctx context.Context) error {
 	return rep.waitForSync(ctx, u.svc)
 }
 
-// hasFolderAt reports whether path is the root of one of the folders in st.
-func hasFolderAt(env *environment, st api.Status, path string) bool {
-	abs, err := env.absolute(path)
-	return err == nil && slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Path == realPath(abs) })
+// addsFolder reports whether a PATH was given that is not the root of one of the folders in st.
+func (u *upCommand) addsFolder(st api.Status) bool {
+	if u.opts.path == "" {
+		return false
+	}
+	abs, err := u.app.env.absolute(u.opts.path)
+	if err != nil {
+		return true
+	}
+	return !slices.ContainsFunc(st.Folders, func(f api.FolderStatus) bool { return f.Path == realPath(abs) })
 }
 
 // explainAddError tells the user of a node that has just joined how to continue.
@@ -319,7 +341,9 @@ func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 		resolved = path // let the daemon report the problem
 	}
 	for _, f := range list {
-		if f.Subscribed && (f.Path == resolved || f.Path == path) && (r.Name == "" || r.Name == f.Name) {
+		samePath := f.Path == resolved || f.Path == path
+		sameName := r.Name == "" || r.Name == f.Name
+		if f.Subscribed && samePath && sameName {
 			return api.FolderAddResult{Name: f.Name, ID: f.ID, Path: f.Path, Joined: true}, true, nil
 		}
 	}
@@ -437,12 +461,19 @@ func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 
 // shellQuote quotes s for a POSIX shell, if necessary.
 func shellQuote(s string) string {
-	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-+:,@%", r))
-	}) && s[0] != '-' {
+	if s != "" && s[0] != '-' && !strings.ContainsFunc(s, needsQuoting) {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// needsQuoting reports whether a shell might give r a special meaning.
+func needsQuoting(r rune) bool {
+	switch {
+	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9':
+		return false
+	}
+	return !strings.ContainsRune("/._-+:,@%", r)
 }
 
 func (u *upReport) printNextSteps() error {
@@ -566,6 +597,5 @@ func warnAddress(w io.Writer, n api.NodeStatus, config string) {
 }
 
 func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

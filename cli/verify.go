@@ -83,7 +83,7 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 // verifyOutcome returns an error if problems were found or, with repair, if any remain.
 func verifyOutcome(v api.VerifyResult, repair bool) error {
 	switch {
-	case v.Problems == 0 || repair && v.Unrepaired == 0:
+	case v.Problems == 0, repair && v.Unrepaired == 0:
 		return nil
 	case repair:
 		return api.Errorf(api.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Unrepaired)

@@ -125,7 +125,10 @@ func choosePaths(root string, t harness.Tree) (stepPaths, bool, error) {
 }
 
 func writable(t harness.Tree, dir string) bool {
-	return dir == "." || (t[dir].Mode&0o200 != 0 && writable(t, path.Dir(dir)))
+	if dir == "." {
+		return true
+	}
+	return t[dir].Mode&0o200 != 0 && writable(t, path.Dir(dir))
 }
 
 func countUnder(files []string, dir string) (n int) {

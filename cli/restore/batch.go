@@ -181,7 +181,11 @@ func (w *restorer) removeStaleTemps() error {
 			continue
 		}
 		st, err := w.fs.Lstat(id.Path(n))
-		if err == nil && (st.Kind == vfs.File || st.Kind == vfs.Symlink) && w.opts.Now().Sub(st.MTime.Time()) > staleTempAge {
+		if err != nil {
+			continue
+		}
+		fileOrLink := st.Kind == vfs.File || st.Kind == vfs.Symlink
+		if fileOrLink && w.opts.Now().Sub(st.MTime.Time()) > staleTempAge {
 			_ = w.fs.Unlink(id.Path(n)) // retried by the next restore
 		}
 	}

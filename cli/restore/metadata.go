@@ -44,7 +44,8 @@ func (w *restorer) applyShared(n vfs.Inode, x *staged) error {
 
 // finishLater schedules finishEntry for when nothing more is written, if x is in place.
 func (w *restorer) finishLater(x *staged) {
-	if w.opts.DryRun || w.scratch != nil || x.state.Kind == "file" && x.state.User == "" && len(x.state.Xattrs) == 0 {
+	plainFile := x.state.Kind == "file" && x.state.User == "" && len(x.state.Xattrs) == 0
+	if w.opts.DryRun || w.scratch != nil || plainFile {
 		return
 	}
 	if st, err := w.fs.Lstat(x.path); err == nil && st.Kind.String() == x.state.Kind {

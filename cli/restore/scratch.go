@@ -190,7 +190,11 @@ func (s *Scratch) prune(root vfs.FS, dir id.Path, want map[id.Path]string) error
 		if err != nil {
 			return err
 		}
-		if want[p] != st.Kind.String() || st.Kind == vfs.File && s.knownHash(p, st) == "" {
+		reusable := want[p] == st.Kind.String()
+		if reusable && st.Kind == vfs.File {
+			reusable = s.knownHash(p, st) != ""
+		}
+		if !reusable {
 			err = removeTree(filepath.Join(s.tree, filepath.FromSlash(string(p))))
 		} else if st.Kind == vfs.Dir {
 			if st.Mode&0o700 != 0o700 {

@@ -183,7 +183,8 @@ func (w *restorer) restoreEntry(x *staged) error {
 	default:
 		err = w.restoreFile(x, existing)
 	}
-	if err == nil && !x.replace && (existing.Kind == vfs.Absent || w.opts.Force) {
+	mayChange := existing.Kind == vfs.Absent || w.opts.Force
+	if err == nil && !x.replace && mayChange {
 		w.finishLater(x)
 	}
 	return w.handleError(x, err)
@@ -193,6 +194,7 @@ var errExists = errors.New("exists with different content; use --force to replac
 
 func (w *restorer) restoreDir(x *staged, existing vfs.Stat) error {
 	w.failedDirs[x.path] = true
+	mayReplace := w.opts.Force && existing.Kind != vfs.Other
 	switch {
 	case existing.Kind == vfs.Dir:
 		if w.opts.Force && existing.Mode != x.mode && !w.opts.DryRun {
@@ -202,7 +204,7 @@ func (w *restorer) restoreDir(x *staged, existing vfs.Stat) error {
 		w.plan("unchanged", x)
 		delete(w.failedDirs, x.path)
 		return nil
-	case existing.Kind != vfs.Absent && (!w.opts.Force || existing.Kind == vfs.Other):
+	case existing.Kind != vfs.Absent && !mayReplace:
 		return fmt.Errorf("a %s is in the way; use --force to replace it with a directory", existing.Kind)
 	}
 	if w.opts.DryRun {
@@ -343,7 +345,8 @@ func (w *restorer) restoreFile(x *staged, existing vfs.Stat) error {
 // must not backdate a file that was written after the comparison, because that would hide the
 // edit.
 func (w *restorer) restoreAttributes(x *staged, existing vfs.Stat) error {
-	if existing.Mode == x.mode && (x.state.MTime == nil || existing.MTime == filetime.Of(*x.state.MTime)) {
+	sameTime := x.state.MTime == nil || existing.MTime == filetime.Of(*x.state.MTime)
+	if existing.Mode == x.mode && sameTime {
 		return nil
 	}
 	if err := failpoint.Hit("cli/before-attributes"); err != nil {
@@ -375,8 +378,10 @@ func (w *restorer) restoreAttributes(x *staged, existing vfs.Stat) error {
 		err = h.Chmod(x.mode)
 	}
 	switch {
-	case err != nil || x.state.MTime == nil || errors.Is(lease, vfs.ErrBusy): // do not backdate a file open for writing
+	case err != nil:
 		return err
+	case x.state.MTime == nil || errors.Is(lease, vfs.ErrBusy): // do not backdate a file open for writing
+		return nil
 	case noLease:
 		return w.fs.SetMTime(x.path, filetime.Of(*x.state.MTime))
 	}
@@ -461,6 +466,9 @@ func (w *restorer) handleError(x *staged, err error) error {
 
 // isFatal reports whether err would also affect the remaining files.
 func isFatal(ctx context.Context, err error) bool {
-	return err != nil && (ctx.Err() != nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) ||
-		api.CodeOf(err) == api.CodeNotRunning)
+	if err == nil {
+		return false
+	}
+	cannotWrite := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS)
+	return ctx.Err() != nil || cannotWrite || api.CodeOf(err) == api.CodeNotRunning
 }
