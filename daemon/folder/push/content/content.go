@@ -7,7 +7,6 @@
 package content
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,8 +34,11 @@ func NewFiles(ws *workspace.Workspace, do workspace.Do) Files { return Files{ws,
 // eachFile calls fn for the row of each regular file, until it fails or ctx is done.
 func eachFile(ctx context.Context, ws *workspace.Workspace, fn func(id.Path, local.Row) error) error {
 	return ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {
-		if ctx.Err() != nil || r.Kind != entry.File {
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		if r.Kind != entry.File {
+			return nil
 		}
 		return fn(p, r)
 	})
@@ -70,18 +72,23 @@ func (c Files) Rescue(ctx context.Context) (lost int, err error) {
 		if r.File == 0 || c.ws.Covered(r.ID, r.Hash) {
 			return nil
 		}
-		file, err := workspace.FileOf(r.Content), rootErr
+		file := workspace.FileOf(r.Content)
+		err := rootErr
 		if err == nil {
 			err = withFile(f, p, func(h vfs.Handle) error { return c.ws.Chunks.PackFile(ctx, file, h) })
 		}
 		if err == nil {
 			return nil
 		}
-		if err = fmt.Errorf("store the committed content of %q: %w", string(p), err); ctx.Err() != nil || isStoreError(err) {
+		err = fmt.Errorf("store the committed content of %q: %w", string(p), err)
+		if ctx.Err() != nil || isStoreError(err) {
 			return err
 		}
 		if n, countErr := c.ws.Chunks.Unpacked(ctx, file); countErr != nil || n > 0 {
-			lost, first = lost+1, cmp.Or(first, err)
+			lost++
+			if first == nil {
+				first = err
+			}
 		}
 		return nil
 	})
@@ -97,8 +104,11 @@ func (c Files) Rescue(ctx context.Context) (lost int, err error) {
 // RescueDisplaced is like Rescue, for replaced files that have not been swept. The engine must have stopped.
 func (c Files) RescueDisplaced(ctx context.Context) error {
 	displaced, err := c.ws.Local.DisplacedFiles(c.ws.ID)
-	if err != nil || len(displaced) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(displaced) == 0 {
+		return nil
 	}
 	f, err := c.ws.OpenRoot(c.ws.Root)
 	if err != nil {
@@ -143,13 +153,17 @@ func (c Files) Repack(ctx context.Context, damaged func(chunks.File) bool) error
 // nil. The files and the queued proposals remain.
 func Forget(db *local.DB, store *chunks.Store, f id.Folder) error {
 	displaced, err := db.DisplacedFiles(f)
-	files, tree := slices.Collect(maps.Values(displaced)), db.Tree(f)
+	if err != nil {
+		return err
+	}
+	files := slices.Collect(maps.Values(displaced))
+	tree := db.Tree(f)
 	for r := range tree.All(entry.Location{}) {
 		if r.File != 0 {
 			files = append(files, r.File)
 		}
 	}
-	if err := cmp.Or(err, tree.Err()); err != nil {
+	if err := tree.Err(); err != nil {
 		return err
 	}
 	b := db.NewBatch()
@@ -158,8 +172,11 @@ func Forget(db *local.DB, store *chunks.Store, f id.Folder) error {
 	}
 	b.DropFolder(f)
 	// The rows go first, because a file without locations could be replaced without being packed.
-	if err := b.Commit(true); err != nil || store == nil {
+	if err := b.Commit(true); err != nil {
 		return err
+	}
+	if store == nil {
+		return nil
 	}
 	return store.Files().DropAll(files)
 }

@@ -1,7 +1,6 @@
 package content
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +88,8 @@ func (p *Packer) Add(updates ...reconcile.Update) {
 		p.bytes += u.New.Size - p.pending[u.New.File].Size
 		p.pending[u.New.File] = u.New
 		signal(p.wake)
-		if now := time.Now(); u.New.File != u.Old.File && len(p.pending) <= batchFiles {
+		if u.New.File != u.Old.File && len(p.pending) <= batchFiles {
+			now := time.Now()
 			maps.DeleteFunc(p.hashed, func(_ uint64, h hashedFile) bool { return now.After(h.expires) })
 			p.hashed[u.New.Stat.Ino] = hashedFile{u.New.Stat, now.Add(trustPeriod)}
 		}
@@ -149,7 +149,8 @@ func (p *Packer) Run(ctx context.Context) error {
 		case <-p.wake:
 		case <-retry:
 		}
-		if err = p.packAll(ctx); ctx.Err() != nil {
+		err = p.packAll(ctx)
+		if ctx.Err() != nil {
 			return nil
 		}
 	}
@@ -176,7 +177,8 @@ func (p *Packer) packAll(ctx context.Context) error {
 		case ctx.Err() != nil, errors.Is(err, chunks.ErrBroken):
 			return err
 		case err == nil:
-			stored, size = append(stored, r), size+r.Size
+			stored = append(stored, r)
+			size += r.Size
 		case errors.Is(err, chunks.ErrNoSpace):
 			return p.finish(ctx, stored)
 		case errors.Is(err, chunks.ErrChanged): // A changed file is ingested again.
@@ -188,7 +190,8 @@ func (p *Packer) packAll(ctx context.Context) error {
 			if err := p.finish(ctx, stored); err != nil {
 				return err
 			}
-			stored, size = nil, 0
+			stored = nil
+			size = 0
 		}
 	}
 	return p.finish(ctx, stored)
@@ -201,25 +204,36 @@ func (p *Packer) leaveToKeepers(ctx context.Context) (wait bool, err error) {
 	var now keeperProgress
 	p.ws.WithCoverage(func(c workspace.Coverage) {
 		var atHead bool
-		if now.watermark, atHead = c.Watermark(); !c.IsCache() || now.watermark == p.keepers.watermark && !atHead {
+		now.watermark, atHead = c.Watermark()
+		stalled := now.watermark == p.keepers.watermark && !atHead
+		if !c.IsCache() || stalled {
 			return
 		}
 		for r := range p.queue {
-			// A file without a path is gone, so nothing remains to be done for it either.
-			if _, _, ok, err := p.ws.Local.FilePath(r.File); !ok && err == nil && p.open[r.File] == nil || c.CoversContent(r.ID, r.Hash) {
+			if p.isGone(r.File) || c.CoversContent(r.ID, r.Hash) {
 				covered = append(covered, r)
 			}
 		}
 	})
-	err = p.finish(ctx, covered)
-	if wait = p.PendingBytes() > p.ws.PackBudget(); wait {
+	if err := p.finish(ctx, covered); err != nil {
+		return false, err
+	}
+	overBudget := p.PendingBytes() > p.ws.PackBudget()
+	if overBudget {
 		now.sent = p.upload().Sent
 	}
 	if now != p.keepers || p.progress.IsZero() {
 		p.keepers = now
 		p.progress = time.Now()
 	}
-	return wait && time.Since(p.progress) < maxBypass, err
+	return overBudget && time.Since(p.progress) < maxBypass, nil
+}
+
+// isGone reports whether a numbered file has no path and is not open, so that nothing remains to be
+// done for it.
+func (p *Packer) isGone(file uint64) bool {
+	_, _, hasPath, err := p.ws.Local.FilePath(file)
+	return err == nil && !hasPath && p.open[file] == nil
 }
 
 // yield waits while peers pull quickly, because that makes a second copy sooner than packing with
@@ -248,7 +262,8 @@ func (p *Packer) yield(ctx context.Context) {
 func (p *Packer) holdOpen() bool {
 	n, unchanged := 0, true
 	for r := range p.queue {
-		if n++; n > maxOpenFiles {
+		n++
+		if n > maxOpenFiles {
 			break
 		}
 		if h, err := p.handle(r.File); err != nil || !workspace.HasStat(h, r.Stat) {
@@ -264,8 +279,11 @@ func (p *Packer) handle(n uint64) (vfs.Handle, error) {
 		return h, nil
 	}
 	_, path, ok, err := p.ws.Local.FilePath(n)
+	if err != nil {
+		return nil, err
+	}
 	if !ok {
-		return nil, cmp.Or(err, chunks.ErrChanged)
+		return nil, chunks.ErrChanged
 	}
 	h, err := p.ws.OpenFile(path)
 	if err == nil {
@@ -316,8 +334,11 @@ func (p *Packer) markPacked(file uint64) error {
 		return err
 	}
 	old, _, err := p.ws.Local.Get(p.ws.ID, path)
-	if err != nil || old.File != file {
+	if err != nil {
 		return err
+	}
+	if old.File != file {
+		return nil
 	}
 	packed := old
 	packed.Unpacked = false

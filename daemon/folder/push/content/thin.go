@@ -1,7 +1,6 @@
 package content
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,8 +82,12 @@ func (c Files) clone(ctx context.Context, clones *chunks.CloneBatch, f vfs.FS, p
 		return err
 	}
 	return withFile(f, p, func(h vfs.Handle) error {
-		if st, err := h.Stat(); err != nil || st.Size != r.Stat.Size || st.MTime != r.Stat.MTime {
+		st, err := h.Stat()
+		if err != nil {
 			return err
+		}
+		if st.Size != r.Stat.Size || st.MTime != r.Stat.MTime {
+			return nil
 		}
 		return clones.Add(ctx, file, h)
 	})
@@ -107,11 +110,18 @@ func (c Files) Index(ctx context.Context) error {
 }
 
 func (c Files) index(ctx context.Context, f vfs.FS, p id.Path, r local.Row) error {
-	if st, err := f.Lstat(p); err != nil || !st.Same(r.Stat) || !r.Fsynced && withFile(f, p, vfs.Handle.Sync) != nil {
+	// A file that has changed or cannot be made durable keeps its packed copy.
+	if st, err := f.Lstat(p); err != nil || !st.Same(r.Stat) {
 		return nil
 	}
+	if !r.Fsynced {
+		if err := withFile(f, p, vfs.Handle.Sync); err != nil {
+			return nil
+		}
+	}
 	// The number is stored before the index uses it, so that it is not reused after a crash.
-	n, b := c.ws.Local.NewFile(), c.ws.Local.NewBatch()
+	n := c.ws.Local.NewFile()
+	b := c.ws.Local.NewBatch()
 	b.SetFilePath(c.ws.ID, p, n)
 	if err := b.Commit(false); err != nil {
 		return err
@@ -120,8 +130,11 @@ func (c Files) index(ctx context.Context, f vfs.FS, p id.Path, r local.Row) erro
 	if err == nil {
 		err = c.do(ctx, func() error {
 			old, _, err := c.ws.Local.Get(c.ws.ID, p)
-			if err != nil || old.File != 0 || old.Content != r.Content || old.Stat != r.Stat {
-				return cmp.Or(err, chunks.ErrChanged)
+			if err != nil {
+				return err
+			}
+			if old.File != 0 || old.Content != r.Content || old.Stat != r.Stat {
+				return chunks.ErrChanged
 			}
 			r = old
 			r.File = n

@@ -2,7 +2,6 @@ package deleteguard
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -65,8 +64,9 @@ type census struct {
 
 // count takes a census as if the plan's moves had been applied. Files written after start are recent.
 func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (census, error) {
-	disk, packs := vfs.NewDirCache(f), gitrepo.NewPacks(f)
+	disk := vfs.NewDirCache(f)
 	defer disk.Close()
+	packs := gitrepo.NewPacks(f)
 	defer packs.Close()
 	var c census
 	var missing, written []uint64 // fingerprints of the content
@@ -81,7 +81,8 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 		p, present := moved[r.ID]
 		if dir, ok := dirs[r.Parent]; ok && !present {
 			p = dir.Join(r.Name)
-			if present = exists(disk, p, r.Kind); !present {
+			present = exists(disk, p, r.Kind)
+			if !present {
 				c.Roots = append(c.Roots, p)
 			}
 		}
@@ -90,26 +91,32 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 			dirs[r.ID] = p
 		case r.Kind == entry.Dir, r.Lost():
 		case present:
-			if c.total++; r.Stat.CTime > start.UnixNano() {
+			c.total++
+			if r.Stat.CTime > start.UnixNano() {
 				written = append(written, fingerprint(r.Hash))
 			}
 		case !g.isTemporary(r, start):
 			c.Files = append(c.Files, r.ID)
-			if c.total++; !packs.Has(recorded) {
+			c.total++
+			if !packs.Has(recorded) {
 				c.Deletes++
 				missing = append(missing, fingerprint(r.Hash))
 			}
 		}
 		return nil
 	})
+	if err != nil {
+		return census{}, err
+	}
 	for p, hash := range g.stillDeleted(disk) {
-		if c.total++; !packs.Has(p) {
+		c.total++
+		if !packs.Has(p) {
 			missing = append(missing, hash)
 		}
 	}
 	slices.SortFunc(c.Files, compareIDs)
 	c.gone = unmatched(missing, written)
-	return c, cmp.Or(err, watcher.CheckOpened(f, g.ws.ID))
+	return c, watcher.CheckOpened(f, g.ws.ID)
 }
 
 // stillDeleted returns the fingerprints of the recent deletions whose paths have not been used again.
@@ -126,5 +133,11 @@ func (g *Guard) stillDeleted(disk vfs.DirCache) map[id.Path]uint64 {
 // exists reports whether a path is on disk or cannot be examined. A directory must still be one.
 func exists(disk vfs.DirCache, p id.Path, kind entry.Kind) bool {
 	st, err := workspace.Lstat(disk, p)
-	return err != nil || st.Kind == vfs.Dir || st.Kind != vfs.Absent && kind != entry.Dir
+	switch {
+	case err != nil:
+		return true
+	case kind == entry.Dir:
+		return st.Kind == vfs.Dir
+	}
+	return st.Kind != vfs.Absent
 }

@@ -146,10 +146,11 @@ func (e *episode) isTemporary(r local.Row, start time.Time) bool {
 }
 
 func (g *Guard) needsCount(deleted, backlog int) bool {
-	switch {
-	case !g.waitingSince.IsZero():
+	if !g.waitingSince.IsZero() {
 		return true
-	case deleted < minFiles && (backlog < minBacklog || time.Since(g.counted) < recountDelay):
+	}
+	moreMayFollow := backlog >= minBacklog && time.Since(g.counted) >= recountDelay
+	if deleted < minFiles && !moreMayFollow {
 		return false
 	}
 	limit := max(smallFolder, deleted*countRatio)
@@ -176,7 +177,8 @@ func (g *Guard) decide(f vfs.FS, plan reconcile.LocalPlan, deleted int, start ti
 	}
 	mass := c.gone >= minFiles && 2*c.gone > c.total
 	// A falling count may be a checkout, which removes files before it writes others.
-	settled := c.gone == g.gone || c.gone < g.gone && !mass || time.Since(g.waitingSince) > maxDelay
+	fellBelowMass := c.gone < g.gone && !mass
+	settled := c.gone == g.gone || fellBelowMass || time.Since(g.waitingSince) > maxDelay
 	if first {
 		settled = c.gone < minFiles && c.Deletes <= deleted
 	}
@@ -235,7 +237,8 @@ func (g *Guard) Refresh() error {
 			g.counted = time.Now()
 			g.gone = c.gone
 		}
-		if c.gone == 0 || c.gone < minFiles && time.Since(g.counted) >= window {
+		fewStayMissing := c.gone < minFiles && time.Since(g.counted) >= window
+		if c.gone == 0 || fewStayMissing {
 			g.ws.Log.Info("deletions are no longer held because the files were restored or only moved", "missing", c.gone)
 			return g.release(c.Files, "")
 		}
@@ -252,8 +255,11 @@ func (g *Guard) Refresh() error {
 func (g *Guard) Resolve(dryRun bool, fn func(Missing) (message string, err error)) error {
 	return g.whileHeld(func(_ local.Held, c census) error {
 		message, err := fn(c.Missing)
-		if err != nil || dryRun {
+		if err != nil {
 			return err
+		}
+		if dryRun {
+			return nil
 		}
 		if message == "" {
 			c.Files = nil

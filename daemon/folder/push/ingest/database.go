@@ -56,7 +56,8 @@ func (r *reader) readDatabase(ctx context.Context, h vfs.Handle, file *reading) 
 	case err != nil:
 		return err
 	}
-	if file.overlay = reconcile.Overlay(result.Stamp); result.Damage != "" {
+	file.overlay = reconcile.Overlay(result.Stamp)
+	if result.Damage != "" {
 		return r.ws.SetDamage(file.Path, file.content.Hash, result.Damage)
 	}
 	return nil

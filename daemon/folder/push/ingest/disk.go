@@ -28,7 +28,14 @@ type disk struct {
 
 // newDisk returns a disk whose dirs the caller must close.
 func newDisk(in *Ingester, f vfs.FS) *disk {
-	return &disk{in, f, vfs.NewDirCache(f), map[id.Path]vfs.Stat{}, map[id.Path]bool{}, map[id.Path]error{}}
+	return &disk{
+		in:         in,
+		fs:         f,
+		dirs:       vfs.NewDirCache(f),
+		stats:      map[id.Path]vfs.Stat{},
+		superseded: map[id.Path]bool{},
+		errs:       map[id.Path]error{},
+	}
 }
 
 func (d *disk) reading(p id.Path) *reading {
@@ -38,22 +45,33 @@ func (d *disk) reading(p id.Path) *reading {
 	return nil
 }
 
+// Stat implements reconcile.Local.
 func (d *disk) Stat(p id.Path) vfs.Stat {
 	st, ok := d.stats[p]
 	if !ok {
-		var err error
-		if sqlite.Owner(d.fs, p) != "" {
-			st = vfs.Stat{} // See isSidecar.
-		} else if r := d.reading(p); r != nil && d.isCurrent(r) {
-			st = r.stat
-		} else if st, err = workspace.Lstat(d.dirs, p); err != nil {
-			st = vfs.Stat{Kind: vfs.Other}
-			d.errs[p] = err
-		} else if r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
-			st = r.stat
-			d.superseded[p] = true
-		}
+		st = d.examine(p)
 		d.stats[p] = st
+	}
+	return st
+}
+
+// examine returns the stat with which p appears in the plan.
+func (d *disk) examine(p id.Path) vfs.Stat {
+	if sqlite.Owner(d.fs, p) != "" {
+		return vfs.Stat{} // See isSidecar.
+	}
+	r := d.reading(p)
+	if r != nil && d.isCurrent(r) {
+		return r.stat
+	}
+	st, err := workspace.Lstat(d.dirs, p)
+	if err != nil {
+		d.errs[p] = err
+		return vfs.Stat{Kind: vfs.Other}
+	}
+	if r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
+		d.superseded[p] = true
+		return r.stat
 	}
 	return st
 }
@@ -71,35 +89,51 @@ func (d *disk) isWorthKeeping(r *reading, st vfs.Stat) bool {
 	if r.file != 0 || r.round == nil || d.in.items[r.Path].state != ready {
 		return false
 	}
+	pullerRan := r.installs != d.in.installs
 	if st.Kind == vfs.File && st.Ino == r.stat.Ino && st.Ino != 0 {
 		// It was modified in place. If the puller did that, the record is newer than the reading.
-		row, _, err := d.in.ws.Local.Get(d.in.ws.ID, r.Path)
-		return err == nil && !row.Stat.Same(st) && (r.installs == d.in.installs || row.Stat.CTime < r.stat.CTime)
+		ws := d.in.ws
+		row, _, err := ws.Local.Get(ws.ID, r.Path)
+		if err != nil || row.Stat.Same(st) {
+			return false
+		}
+		return !pullerRan || row.Stat.CTime < r.stat.CTime
 	}
-	// It was replaced or removed, and not by the puller.
-	return r.installs == d.in.installs && (r.Overdue || time.Since(r.Settled) >= minLifetime)
+	// It was replaced or removed.
+	if pullerRan {
+		return false
+	}
+	return r.Overdue || time.Since(r.Settled) >= minLifetime
 }
 
+// Content implements reconcile.Local.
 func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	st := d.Stat(p)
 	if st.Kind == vfs.Symlink {
 		target, err := d.fs.Readlink(p)
 		return entry.Content{Target: target}, reconcile.Storage{}, err == nil
 	}
-	// Without its lease, content may have been collected and must not be proposed.
-	if r := d.reading(p); r != nil && r.stat.Same(st) && (r.round != nil || d.in.opts.ReceiveOnly) {
-		if corrupt := d.in.opts.Corrupt; corrupt != nil {
-			if committed, ok := corrupt(p, st, r.content.Hash); ok {
-				return committed, reconcile.Storage{}, true
-			}
-		}
-		return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0, Overlay: r.overlay}, true
+	r := d.reading(p)
+	if r == nil || !r.stat.Same(st) {
+		return entry.Content{}, reconcile.Storage{}, false
 	}
-	return entry.Content{}, reconcile.Storage{}, false
+	opts := &d.in.opts
+	// Without its lease, content may have been collected and must not be proposed.
+	if r.round == nil && !opts.ReceiveOnly {
+		return entry.Content{}, reconcile.Storage{}, false
+	}
+	if opts.Corrupt != nil {
+		if committed, ok := opts.Corrupt(p, st, r.content.Hash); ok {
+			return committed, reconcile.Storage{}, true
+		}
+	}
+	return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0, Overlay: r.overlay}, true
 }
 
+// Born implements reconcile.Local.
 func (d *disk) Born(p id.Path) int64 { return vfs.BirthTime(d.fs, p) }
 
+// Ignored implements reconcile.Local.
 func (d *disk) Ignored(p id.Path) bool { return d.in.watch.Ignores(d.fs, p, d.Stat(p)) }
 
 // isStable reports whether every directory is still where it was seen. Otherwise a missing path may

@@ -113,7 +113,7 @@ func New(ws *workspace.Workspace, watch *watcher.Watcher, out *outbox.Outbox, op
 
 // Add takes a batch from the watcher.
 func (in *Ingester) Add(b watcher.Batch) {
-	in.batch = in.batch + 1
+	in.batch++
 	in.ack = b.Done
 	steps := in.ws.Trace.For(len(b.Paths))
 	for i, d := range b.Paths {
@@ -198,7 +198,8 @@ func (in *Ingester) release(r *reading) {
 			_ = b.Commit(false) // The next write reports a failed store.
 		}
 	}
-	if r.round.users--; r.round.users == 0 {
+	r.round.users--
+	if r.round.users == 0 {
 		r.round.release()
 	}
 	r.round = nil
@@ -243,7 +244,7 @@ func (in *Ingester) StartReading(ctx context.Context) {
 			return cmp.Or(cmp.Compare(a.batch, b.batch), cmp.Compare(a.Stat.Size, b.Stat.Size))
 		})
 		if since, ok := in.unstable[it.Path]; ok {
-			it.Tries = it.Tries + 1
+			it.Tries++
 			it.Overdue = it.Overdue || time.Since(since) > overdueAfter
 		}
 		in.large = in.startRound(ctx, true, it)
@@ -269,37 +270,45 @@ func (in *Ingester) Rounds() <-chan *Round { return in.rounds }
 
 // Finish takes the results of a round. An error halts the folder.
 func (in *Ingester) Finish(round *Round) error {
-	if in.planAt = time.Now(); round.large {
+	in.planAt = time.Now()
+	if round.large {
 		in.large = nil
 	} else {
 		in.small = nil
 	}
 	for _, r := range round.files {
-		changed := errors.Is(r.err, chunks.ErrChanged)
-		if !changed {
-			delete(in.unstable, r.Path)
-		} else if (round.large || r.database) && in.unstable[r.Path].IsZero() {
-			in.unstable[r.Path] = r.Seen
-		}
-		switch it := in.items[r.Path]; {
-		case it == nil || it.reading != r:
-			in.release(r)
-		case it.next != nil && (!r.attempted || r.err != nil):
-			in.release(r)
-			in.admit(it.next)
-		case !r.attempted:
-			in.release(r)
-			it.state = unread
-			it.reading = nil
-		case changed && r.database && time.Since(in.unstable[r.Path]) > busyAfter:
-			in.setState(it, parked, reason.New(reason.DatabaseBusy))
-		case r.err == nil || changed:
-			it.state = ready
-		default:
-			in.setState(it, parked, workspace.IOReason(reason.ReadFailed, r.err))
-		}
+		in.finishReading(r, round.large)
 	}
 	return round.err
+}
+
+// finishReading gives the item that r was read for its next state.
+func (in *Ingester) finishReading(r *reading, large bool) {
+	changed := errors.Is(r.err, chunks.ErrChanged)
+	costly := large || r.database
+	if !changed {
+		delete(in.unstable, r.Path)
+	} else if costly && in.unstable[r.Path].IsZero() {
+		in.unstable[r.Path] = r.Seen
+	}
+	succeeded := r.attempted && r.err == nil
+	switch it := in.items[r.Path]; {
+	case it == nil || it.reading != r:
+		in.release(r)
+	case it.next != nil && !succeeded:
+		in.release(r)
+		in.admit(it.next)
+	case !r.attempted:
+		in.release(r)
+		it.state = unread
+		it.reading = nil
+	case changed && r.database && time.Since(in.unstable[r.Path]) > busyAfter:
+		in.setState(it, parked, reason.New(reason.DatabaseBusy))
+	case succeeded || changed:
+		it.state = ready
+	default:
+		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, r.err))
+	}
 }
 
 // maxBacklog is the number of active paths above which the watcher has to wait.
@@ -307,7 +316,8 @@ const maxBacklog = 40_000
 
 // Acknowledge lets the watcher send another batch, once the last one has been planned.
 func (in *Ingester) Acknowledge() {
-	if in.ack == nil || in.small != nil && in.planned < in.batch {
+	awaitsRound := in.small != nil && in.planned < in.batch
+	if in.ack == nil || awaitsRound {
 		return
 	}
 	waiting := 0
@@ -318,11 +328,15 @@ func (in *Ingester) Acknowledge() {
 			waiting++
 		}
 	}
-	// A few new changes may overtake the rest of the batch, but the next part of an import waits.
-	if waiting < maxBacklog && (in.small == nil || !isImporting(in.watch.Status())) {
-		in.ack()
-		in.ack = nil
+	if waiting >= maxBacklog {
+		return
 	}
+	// A few new changes may overtake the rest of the batch, but the next part of an import waits.
+	if in.small != nil && isImporting(in.watch.Status()) {
+		return
+	}
+	in.ack()
+	in.ack = nil
 }
 
 // Installed must be called after the puller has changed the disk.
@@ -376,7 +390,9 @@ func (in *Ingester) Status() Status {
 	}
 	if in.parkedChanged {
 		in.parkedChanged = false
-		s.Unreadable, s.LocalOnly, s.Held = map[id.Path]*reason.Reason{}, map[id.Path]*reason.Reason{}, map[id.Path]*reason.Reason{}
+		s.Unreadable = map[id.Path]*reason.Reason{}
+		s.LocalOnly = map[id.Path]*reason.Reason{}
+		s.Held = map[id.Path]*reason.Reason{}
 		for p, it := range in.items {
 			switch {
 			case isReadError(it.cause):

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -43,7 +42,9 @@ func (in *Ingester) Deadline() time.Time {
 	switch {
 	case in.small != nil:
 		return time.Time{} // Changes that were reported together are committed together.
-	case in.planAt.IsZero() || !in.recheckAt.IsZero() && in.recheckAt.Before(in.planAt):
+	case in.planAt.IsZero():
+		return in.recheckAt
+	case !in.recheckAt.IsZero() && in.recheckAt.Before(in.planAt):
 		return in.recheckAt
 	}
 	return in.planAt
@@ -76,7 +77,9 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	if p.splitsWrites() {
 		p.plan = reconcile.LocalPlan{Waiting: p.plan.Waiting}
 		for _, path := range paths {
-			p.plan.Waiting[path] = cmp.Or(p.plan.Waiting[path], reconcile.Dependency)
+			if p.plan.Waiting[path] == 0 {
+				p.plan.Waiting[path] = reconcile.Dependency
+			}
 		}
 	}
 	if len(p.plan.Deleted) > 0 {
@@ -128,7 +131,8 @@ func (p *pass) choosePaths() (paths []id.Path) {
 			finished = append(finished, path)
 			continue
 		}
-		if unfinished = append(unfinished, path); it.Stat.Size < chunks.LocateBytes {
+		unfinished = append(unfinished, path)
+		if it.Stat.Size < chunks.LocateBytes {
 			filling[path.Dir()] = true
 		}
 		if repository, isObject := gitrepo.Classify(path); isObject {
@@ -139,18 +143,17 @@ func (p *pass) choosePaths() (paths []id.Path) {
 	anyMissing, anyChanged := false, false
 	for _, path := range finished {
 		it := candidates[path]
-		repository, isObject := gitrepo.Classify(path)
-		namesObjects := repository != "" && (!isObject || it.Stat.Kind == vfs.Absent) && it.state != parked
 		switch {
 		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked && filling[path]:
 			// It goes with its files, so that receivers install them with one rename.
 			it.state = delayed
 			unfinished = append(unfinished, path)
-		case namesObjects && (incomplete[repository] || isImporting(p.watcher) && time.Since(it.Settled) < scanPatience):
+		case p.awaitsObjects(it, incomplete):
 			it.state = delayed
 		default:
 			kind := p.disk.Stat(path).Kind
-			anyMissing, anyChanged = anyMissing || kind == vfs.Absent, anyChanged || kind != it.Stat.Kind
+			anyMissing = anyMissing || kind == vfs.Absent
+			anyChanged = anyChanged || kind != it.Stat.Kind
 			p.items = append(p.items, it)
 			paths = append(paths, path)
 		}
@@ -168,28 +171,54 @@ func (p *pass) choosePaths() (paths []id.Path) {
 	return paths
 }
 
+// awaitsObjects reports whether a change in a Git repository waits for objects that it may depend on.
+// incomplete has the repositories with unread objects.
+func (p *pass) awaitsObjects(it *item, incomplete map[id.Path]bool) bool {
+	repository, isObject := gitrepo.Classify(it.Path)
+	addsObject := isObject && it.Stat.Kind != vfs.Absent
+	if repository == "" || addsObject || it.state == parked {
+		return false
+	}
+	if incomplete[repository] {
+		return true
+	}
+	return isImporting(p.watcher) && time.Since(it.Settled) < scanPatience
+}
+
 // isImporting reports whether many paths may be still to come, in no particular order.
 func isImporting(s watcher.Status) bool { return s.Scanning || s.Backlog > importBacklog }
 
 // awaitsTarget reports whether a missing path is too recent to be taken as deleted.
 func (p *pass) awaitsTarget(path id.Path) bool {
 	it := p.in.items[path]
-	// A path that has disappeared since it was reported will be reported again, with its target.
-	unreported := it == nil || it.Stat.Kind != vfs.Absent && p.disk.Stat(path).Kind == vfs.Absent
-	return unreported || it.state != parked && time.Since(it.Settled) < p.patience
+	// A path whose disappearance has not been reported yet will be, together with its target.
+	if it == nil {
+		return true
+	}
+	if it.Stat.Kind != vfs.Absent && p.disk.Stat(path).Kind == vfs.Absent {
+		return true
+	}
+	return it.state != parked && time.Since(it.Settled) < p.patience
 }
 
 // splitsWrites reports whether a new entry waits briefly for the deletion of the one that it replaces.
 // The other changes then wait too, so that files that were written together are committed together.
 func (p *pass) splitsWrites() (splits bool) {
 	for _, it := range p.items {
-		if it.state != parked && time.Since(it.Settled) >= eventPatience {
+		if it.state == parked {
+			continue
+		}
+		if time.Since(it.Settled) >= eventPatience {
 			return false
 		}
-		splits = splits || it.state != parked && it.Stat.Kind != vfs.Absent &&
-			p.plan.Waiting[it.Path] == reconcile.DeleteHeld && p.disk.Stat(it.Path).Same(it.Stat)
+		splits = splits || p.awaitsDeletion(it)
 	}
 	return splits
+}
+
+// awaitsDeletion reports whether an entry is on disk as reported, and waits for a deletion.
+func (p *pass) awaitsDeletion(it *item) bool {
+	return it.Stat.Kind != vfs.Absent && p.plan.Waiting[it.Path] == reconcile.DeleteHeld && p.disk.Stat(it.Path).Same(it.Stat)
 }
 
 func (p *pass) interferes(installing map[id.Path]bool) bool {
@@ -215,7 +244,8 @@ func (p *pass) review() (err error) {
 
 // followUp has the watcher compare again what it may have compared with the old records.
 func (p *pass) followUp() {
-	in, now := p.in, time.Now()
+	in := p.in
+	now := time.Now()
 	deleted := map[id.Path]bool{}
 	for _, path := range p.plan.Deleted {
 		deleted[path] = true
@@ -224,10 +254,11 @@ func (p *pass) followUp() {
 		in.ws.Trace.For(len(p.plan.Updates)).MarkAt(u.Path, trace.Queued, now)
 		it := in.items[u.Path]
 		inBatch := in.isInBatch(it)
+		movedOrReplaced := u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino
 		switch {
 		case !u.New.Exists() && !deleted[u.Path]: // The root of the deleted tree covers it.
 		case inBatch && it.MovedFrom != "": // The watcher scans it in the background.
-		case u.Old.Kind == entry.Dir && (u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino):
+		case u.Old.Kind == entry.Dir && movedOrReplaced:
 			in.watch.RecheckTree(u.Path) // The records of its contents are only a guess.
 			in.status.Rescans++
 		case !inBatch && !entry.OnlyDirTime(u.Old.Entry, u.New.Entry):
@@ -268,8 +299,10 @@ func (p *pass) advance() {
 }
 
 func (p *pass) advanceItem(it *item) {
-	in, wait := p.in, p.disk.databaseWait(it.reading, p.plan.Waiting[it.Path])
-	unchanged := p.disk.Stat(it.Path).Same(it.Stat) || it.cause.Is(reason.DatabaseBusy) // It stays in the status.
+	in := p.in
+	wait := p.disk.databaseWait(it.reading, p.plan.Waiting[it.Path])
+	st := p.disk.Stat(it.Path)
+	unchanged := st.Same(it.Stat) || it.cause.Is(reason.DatabaseBusy) // It stays in the status.
 	if wait == reconcile.DeleteHeld && !p.verdict.Held && it.state != parked {
 		wait = reconcile.Dependency // The deletion is only postponed.
 	}
@@ -280,10 +313,13 @@ func (p *pass) advanceItem(it *item) {
 	case p.disk.errs[it.Path] != nil:
 		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, p.disk.errs[it.Path]))
 	case wait == 0:
-		if in.drop(it); p.disk.superseded[it.Path] {
+		in.drop(it)
+		if p.disk.superseded[it.Path] {
 			in.watch.Changed(it.Path)
 		}
-	case !unchanged && it.Stat.Kind != vfs.Dir, wait == reconcile.Unread && it.state != parked, p.disk.Stat(it.Path).Kind != it.Stat.Kind:
+	case st.Kind != it.Stat.Kind,
+		!unchanged && it.Stat.Kind != vfs.Dir,
+		wait == reconcile.Unread && it.state != parked:
 		// The report is out of date, so the path has to settle again.
 		in.drop(it)
 		in.watch.Requeue(it.Path)

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -17,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -91,7 +91,8 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 			defer dirs.Close()
 			for i := next.Add(1) - 1; i < int64(len(round.files)); i = next.Add(1) - 1 {
 				file := round.files[i]
-				file.attempted, file.err = true, r.read(ctx, dirs, file)
+				file.attempted = true
+				file.err = r.read(ctx, dirs, file)
 				if file.isFatal() {
 					return file.err
 				}
@@ -111,8 +112,10 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 // isFatal reports whether the error concerns the whole folder. Other files can still sync if there
 // is no room for history or for the snapshot of a database.
 func (r *reading) isFatal() bool {
-	return errors.Is(r.err, chunks.ErrBroken) || errors.Is(r.err, chunks.ErrClosed) || errors.Is(r.err, errSync) ||
-		workspace.IsDiskFull(r.err) && !errors.Is(r.err, chunks.ErrNoSpace) && !r.database
+	if errors.Is(r.err, chunks.ErrBroken) || errors.Is(r.err, chunks.ErrClosed) || errors.Is(r.err, errSync) {
+		return true
+	}
+	return workspace.IsDiskFull(r.err) && !errors.Is(r.err, chunks.ErrNoSpace) && !r.database
 }
 
 // errSync halts the folder, because another fsync of the file would succeed without writing it.
@@ -120,9 +123,10 @@ var errSync = errors.New("failed to flush a file to disk")
 
 func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) error {
 	h, err := dirs.Open(file.Path)
-	if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) || err != nil && file.Unprobed {
-		return chunks.ErrChanged
-	} else if err != nil {
+	if err != nil {
+		if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) || file.Unprobed {
+			return chunks.ErrChanged
+		}
 		return err
 	}
 	defer h.Close()
@@ -138,14 +142,13 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 		defer r.progress.End(file.Path)
 	}
 	// A small file at rest is recognized as it is read.
-	if (file.Open || file.stat.Size >= chunks.LocateBytes || !file.stat.Same(file.Stat)) && sqlite.IsDatabase(h) {
+	smallAtRest := !file.Open && file.stat.Size < chunks.LocateBytes && file.stat.Same(file.Stat)
+	if !smallAtRest && sqlite.IsDatabase(h) {
 		return r.readDatabase(ctx, h, file)
 	}
 	// A newer version than the watcher reported may be incomplete, or may refer to files that have
-	// not been reported. Git touches objects without changing them.
-	_, isObject := gitrepo.Classify(file.Path)
-	matches := func(a, b vfs.Stat) bool { return a.SameFile(b) && (a.MTime == b.MTime || isObject) }
-	if !matches(file.stat, file.Stat) && !file.Overdue {
+	// not been reported.
+	if !isSameVersion(file.Path, file.stat, file.Stat) && !file.Overdue {
 		return chunks.ErrChanged
 	}
 	r.ws.AwaitTimestamp(file.stat)
@@ -165,11 +168,28 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 		return err
 	}
 	after, err := h.Stat()
-	if err == nil && !matches(after, file.stat) && (!file.Overdue || file.file != 0) {
+	if err != nil {
+		return err
+	}
+	// An overdue file is committed as it was read, if those bytes were packed.
+	mayChange := file.Overdue && file.file == 0
+	if !mayChange && !isSameVersion(file.Path, after, file.stat) {
 		return chunks.ErrChanged
 	}
 	r.ws.Trace.For(len(file.round.files)).Mark(file.Path, trace.Hashed)
-	return err
+	return nil
+}
+
+// isSameVersion reports whether two stats of the file at p show the same content.
+func isSameVersion(p id.Path, a, b vfs.Stat) bool {
+	if !a.SameFile(b) {
+		return false
+	}
+	if a.MTime == b.MTime {
+		return true
+	}
+	_, isObject := gitrepo.Classify(p) // Git touches objects without changing them.
+	return isObject
 }
 
 // hasWriter reports whether a file is known to be open or mapped for writing.
@@ -184,7 +204,11 @@ func hasWriter(h vfs.Handle) bool {
 // bypassesCache reports whether a file is left for the keepers to fetch. An edit is packed even if
 // the cache is full, because it is likely to be overwritten by another one.
 func (r *reader) bypassesCache(file *reading) bool {
-	if size := file.stat.Size; size == 0 || file.round.budget.Add(-size) >= 0 || file.Open {
+	if file.stat.Size == 0 {
+		return false
+	}
+	remaining := file.round.budget.Add(-file.stat.Size)
+	if remaining >= 0 || file.Open {
 		return false
 	}
 	_, known, err := r.ws.Local.Get(r.ws.ID, file.Path)
@@ -195,16 +219,31 @@ func (r *reader) bypassesCache(file *reading) bool {
 // packed after its commit, unless it changes so often that the version would be gone by then.
 func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
 	size := file.stat.Size
-	small, mustPack := size < chunks.LocateBytes, file.Overdue && file.Tries > 0 || file.round.packAll
+	small := size < chunks.LocateBytes
 	if small {
 		source = sniffer{source}
 	}
-	if mustPack || small && !r.bypassesCache(file) {
-		stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Pack)
-		if file.content = workspace.ContentOf(stored); mustPack || !errors.Is(err, chunks.ErrNoSpace) {
+	keepsChanging := file.Overdue && file.Tries > 0
+	if keepsChanging || file.round.packAll {
+		return r.pack(ctx, source, file)
+	}
+	if small && !r.bypassesCache(file) {
+		if err := r.pack(ctx, source, file); !errors.Is(err, chunks.ErrNoSpace) {
 			return err
 		}
 	}
+	return r.index(ctx, h, source, file)
+}
+
+// pack copies a file's content into the chunk store.
+func (r *reader) pack(ctx context.Context, source io.ReaderAt, file *reading) error {
+	stored, err := r.ws.Chunks.Ingest(ctx, source, file.stat.Size, chunks.Pack)
+	file.content = workspace.ContentOf(stored)
+	return err
+}
+
+// index hashes and fsyncs a file, and makes it the location of its chunks.
+func (r *reader) index(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
 	file.file = r.ws.Local.NewFile()
 	b := r.ws.Local.NewBatch()
 	b.SetFilePath(r.ws.ID, file.Path, file.file)
@@ -218,7 +257,10 @@ func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, fi
 		}
 		return nil
 	})
-	stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Locate(file.file))
+	stored, ingestErr := r.ws.Chunks.Ingest(ctx, source, file.stat.Size, chunks.Locate(file.file))
 	file.content = workspace.ContentOf(stored)
-	return cmp.Or(flush.Wait(), err)
+	if err := flush.Wait(); err != nil {
+		return err // It halts the folder, whatever else has failed.
+	}
+	return ingestErr
 }

@@ -39,8 +39,9 @@ func (in *Ingester) noteReserved(d watcher.Dirty) {
 		return
 	}
 	if row := in.ws.Local.Tree(in.ws.ID).Lookup(d.Path); row.Stat.Same(d.Stat) {
-		u, b := reconcile.Update{Path: d.Path, Old: row, New: row}, in.ws.Local.NewBatch()
+		u := reconcile.Update{Path: d.Path, Old: row, New: row}
 		u.New.Stat.Invalidate()
+		b := in.ws.Local.NewBatch()
 		b.Update(in.ws.ID, u)
 		_ = b.Commit(false) // The next write reports a failed store.
 	}
@@ -70,12 +71,24 @@ func (s Subtree) Changed(rules watcher.RuleFiles) (paths []id.Path, unreadable, 
 // Check returns a path with a change that is not recorded, or else the subtree's ignore rules. It
 // fails if a directory or an ignore file cannot be read.
 func (s Subtree) Check() (changed id.Path, rules watcher.RuleFiles, err error) {
-	w, err := s.walk(nil)
-	if err := cmp.Or(err, w.unreadable); err != nil || w.changed != "" {
+	w, err := s.walkAll()
+	if err != nil {
 		return w.changed, nil, err
+	}
+	if w.changed != "" {
+		return w.changed, nil, nil
 	}
 	rules, err = w.filter.RuleFiles()
 	return "", rules, err
+}
+
+// walkAll walks with the subtree's own ignore files, and fails if it has to skip a path.
+func (s Subtree) walkAll() (walk, error) {
+	w, err := s.walk(nil)
+	if err != nil {
+		return w, err
+	}
+	return w, w.unreadable
 }
 
 func (s Subtree) walk(rules watcher.RuleFiles) (walk, error) {
@@ -90,7 +103,10 @@ func (s Subtree) walk(rules watcher.RuleFiles) (walk, error) {
 	} else {
 		w.visit(s.root)
 	}
-	return w, cmp.Or(w.tree.Err(), watcher.CheckOpened(f, s.in.ws.ID))
+	if err := w.tree.Err(); err != nil {
+		return w, err
+	}
+	return w, watcher.CheckOpened(f, s.in.ws.ID)
 }
 
 // walk is one comparison of a Subtree with the synced tree.
@@ -117,8 +133,7 @@ func (w *walk) visit(p id.Path) {
 	case errors.Is(err, vfs.ErrMount), st.Kind == vfs.Other:
 	case err != nil:
 		w.skip(p, err)
-	case !row.Exists() && (st.Kind == vfs.Absent && p == w.root || w.in.ws.Databases.Owner(w.fs, p) != ""):
-	case !row.Exists() && (w.filter.Ignores(w.fs, p, st) || w.policy.Includes != nil && !w.policy.Includes(p, st.Kind == vfs.Dir)):
+	case !row.Exists() && w.staysUntracked(p, st):
 	case st.Kind == vfs.Dir:
 		var sources []entry.ID
 		for _, r := range []local.Row{row, w.tree.ByInode(st.Ino)} {
@@ -138,6 +153,18 @@ func (w *walk) visit(p id.Path) {
 	}
 }
 
+// staysUntracked reports whether a path that has no record is not to get one.
+func (w *walk) staysUntracked(p id.Path, st vfs.Stat) bool {
+	if st.Kind == vfs.Absent && p == w.root {
+		return true
+	}
+	isSidecar := w.in.ws.Databases.Owner(w.fs, p) != ""
+	if isSidecar || w.filter.Ignores(w.fs, p, st) {
+		return true
+	}
+	return w.policy.Includes != nil && !w.policy.Includes(p, st.Kind == vfs.Dir)
+}
+
 // directory visits the names in p, and those in the synced directories that p may derive from.
 func (w *walk) directory(p id.Path, sources ...entry.ID) {
 	names, err := w.fs.ReadDir(p)
@@ -150,7 +177,8 @@ func (w *walk) directory(p id.Path, sources ...entry.ID) {
 			names = append(names, child.Name)
 		}
 	}
-	if slices.Sort(names); slices.Contains(names, ignore.Name) {
+	slices.Sort(names)
+	if slices.Contains(names, ignore.Name) {
 		w.filter.Load(w.fs, p)
 		w.in.watch.Refresh(w.fs, p.Join(ignore.Name)) // The planner asks the watcher.
 	}
@@ -170,8 +198,10 @@ func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, erro
 	for attempt := 1; ; attempt++ {
 		plan, unread, err := s.plan(limit)
 		switch {
-		case err != nil || len(plan.Waiting) == 0:
+		case err != nil:
 			return plan, err
+		case len(plan.Waiting) == 0:
+			return plan, nil
 		case slices.Contains(slices.Collect(maps.Values(plan.Waiting)), reconcile.PlanFull):
 			return plan, fmt.Errorf("a transaction can change at most %d entries", limit)
 		case attempt == planAttempts:
@@ -188,8 +218,8 @@ func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, erro
 
 // plan plans with the files that have been read, and returns those that it still needs.
 func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dirty, err error) {
-	w, err := s.walk(nil)
-	if err := cmp.Or(err, w.unreadable); err != nil {
+	w, err := s.walkAll()
+	if err != nil {
 		return plan, nil, err
 	}
 	paths := w.paths
@@ -198,8 +228,9 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 		return plan, nil, err
 	}
 	defer f.Close()
-	d, synced := newDisk(s.in, f), s.in.ws.Local.Tree(s.in.ws.ID)
+	d := newDisk(s.in, f)
 	defer d.dirs.Close()
+	synced := s.in.ws.Local.Tree(s.in.ws.ID)
 	state := reconcile.State{
 		Synced: synced, Remote: emptyHead{}, NewID: workspace.NewIDs(), Now: time.Now().UnixNano(), Observe: s.in.ws.Observer(f),
 		Limit: limit, Policy: s.policy, Within: s.root, Capabilities: s.in.ws.Capabilities(),
@@ -210,15 +241,29 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 		plan = reconcile.PlanLocal(state, d, append(missing, paths...), never)
 	}
 	for _, p := range paths {
-		if d.Stat(p).Kind == vfs.File && d.reading(p) == nil && (sqlite.HasLog(f, p, d.Stat(p)) || synced.Lookup(p).HasOverlay()) {
-			plan.Waiting[p] = reconcile.Unread // The planner sees only the stat of the main file.
+		st := d.Stat(p)
+		if st.Kind != vfs.File {
+			continue
 		}
-		if st := d.Stat(p); st.Kind == vfs.File && plan.Waiting[p] == reconcile.Unread {
+		if d.reading(p) == nil {
+			usesLog := sqlite.HasLog(f, p, st) || synced.Lookup(p).HasOverlay()
+			if usesLog {
+				plan.Waiting[p] = reconcile.Unread // The planner sees only the stat of the main file.
+			}
+		}
+		if plan.Waiting[p] == reconcile.Unread {
 			unread = append(unread, watcher.Dirty{Path: p, Stat: st, Settled: time.Now()})
 		}
-		err = cmp.Or(err, d.errs[p])
 	}
-	return plan, unread, cmp.Or(synced.Err(), err)
+	if err := synced.Err(); err != nil {
+		return plan, nil, err
+	}
+	for _, p := range paths {
+		if err := d.errs[p]; err != nil {
+			return plan, nil, err
+		}
+	}
+	return plan, unread, nil
 }
 
 // missingAfterMoves returns what was deleted from the directories that a plan moves. Without inode

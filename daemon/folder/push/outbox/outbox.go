@@ -108,7 +108,8 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 			continue
 		}
 		q := o.entries[c.ID]
-		if q.any = p; c.Old.Location != c.New.Location {
+		q.any = p
+		if c.Old.Location != c.New.Location {
 			q.location = p
 		}
 		o.entries[c.ID] = q
@@ -122,7 +123,8 @@ func (o *Outbox) Add(b *local.Batch, cmd meta.Command) (id.Sequence, error) {
 	tx := o.lane.Begin()
 	defer tx.Abort()
 	if commit, ok := cmd.(meta.CommitCmd); ok {
-		if commit.Acked = tx.Sequence() - 1; len(o.proposals) > 0 {
+		commit.Acked = tx.Sequence() - 1
+		if len(o.proposals) > 0 {
 			commit.Acked = o.proposals[0].sequence - 1
 		}
 		cmd = commit
@@ -142,7 +144,8 @@ func (o *Outbox) Record(updates []reconcile.Update, changes []entry.Change, mess
 	}
 	b := o.ws.Local.NewBatch()
 	for _, u := range updates {
-		if b.Update(o.ws.ID, u); u.Old.File != u.New.File {
+		b.Update(o.ws.ID, u)
+		if u.Old.File != u.New.File {
 			o.ws.DropFile(b, u.Old.File)
 		}
 	}
@@ -156,9 +159,13 @@ func (o *Outbox) Record(updates []reconcile.Update, changes []entry.Change, mess
 	if _, err := o.Add(b, meta.CommitCmd{Folder: o.ws.ID, Origin: meta.OriginEdit, Message: message, Changes: changes}); err != nil {
 		return err
 	}
-	tracked, i := o.proposals[len(o.proposals)-1].changes, 0
+	tracked := o.proposals[len(o.proposals)-1].changes
+	i := 0
 	for _, u := range updates {
-		if i < len(changes) && (changes[i].ID == u.New.ID || changes[i].ID == u.Old.ID) {
+		if i == len(changes) {
+			break
+		}
+		if changes[i].ID == u.New.ID || changes[i].ID == u.Old.ID {
 			tracked[i].Path = u.Path
 			tracked[i].recorded = fingerprint(entry.Version{Version: changes[i].Version, State: entry.Live, Entry: u.New.Entry})
 			i++
@@ -185,8 +192,11 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 	for len(o.proposals) > 0 {
 		p := o.proposals[0]
 		outcome, ok, err := o.outcome(v, p)
-		if err != nil || !ok {
+		if err != nil {
 			return decided, err
+		}
+		if !ok {
+			break
 		}
 		if outcome.Kind == meta.Refused && len(p.changes) > 0 {
 			return decided, o.retry(outcome.Reason)
@@ -206,8 +216,12 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 }
 
 func (o *Outbox) outcome(v *meta.View, p *proposal) (meta.Outcome, bool, error) {
-	if lane, err := v.Lane(o.ws.Self, o.ws.ID); err != nil || lane.Last < p.sequence {
+	lane, err := v.Lane(o.ws.Self, o.ws.ID)
+	if err != nil {
 		return meta.Outcome{}, false, err
+	}
+	if lane.Last < p.sequence {
+		return meta.Outcome{}, false, nil
 	}
 	outcome, ok, err := v.Outcome(o.ws.Self, o.ws.ID, p.sequence)
 	if !ok || outcome.Entry != p.hash {
@@ -221,7 +235,8 @@ func (o *Outbox) dequeue(v *meta.View, p *proposal) error {
 	if err != nil {
 		return err
 	}
-	o.proposals[0], o.proposals = nil, o.proposals[1:]
+	o.proposals[0] = nil
+	o.proposals = o.proposals[1:]
 	for _, c := range p.changes {
 		if o.dirTimes[c.ID] == p {
 			delete(o.dirTimes, c.ID)
@@ -243,7 +258,7 @@ func (o *Outbox) retry(refusal string) error {
 	if o.retryAt.IsZero() {
 		o.ws.Log.Warn("a commit was refused and will be proposed again", "reason", refusal)
 		o.retryAt = time.Now().Add(min(50*time.Millisecond<<min(o.refusals, 16), 10*time.Minute))
-		o.refusals = o.refusals + 1
+		o.refusals++
 		o.refusal = refusal
 	}
 	if time.Now().Before(o.retryAt) {
