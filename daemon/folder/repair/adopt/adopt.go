@@ -7,7 +7,6 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -251,7 +250,8 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	class := a.match(it, versions)
-	if it.row.Kind != entry.Dir || it.differs && !it.parent.differs {
+	isTopDifference := it.differs && !it.parent.differs
+	if it.row.Kind != entry.Dir || isTopDifference {
 		class.add(it.path)
 	}
 	if len(a.unwritten) >= batchRows {
@@ -266,11 +266,14 @@ func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
 		return nil, nil // Its bytes say nothing about its version.
 	}
 	add := func(v entry.Version) {
-		if v.Kind == it.row.Kind && (v.Kind != entry.File || v.Size == it.row.Stat.Size) {
+		sizeDiffers := v.Kind == entry.File && v.Size != it.row.Stat.Size
+		if v.Kind == it.row.Kind && !sizeDiffers {
 			versions = append(versions, v)
 		}
 	}
-	if add(it.head); a.o.KeepDeleted && it.head.Kind != it.row.Kind || !it.parent.adopted {
+	add(it.head)
+	keptAsNew := a.o.KeepDeleted && it.head.Kind != it.row.Kind
+	if keptAsNew || !it.parent.adopted {
 		return versions, nil
 	}
 	err = a.view.History(a.ws.ID, it.path, func(v meta.Version) error {
@@ -289,7 +292,9 @@ func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 			continue
 		}
 		if it.head.Kind == v.Kind && it.head.ID != v.ID {
-			v.ID, v.Version = it.head.ID, entry.VersionID{} // The path has been reused.
+			// The path has been reused.
+			v.ID = it.head.ID
+			v.Version = entry.VersionID{}
 		}
 		switch {
 		case !a.adopt(it, v.ID, v.Version):
@@ -301,7 +306,8 @@ func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 			return &a.report.Older
 		}
 	}
-	if it.differs = it.head.IsLive() || it.parent.differs; !it.differs {
+	it.differs = it.head.IsLive() || it.parent.differs
+	if !it.differs {
 		return &a.report.OnlyHere
 	}
 	a.differing = append(a.differing, it)
@@ -319,7 +325,9 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 			return false
 		}
 	}
-	it.row.ID, it.row.Version, it.row.Parent = e, version, it.parent.row.ID
+	it.row.ID = e
+	it.row.Version = version
+	it.row.Parent = it.parent.row.ID
 	it.row.Attributes = it.row.With(entry.Owner|entry.Xattrs, a.remote.Head(e).Attributes) // See Attributes.
 	it.adopted = true
 	a.claimed[e] = true
@@ -330,8 +338,14 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 func (a *Adopter) flush() error {
 	updates := a.unwritten
 	a.unwritten = nil
-	if err := cmp.Or(a.remote.Err(), a.synced.Err()); err != nil || a.o.DryRun {
+	if err := a.remote.Err(); err != nil {
 		return err
+	}
+	if err := a.synced.Err(); err != nil {
+		return err
+	}
+	if a.o.DryRun {
+		return nil
 	}
 	b := a.ws.Local.NewBatch()
 	for _, u := range updates {
@@ -357,8 +371,11 @@ func (a *Adopter) read(ctx context.Context, it *item, hash func(context.Context,
 	defer h.Close()
 	a.ws.AwaitTimestamp(it.row.Stat)
 	f, err := hash(ctx, it, h)
-	if ctx.Err() != nil || errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed) || workspace.IsDiskFull(err) {
-		return false, cmp.Or(context.Cause(ctx), err)
+	if ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
+	if errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed) || workspace.IsDiskFull(err) {
+		return false, err
 	}
 	it.row.Content = workspace.ContentOf(f)
 	after, statErr := h.Stat()

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -16,8 +15,11 @@ import (
 func Attributes(ctx context.Context, ws *workspace.Workspace, sends, receives bool) error {
 	scope := ws.AppliedAttrs()
 	m, _, err := ws.Local.Folder(ws.ID)
-	if err != nil || scope|m.Applied == 0 {
+	if err != nil {
 		return err
+	}
+	if scope|m.Applied == 0 {
+		return nil
 	}
 	f, err := ws.Open()
 	if err != nil {
@@ -28,10 +30,14 @@ func Attributes(ctx context.Context, ws *workspace.Workspace, sends, receives bo
 	defer view.Close()
 	remote := view.Entries(ws.ID)
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, old local.Row) error {
-		r, added := old, scope&(^m.Applied|old.Unapplied)
-		if added == 0 {
-			return ctx.Err()
+		if err := ctx.Err(); err != nil {
+			return err
 		}
+		added := scope & (^m.Applied | old.Unapplied)
+		if added == 0 {
+			return nil
+		}
+		r := old
 		if receives {
 			have := workspace.ValuesOf(r.Entry)
 			r.Unapplied = added & (have.Scope() | workspace.ValuesOf(remote.Head(r.ID).Entry).Scope())
@@ -40,15 +46,21 @@ func Attributes(ctx context.Context, ws *workspace.Workspace, sends, receives bo
 		if sends && ws.ObserveAttrs(f, p, r, false) != r.Attributes {
 			r.Stat.Invalidate()
 		}
-		if err := cmp.Or(ctx.Err(), remote.Err()); err != nil || r == old {
+		if err := remote.Err(); err != nil {
 			return err
+		}
+		if r == old {
+			return nil
 		}
 		b := ws.Local.NewBatch()
 		b.Update(ws.ID, reconcile.Update{Path: p, Old: old, New: r})
 		return b.Commit(false)
 	})
-	if err != nil || m.Applied == scope {
+	if err != nil {
 		return err
+	}
+	if m.Applied == scope {
+		return nil
 	}
 	m.Applied = scope
 	b := ws.Local.NewBatch()

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,10 +40,16 @@ func Exclude(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 		}
 		return ctx.Err()
 	})
-	if err != nil || len(roots) == 0 {
+	if err != nil {
 		return err
 	}
-	if err := cmp.Or(ws.Chunks.Sync(ctx), failpoint.Hit("folder/leaving")); err != nil {
+	if len(roots) == 0 {
+		return nil
+	}
+	if err := ws.Chunks.Sync(ctx); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("folder/leaving"); err != nil {
 		return err
 	}
 	return ws.Untrack(roots)

@@ -62,7 +62,8 @@ func (a *Adopter) Archive(ctx context.Context, name string) (changes []entry.Cha
 		if !ok || (id.Path(name)+"/"+it.path).Check() != nil {
 			continue
 		}
-		if create(it); it.row.Kind != entry.Dir {
+		create(it)
+		if it.row.Kind != entry.Dir {
 			files++
 		}
 	}

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,8 +16,11 @@ import (
 // excluded. It does nothing unless the folder's mapping records one of those events.
 func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) error {
 	m, _, err := ws.Local.Folder(ws.ID)
-	if err != nil || len(m.PreviousOnly) == 0 && !m.IndexLost {
+	if err != nil {
 		return err
+	}
+	if len(m.PreviousOnly) == 0 && !m.IndexLost {
+		return nil
 	}
 	previous := make([]*ignore.Only, len(m.PreviousOnly))
 	for i, patterns := range m.PreviousOnly {
@@ -41,7 +43,10 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(ws.Chunks.Sync(ctx), failpoint.Hit("folder/widened")); err != nil {
+	if err := ws.Chunks.Sync(ctx); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("folder/widened"); err != nil {
 		return err
 	}
 	m.PreviousOnly = nil

@@ -1,7 +1,6 @@
 package integrity
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,7 +99,11 @@ func (c *Checker) Committed(p id.Path, st vfs.Stat, hash id.Digest) (entry.Conte
 			continue
 		}
 		tree := c.ws.Local.Tree(c.ws.ID)
-		if row := tree.Get(e); row.Hash == f.Want && (row.Stat.Ino == st.Ino || tree.Lookup(p).ID == e) {
+		row := tree.Get(e)
+		if row.Hash != f.Want {
+			continue
+		}
+		if row.Stat.Ino == st.Ino || tree.Lookup(p).ID == e {
 			f.Repair = true
 			c.corrupt[e] = f
 			c.Wake()
@@ -161,7 +164,10 @@ func (c *Checker) repair(ctx context.Context, f local.CorruptFile) (movedTo id.P
 		return "", err
 	}
 	if row.Hash != f.Want {
-		return "", cmp.Or(c.forget(f.ID), errChanged)
+		if err := c.forget(f.ID); err != nil {
+			return "", err
+		}
+		return "", errChanged
 	}
 	defer c.ws.Chunks.Lease()()
 	if err := c.store(ctx, path, workspace.FileOf(row.Content)); err != nil {
@@ -192,7 +198,10 @@ func (c *Checker) store(ctx context.Context, p id.Path, want chunks.File) error 
 	if errors.Is(err, chunks.ErrMissing) {
 		return errors.New("no online node has its content")
 	}
-	return cmp.Or(err, c.ws.Chunks.Sync(ctx))
+	if err != nil {
+		return err
+	}
+	return c.ws.Chunks.Sync(ctx)
 }
 
 // quarantine marks a row as lost and moves its file to damagedDir. It must run inside Do.
@@ -205,23 +214,17 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 	tree := c.ws.Local.Tree(c.ws.ID)
 	row := tree.Get(f.ID)
 	path := reconcile.SyncedPaths(tree).Of(row.Location)
-	h, err := root.Open(path)
-	if err != nil {
-		return "", cmp.Or(tree.Err(), err)
+	if err := tree.Err(); err != nil {
+		return "", err
 	}
-	lease, err := h.Lease()
-	if err == nil {
-		lease.Release()
-	}
-	unchanged := !errors.Is(err, vfs.ErrBusy) && row.Hash == f.Want && workspace.HasStat(h, row.Stat) &&
-		!workspace.LogChanged(root, path, row.Overlay)
-	if err := h.Close(); err != nil || !unchanged {
-		return "", cmp.Or(err, errChanged)
+	if err := checkUnchanged(root, path, row, f.Want); err != nil {
+		return "", err
 	}
 	// The row goes first, so that the file's absence is never taken for a deletion.
-	lost, b := row, c.ws.Local.NewBatch()
+	lost := row
 	lost.Stat = vfs.Stat{}
 	lost.Storage = reconcile.Storage{}
+	b := c.ws.Local.NewBatch()
 	b.Update(c.ws.ID, reconcile.Update{Path: path, Old: row, New: lost})
 	c.ws.DropFile(b, row.File)
 	if err := b.Commit(true); err != nil {
@@ -235,10 +238,33 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 		return "", errors.Join(err, b.Commit(true))
 	}
 	// The replacement takes its owner and ACL from the damaged file.
-	moved, b := lost, c.ws.Local.NewBatch()
+	moved := lost
 	moved.Aside = reconcile.Aside{Path: to, Mode: row.Stat.Mode}
+	b = c.ws.Local.NewBatch()
 	b.Update(c.ws.ID, reconcile.Update{Path: path, Old: lost, New: moved})
 	return to, errors.Join(b.Commit(true), root.SyncAll())
+}
+
+// checkUnchanged returns errChanged unless the row still has the hash want, and the file at p matches
+// the row and is not open for writing.
+func checkUnchanged(root vfs.FS, p id.Path, row local.Row, want id.Digest) error {
+	h, err := root.Open(p)
+	if err != nil {
+		return err
+	}
+	lease, err := h.Lease()
+	if err == nil {
+		lease.Release()
+	}
+	unchanged := !errors.Is(err, vfs.ErrBusy) && row.Hash == want && workspace.HasStat(h, row.Stat) &&
+		!workspace.LogChanged(root, p, row.Overlay)
+	if err := h.Close(); err != nil {
+		return err
+	}
+	if !unchanged {
+		return errChanged
+	}
+	return nil
 }
 
 // moveAside moves a file to the same path below a directory in damagedDir that is named for the day.

@@ -7,7 +7,6 @@
 package integrity
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,8 +84,11 @@ func (c *Checker) Verify(ctx context.Context, o VerifyOptions) error {
 	after.Name = string(o.Cursor[copy(after.Parent[:], o.Cursor):])
 	for {
 		files, err := c.nextBatch(ctx, after)
-		if err != nil || len(files) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(files) == 0 {
+			return nil
 		}
 		if err := c.checkAll(ctx, files, o.Pace); err != nil {
 			return err
@@ -98,8 +100,8 @@ func (c *Checker) Verify(ctx context.Context, o VerifyOptions) error {
 				progress.Changed++
 				continue
 			}
-			progress.Files = progress.Files + 1
-			progress.Bytes = progress.Bytes + f.Size
+			progress.Files++
+			progress.Bytes += f.Size
 			if err := c.report(ctx, f, o); err != nil {
 				return err
 			}
@@ -118,7 +120,8 @@ func (c *Checker) nextBatch(ctx context.Context, after entry.Location) (files []
 			if r.Stat.Kind != vfs.File {
 				continue
 			}
-			if files = append(files, &file{Row: r, path: paths.Of(r.Location)}); len(files) == batchSize {
+			files = append(files, &file{Row: r, path: paths.Of(r.Location)})
+			if len(files) == batchSize {
 				break
 			}
 		}
@@ -149,7 +152,8 @@ func (c *Checker) report(ctx context.Context, f *file, o VerifyOptions) error {
 		return err
 	}
 	if o.Repair {
-		if finding.MovedTo, finding.RepairErr = c.repair(ctx, record); ctx.Err() != nil {
+		finding.MovedTo, finding.RepairErr = c.repair(ctx, record)
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -233,7 +237,10 @@ func (r reader) hash(ctx context.Context, h vfs.Handle, f *file) error {
 			return nil
 		}
 		_, _ = hasher.Write(b)
-		if err := cmp.Or(context.Cause(ctx), r.pace(ctx, int64(len(b)))); err != nil {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := r.pace(ctx, int64(len(b))); err != nil {
 			return err
 		}
 	}

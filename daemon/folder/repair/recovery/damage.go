@@ -50,7 +50,9 @@ func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.St
 		ws.Log.Warn("failed to move aside a file that a power loss damaged", "path", name, "error", err)
 		return false, nil
 	}
-	if now, _ := f.Lstat(to); !now.SameIgnoringCTime(st) || lease != nil && !lease.Held() {
+	now, _ := f.Lstat(to)
+	wasOpened := lease != nil && !lease.Held()
+	if !now.SameIgnoringCTime(st) || wasOpened {
 		if f.Rename(to, from, vfs.NoReplace) == nil {
 			return false, nil
 		}
@@ -70,7 +72,8 @@ func renameToTorn(f vfs.FS, from, name id.Path) (to id.Path, err error) {
 		if err = vfs.Mkdirs(f, to.Dir()); err == nil {
 			err = f.Rename(from, to, vfs.NoReplace)
 		}
-		if n > 1000 || !errors.Is(err, fs.ErrExist) && !errors.Is(err, syscall.ENOTDIR) {
+		nameTaken := errors.Is(err, fs.ErrExist) || errors.Is(err, syscall.ENOTDIR)
+		if !nameTaken || n > 1000 {
 			return to, err
 		}
 	}
@@ -87,7 +90,8 @@ func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs
 	}
 	view := g.ws.Machine.View()
 	defer view.Close()
-	head, modTime := view.Entries(g.ws.ID), reconcile.AttributesOf(file.Stat).ModTime
+	head := view.Entries(g.ws.ID)
+	modTime := reconcile.AttributesOf(file.Stat).ModTime
 	known := file.Stat.MTime == file.Was.ModTime
 	for v := range head.Versions(file.WasVersion.ID) {
 		known = known || modTime == v.ModTime
@@ -162,7 +166,10 @@ func diskTime(f vfs.FS) int64 {
 	p := tmpDir.Join("now")
 	_ = f.Unlink(p)
 	if h, err := f.Create(p, 0o600); err == nil {
-		defer func() { _, _ = h.Close(), f.Unlink(p) }()
+		defer func() {
+			_ = h.Close()
+			_ = f.Unlink(p)
+		}()
 		if st, err := h.Stat(); err == nil {
 			return changeTime(st)
 		}

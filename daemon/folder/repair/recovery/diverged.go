@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -26,13 +25,19 @@ type Outbox interface {
 // write rows meanwhile. An interrupted call can be repeated.
 func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) error {
 	mapping, _, err := ws.Local.Folder(ws.ID)
-	if err != nil || !mapping.Diverged {
+	if err != nil {
 		return err
+	}
+	if !mapping.Diverged {
+		return nil
 	}
 	view := ws.Machine.View()
 	defer view.Close()
-	head, rows, newID := view.Entries(ws.ID), ws.Local.Tree(ws.ID), workspace.NewIDs()
-	b, count := ws.Local.NewBatch(), 0
+	head := view.Entries(ws.ID)
+	rows := ws.Local.Tree(ws.ID)
+	newID := workspace.NewIDs()
+	b := ws.Local.NewBatch()
+	count := 0
 	var changes []entry.Change
 	propose := func(c entry.Change) entry.VersionID {
 		c.Version = newID()
@@ -41,18 +46,25 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 		return c.Version
 	}
 	commit := func() error {
-		if err := cmp.Or(head.Err(), rows.Err()); err != nil {
+		if err := head.Err(); err != nil {
 			return err
 		}
-		full, cmd := b, meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Changes: changes}
-		if b, changes = ws.Local.NewBatch(), nil; len(cmd.Changes) == 0 {
+		if err := rows.Err(); err != nil {
+			return err
+		}
+		full := b
+		cmd := meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Changes: changes}
+		b = ws.Local.NewBatch()
+		changes = nil
+		if len(cmd.Changes) == 0 {
 			return full.Commit(false)
 		}
 		_, err := outbox.Add(full, cmd)
 		return err
 	}
 	err = ws.Local.Below(ws.ID, "", func(_ id.Path, old local.Row) error {
-		r, v := old, head.Head(old.ID)
+		r := old
+		v := head.Head(old.ID)
 		switch {
 		case r.Lost(), v.State == entry.Forgotten, hasVersion(head, r):
 			return nil
@@ -75,7 +87,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 			r.Version = propose(entry.Change{ID: r.ID, Base: r.Version, Old: withUnknownContent(r.Entry), New: r.Entry})
 		}
 		update(ws, b, old, r)
-		if count++; count%batchSize == 0 {
+		count++
+		if count%batchSize == 0 {
 			return commit()
 		}
 		return nil
@@ -86,7 +99,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 		b.SetFolder(mapping)
 		err = commit()
 	}
-	if b.Discard(); err != nil {
+	b.Discard()
+	if err != nil {
 		return fmt.Errorf("reconcile %q with a diverged history: %w", ws.Root, err)
 	}
 	ws.Log.Info("reconciled the index with a diverged history", "diverged_entries", count)
@@ -104,7 +118,8 @@ func hasVersion(head rules.Tree, r local.Row) bool {
 
 // withUnknownContent returns an old value that no version has, so that a change from it replaces nothing.
 func withUnknownContent(e entry.Entry) entry.Entry {
-	if e.Content = (entry.Content{}); e.Kind == entry.Symlink {
+	e.Content = entry.Content{}
+	if e.Kind == entry.Symlink {
 		e.Target = entry.ID(workspace.NewIDs()()).String()
 	}
 	return e

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -19,8 +18,11 @@ import (
 func AdoptFilesystem(ctx context.Context, ws *workspace.Workspace) error {
 	now := ws.Capabilities()
 	before, err := ws.Local.Capabilities(ws.ID)
-	if err != nil || before == now {
+	if err != nil {
 		return err
+	}
+	if before == now {
+		return nil
 	}
 	if reconcile.Unstorable(before) != reconcile.Unstorable(now) || before.NoSymlinks != now.NoSymlinks ||
 		before.NoInodes != now.NoInodes || before.NoCTime != now.NoCTime {
@@ -41,10 +43,13 @@ func convertRows(ctx context.Context, ws *workspace.Workspace, before, now vfs.C
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head, b, count := view.Entries(ws.ID), ws.Local.NewBatch(), 0
+	head := view.Entries(ws.ID)
+	b := ws.Local.NewBatch()
+	count := 0
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, old local.Row) error {
 		r := old
-		if r.Stat = now.Normalize(r.Stat); old.Stat.CTime == 0 || ws.IsRacy(r.Stat) {
+		r.Stat = now.Normalize(r.Stat)
+		if old.Stat.CTime == 0 || ws.IsRacy(r.Stat) {
 			r.Stat.Invalidate()
 		}
 		if v := head.Head(r.ID); v.IsLive() && v.Content == r.Content {
@@ -56,17 +61,25 @@ func convertRows(ctx context.Context, ws *workspace.Workspace, before, now vfs.C
 			r = asLost(r)
 		case st.Kind == r.Stat.Kind && st.Kind != vfs.Absent && before.NoPermissions && !now.NoPermissions:
 			// The user did not choose this mode, so the planner restores the committed one.
-			r.Mode, r.Stat.Mode = reconcile.AttributesOf(st).Mode, st.Mode
+			r.Mode = reconcile.AttributesOf(st).Mode
+			r.Stat.Mode = st.Mode
 		}
 		update(ws, b, old, r)
-		if count++; ctx.Err() != nil || count%batchSize != 0 {
-			return ctx.Err()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		count++
+		if count%batchSize != 0 {
+			return nil
 		}
 		full := b
 		b = ws.Local.NewBatch()
 		return full.Commit(false)
 	})
-	if err = cmp.Or(err, head.Err()); err != nil {
+	if err == nil {
+		err = head.Err()
+	}
+	if err != nil {
 		b.Discard()
 		return err
 	}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -23,8 +22,11 @@ const batchSize = 5000
 // entry never had. Nothing else may write rows meanwhile. An interrupted call can be repeated.
 func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 	mapping, _, err := ws.Local.Folder(ws.ID)
-	if err != nil || !mapping.Moved {
+	if err != nil {
 		return err
+	}
+	if !mapping.Moved {
+		return nil
 	}
 	f, err := ws.Open()
 	if err != nil {
@@ -33,11 +35,12 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 	defer f.Close()
 	view := ws.Machine.View()
 	defer view.Close()
-	head, b := view.Entries(ws.ID), ws.Local.NewBatch()
+	head := view.Entries(ws.ID)
+	b := ws.Local.NewBatch()
 	var missing, copied int
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {
 		switch st, err := workspace.Lstat(f, p); {
-		case err != nil, r.Lost() && st.Kind == vfs.Absent, st.Kind == r.Stat.Kind && st.Ino == r.Stat.Ino && st.Ino != 0 && st.Dev == r.Stat.Dev:
+		case err != nil, r.Lost() && st.Kind == vfs.Absent, isSameInode(st, r.Stat):
 			return nil // The scanner deals with it.
 		case reconcile.KindOf(st) != r.Kind:
 			missing++
@@ -46,14 +49,20 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 			copied++
 			update(ws, b, r, asCopied(ctx, f, head, p, withStat(r, st)))
 		}
-		if ctx.Err() != nil || (missing+copied)%batchSize != 0 {
-			return ctx.Err()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if (missing+copied)%batchSize != 0 {
+			return nil
 		}
 		full := b
 		b = ws.Local.NewBatch()
 		return full.Commit(false)
 	})
-	if err = cmp.Or(err, head.Err()); err != nil {
+	if err == nil {
+		err = head.Err()
+	}
+	if err != nil {
 		b.Discard()
 		return fmt.Errorf("reconcile moved folder %q: %w", ws.Root, err)
 	}
@@ -61,6 +70,10 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 	mapping.Moved = false
 	b.SetFolder(mapping)
 	return b.Commit(true)
+}
+
+func isSameInode(a, b vfs.Stat) bool {
+	return a.Kind == b.Kind && a.Ino != 0 && a.Ino == b.Ino && a.Dev == b.Dev
 }
 
 // asCopied returns a row that makes the scanner read the file. If the copy is out of date, the row
@@ -73,7 +86,8 @@ func asCopied(ctx context.Context, f vfs.FS, head rules.Tree, p id.Path, r local
 	}
 	var content entry.Content
 	for v := range head.Versions(r.ID) {
-		if v.Content == r.Content || r.Kind == entry.File && v.Size != r.Stat.Size {
+		sizeDiffers := r.Kind == entry.File && v.Size != r.Stat.Size
+		if v.Content == r.Content || sizeDiffers {
 			continue
 		}
 		if content == (entry.Content{}) {

@@ -85,18 +85,25 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 	c.record(b)
 	state.Checked = diskTime(f)
 	state.Held = c.held
-	return cmp.Or(c.rows.Err(), failpoint.Hit("folder/disk-checked"))
+	if err := c.rows.Err(); err != nil {
+		return err
+	}
+	return failpoint.Hit("folder/disk-checked")
 }
 
 func (c *check) load(durable uint64) error {
 	rows, err := c.ws.Local.UndoLog(c.ws.ID)
+	if err != nil {
+		return err
+	}
 	rows = slices.DeleteFunc(rows, func(r local.Row) bool { return c.rows.Get(r.ID).Fsynced })
 	changed := map[entry.ID]bool{}
 	for _, r := range rows {
 		changed[r.ID] = true
 	}
 	for r := range c.rows.All(entry.Location{}) {
-		if (r.Epoch > durable || changed[r.ID]) && !r.Lost() {
+		atRisk := r.Epoch > durable || changed[r.ID]
+		if atRisk && !r.Lost() {
 			rows = append(rows, r)
 		}
 	}
@@ -106,7 +113,7 @@ func (c *check) load(durable uint64) error {
 		c.byLocation[r.Location] = append(c.byLocation[r.Location], r)
 		c.latest = max(c.latest, changeTime(r.Stat))
 	}
-	return err
+	return nil
 }
 
 // walk identifies the contents of all known directories. It makes the best matches first.
@@ -156,18 +163,48 @@ func (c *check) match(s sighting, level int) local.Row {
 		candidates = c.withInode(s.stat.Ino)
 	}
 	for _, r := range candidates {
-		switch {
-		case r.Kind != reconcile.KindOf(s.stat), level == byBoth && r.Stat.Ino != s.stat.Ino:
-		case r.Kind == entry.Dir && (c.found[r.ID].Exists() || level == byInode && !c.hasChildOf(s, r.ID)):
-		case r.ID == occupant.ID && !c.found[r.ID].Exists():
+		if !c.resembles(s, r, level) {
+			continue
+		}
+		if r.ID == occupant.ID && !c.found[r.ID].Exists() {
 			return occupant
-		case r.Kind != entry.Dir && (c.isNewer(s, r.ID) || level == byInode && s.stat.Nlink > 1):
-		case level == byLocation && (r.Kind == entry.Dir && c.isNewer(s, r.ID) || r.Kind != entry.Dir && r.Stat.MTime != s.stat.MTime):
-		default:
+		}
+		if c.mayBeEarlierState(s, r, level) {
 			return cmp.Or(c.rows.Get(r.ID), r)
 		}
 	}
 	return local.Row{}
+}
+
+// resembles reports whether s could be the entry of r. A directory is matched only once.
+func (c *check) resembles(s sighting, r local.Row, level int) bool {
+	switch {
+	case r.Kind != reconcile.KindOf(s.stat):
+		return false
+	case level == byBoth && r.Stat.Ino != s.stat.Ino:
+		return false
+	case r.Kind != entry.Dir:
+		return true
+	case c.found[r.ID].Exists():
+		return false
+	}
+	return level != byInode || c.hasChildOf(s, r.ID)
+}
+
+// mayBeEarlierState reports whether the power loss, rather than the user, could have left the entry
+// of r at s.
+func (c *check) mayBeEarlierState(s sighting, r local.Row, level int) bool {
+	switch {
+	case r.Kind == entry.Dir:
+		return level != byLocation || !c.isNewer(s, r.ID)
+	case c.isNewer(s, r.ID):
+		return false
+	case level == byInode:
+		return s.stat.Nlink <= 1
+	case level == byLocation:
+		return r.Stat.MTime == s.stat.MTime
+	}
+	return true
 }
 
 func (c *check) withInode(ino uint64) []local.Row {
@@ -181,7 +218,10 @@ func (c *check) withInode(ino uint64) []local.Row {
 // directory that may have been empty passes if it is old enough.
 func (c *check) hasChildOf(s sighting, dir entry.ID) bool {
 	names, _ := c.fs.ReadDir(s.path)
-	return len(names) == 0 && !c.isNewer(s, dir) || slices.ContainsFunc(names, func(name string) bool {
+	if len(names) == 0 {
+		return !c.isNewer(s, dir)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
 		st, _ := c.fs.Lstat(s.path.Join(name))
 		return slices.ContainsFunc(c.withInode(st.Ino), func(r local.Row) bool { return r.Parent == dir })
 	})
@@ -200,9 +240,11 @@ func heldKey(st vfs.Stat) uint64 { return cmp.Or(st.Ino, uint64(changeTime(st)+s
 
 // visitDir cannot rely on the ctime alone, because that also changes with a directory's contents.
 func (c *check) visitDir(s sighting, r local.Row) {
-	hadMode, wasHere := !c.isNewer(s, r.ID), changeTime(s.stat) <= c.latest
+	hadMode := !c.isNewer(s, r.ID)
+	wasHere := changeTime(s.stat) <= c.latest
 	for _, state := range c.states[r.ID] {
-		hadMode, wasHere = hadMode || state.Stat.Mode == s.stat.Mode, wasHere || state.Location == s.Location
+		hadMode = hadMode || state.Stat.Mode == s.stat.Mode
+		wasHere = wasHere || state.Location == s.Location
 	}
 	if hadMode {
 		r = withStat(r, s.stat)
@@ -257,7 +299,8 @@ func withStat(r local.Row, st vfs.Stat) local.Row {
 // place notes that an entry is at s. If wasHere is false, the user may have moved it there.
 func (c *check) place(s sighting, r local.Row, wasHere bool) {
 	if old := c.rows.Get(r.ID); old.Location != s.Location {
-		vacant := !c.rows.At(s.Location).Exists() && (s.Parent == entry.Root || c.rows.Get(s.Parent).Exists())
+		parentExists := s.Parent == entry.Root || c.rows.Get(s.Parent).Exists()
+		vacant := parentExists && !c.rows.At(s.Location).Exists()
 		if wasHere && vacant && !old.Exists() {
 			c.undeleted[r.ID] = true
 		} else if wasHere {

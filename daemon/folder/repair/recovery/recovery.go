@@ -53,7 +53,8 @@ func (g *Guard) Start(ctx context.Context, boot string) error {
 		return err
 	}
 	b := g.ws.Local.NewBatch()
-	if known && !state.Clean && (boot == "" || boot != state.Boot) {
+	sameBoot := boot != "" && boot == state.Boot
+	if known && !state.Clean && !sameBoot {
 		if err := checkDisk(ctx, g.ws, &state, b); err != nil {
 			b.Discard()
 			return fmt.Errorf("check %q for damage from a power loss: %w", g.ws.Root, err)
@@ -83,19 +84,27 @@ func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
 	var last time.Time
 	for {
 		dirtied := g.ws.Local.LastDirtied(g.ws.ID)
-		if !dirtied.IsZero() && (time.Since(dirtied) >= flushIdle || time.Since(last) >= flushInterval) {
+		switch {
+		case dirtied.IsZero():
+			last = time.Now()
+		case time.Since(dirtied) >= flushIdle || time.Since(last) >= flushInterval:
 			var epoch uint64
 			var dirty local.Dirty
 			var err error
-			if do(ctx, func() error { epoch, dirty, err = g.ws.Local.EndEpoch(g.ws.ID); return nil }) != nil || err != nil {
-				return err // If do fails, the folder is stopping.
+			doErr := do(ctx, func() error {
+				epoch, dirty, err = g.ws.Local.EndEpoch(g.ws.ID)
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			if doErr != nil {
+				return nil // The folder is stopping.
 			}
 			if err := g.flush(ctx, epoch, dirty, false); err != nil {
 				return err
 			}
 			g.ws.Log.Debug("flushed indexed files to disk", "epoch", epoch)
-			last = time.Now()
-		} else if dirtied.IsZero() {
 			last = time.Now()
 		}
 		select {
@@ -138,7 +147,10 @@ func (g *Guard) flush(ctx context.Context, epoch uint64, dirty local.Dirty, stop
 	g.flushed = epoch
 	return g.save(b, func(s *local.DiskState) {
 		// The system reports a write error only once, so a later success proves nothing.
-		if s.SyncFailed = s.SyncFailed || err != nil; !s.SyncFailed {
+		if err != nil {
+			s.SyncFailed = true
+		}
+		if !s.SyncFailed {
 			s.Durable = epoch
 			s.Clean = stopping
 		}
@@ -147,11 +159,13 @@ func (g *Guard) flush(ctx context.Context, epoch uint64, dirty local.Dirty, stop
 
 // fsync makes the dirty entries durable. If it cannot find one, it syncs the whole filesystem.
 func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
-	rows, oneByOne := g.ws.Local.Tree(g.ws.ID), vfs.CapabilitiesOf(f).NoSyncAll
+	rows := g.ws.Local.Tree(g.ws.ID)
+	oneByOne := vfs.CapabilitiesOf(f).NoSyncAll
 	if dirty.All && oneByOne {
 		for r := range rows.All(entry.Location{}) {
 			if r.Epoch > max(g.state.Durable, g.flushed) { // Only this goroutine changes them.
-				dirty.Entries[r.ID], dirty.Entries[r.Parent] = true, true
+				dirty.Entries[r.ID] = true
+				dirty.Entries[r.Parent] = true
 			}
 		}
 	}
@@ -171,8 +185,9 @@ func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
 			continue
 		}
 		st, err := f.Lstat(p)
+		matchesRow := st.Ino == r.Stat.Ino && st.Kind == r.Stat.Kind
 		switch {
-		case err != nil, st.Mode&0o400 == 0, e != entry.Root && (st.Ino != r.Stat.Ino || st.Kind != r.Stat.Kind):
+		case err != nil, st.Mode&0o400 == 0, e != entry.Root && !matchesRow:
 			dirty.All = true
 			continue
 		case st.Kind == vfs.Dir:
