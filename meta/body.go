@@ -234,20 +234,10 @@ var validateMu sync.Mutex
 // in the log would stop every node.
 func LogEntries(env Envelope, body Body, now time.Time) ([][]byte, error) {
 	validateMu.Lock()
-	c, err := body.Command()
+	_, err := body.Command()
 	validateMu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("proposal %s of node %s: %w", env.Sequence, env.Node.Short(), err)
-	}
-	level := uint32(0)
-	switch c := c.(type) {
-	case FeatureCmd:
-		level = c.Level
-	case ClusterCmd:
-		level = c.Level
-	}
-	if level > FeatureLevel {
-		return nil, fmt.Errorf("feature level %d: %w", level, ErrNewer)
 	}
 	e := logEntry{env: env, time: now.UnixNano(), hash: body.Hash, parts: len(body.Parts)}
 	out := make([][]byte, len(body.Parts))

@@ -107,13 +107,6 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
 	} else if len(prev.ID) != 0 { // an earlier RecoverCmd may have created the row without an ID
 		return refused("the cluster already exists"), nil
 	}
-	level := c.Level
-	if level == 0 {
-		level = 1
-	}
-	if level > FeatureLevel {
-		return Outcome{}, fmt.Errorf("feature level %d: %w", level, ErrNewer)
-	}
 	if c.ID.IsZero() || c.First.ID.IsZero() || c.First.ID != e.env.Node {
 		return refused("a new cluster requires an ID and must be proposed by its first node"), nil
 	}
@@ -123,7 +116,7 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
 	first := c.First
 	first.Added = e.timestamp()
 	first.AdmittedBy = first.ID
-	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Level: level, Created: e.time, Recoveries: prev.Recoveries}))
+	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries}))
 	t.putNode(first)
 	out := acceptedOutcome
 	out.Detail = []byte(first.Name)
@@ -133,22 +126,6 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
 func (t *txn) putNode(r NodeRecord) {
 	w := toWireNode(r)
 	t.set(nodeKey(keyNode, r.ID), packRow(&w))
-}
-
-func (t *txn) feature(c FeatureCmd) (Outcome, error) {
-	if c.Level > FeatureLevel {
-		return Outcome{}, fmt.Errorf("feature level %d: %w", c.Level, ErrNewer)
-	}
-	w := new(rowCluster)
-	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
-		return Outcome{}, err
-	}
-	if c.Level <= w.Level {
-		return Outcome{Kind: Unchanged}, nil
-	}
-	w.Level = c.Level
-	t.set([]byte{keyCluster}, packRow(w))
-	return acceptedOutcome, nil
 }
 
 // check returns the reason why r is invalid, or "".

@@ -24,7 +24,7 @@ var ErrCorrupt = history.ErrCorrupt
 var ErrTooLarge = errors.New("command too large")
 
 // MaxCommand is the maximum size in bytes of an encoded command before compression. It bounds
-// the memory needed to apply a command. Raising it requires a new feature level.
+// the memory needed to apply a command. Raising it requires a new RulesVersion.
 const MaxCommand = 16 << 20
 
 // msgpackHandle encodes structs as maps keyed by field tag. The encoding is canonical, so equal

@@ -10,7 +10,8 @@ import (
 // Command is an operation on the state machine. Only the types in this package implement it.
 type Command interface{ kind() commandKind }
 
-// commandKind identifies a command type in the encoding. Values must never be reused.
+// commandKind identifies a command type in the encoding. Values must never be reused, and 10 and 12
+// are retired.
 type commandKind uint8
 
 const (
@@ -24,7 +25,6 @@ const (
 	kindCluster  commandKind = 8
 	kindTag      commandKind = 9
 	kindPrune    commandKind = 11
-	kindFeature  commandKind = 12
 	kindRecover  commandKind = 13
 	kindKeeper   commandKind = 14
 	kindPurge    commandKind = 15
@@ -158,8 +158,7 @@ const (
 	NodeRemove NodeOp = 3
 	// NodeReplace removes the member Old and admits Record in its place.
 	NodeReplace NodeOp = 4
-	// NodeSetRole sets a member's role, even to RoleAuto. It needs no feature level, because
-	// releases without it use an incompatible peer protocol.
+	// NodeSetRole sets a member's role, even to RoleAuto.
 	NodeSetRole NodeOp = 5
 )
 
@@ -205,8 +204,6 @@ type InviteCmd struct {
 type ClusterCmd struct {
 	ID    id.Cluster
 	First NodeRecord
-	// Level is the feature level the cluster starts with; 0 means 1.
-	Level uint32
 }
 
 // RecoverCmd makes its author the only member after the user has declared the others lost. A
@@ -248,9 +245,6 @@ type PruneCmd struct {
 	SweepUntil Position
 }
 
-// FeatureCmd raises the cluster's feature level. Nodes that do not support the level stop.
-type FeatureCmd struct{ Level uint32 }
-
 func (Session) kind() commandKind     { return kindSession }
 func (CommitCmd) kind() commandKind   { return kindCommit }
 func (RollbackCmd) kind() commandKind { return kindRollback }
@@ -261,5 +255,4 @@ func (InviteCmd) kind() commandKind   { return kindInvite }
 func (ClusterCmd) kind() commandKind  { return kindCluster }
 func (TagCmd) kind() commandKind      { return kindTag }
 func (PruneCmd) kind() commandKind    { return kindPrune }
-func (FeatureCmd) kind() commandKind  { return kindFeature }
 func (RecoverCmd) kind() commandKind  { return kindRecover }

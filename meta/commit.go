@@ -15,8 +15,10 @@ import (
 )
 
 // RulesVersion identifies the rules by which this program applies the log. Increment it with every
-// change that could make an existing log produce different rows. After such an upgrade, each node
-// takes a snapshot and compacts its log, so that new members never apply old entries under new rules.
+// change that could make an existing log produce different rows, or that writes entries which the
+// previous version cannot read. Nodes with different rules refuse each other's connections. After
+// such an upgrade, each node takes a snapshot and compacts its log, so that new members never apply
+// old entries under new rules.
 const RulesVersion = 14
 
 // refusalError refuses a command. Any other error stops the state machine.

@@ -71,10 +71,7 @@ func (w *world) administer(r *rapid.T, node id.Node) {
 	case 6:
 		c = NodeCmd{Op: oneOf(r, "op", NodeUpdate, NodeRemove), Record: NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
 	case 7:
-		c = FeatureCmd{Level: FeatureLevel}
-		if n > 1 {
-			c = NodeCmd{Op: NodeReplace, Old: id.Node{0xd, n}, Record: NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
-		}
+		c = NodeCmd{Op: NodeReplace, Old: id.Node{0xd, n}, Record: NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
 	case 8:
 		w.start(node, w.session[node][0]+1) // simulate a daemon restart
 		return

@@ -41,6 +41,6 @@
 // # Compatibility
 //
 // An unknown format version or field stops the node with [ErrNewer]. New commands, fields and format
-// limits need a new [FeatureLevel]. Any change to the result of applying an existing log needs a new
-// [RulesVersion], and all members must then be upgraded together. See docs/design/formats.md.
+// limits need a new [RulesVersion], as does any change to the result of applying an existing log.
+// Members with different rules refuse to connect, so they must be upgraded together. See docs/design/formats.md.
 package meta

@@ -52,7 +52,7 @@ func encodeCommand(c Command) ([]byte, error) {
 	case InviteCmd:
 		w = &wireInviteCmd{uint8(c.Op), putFixed(c.Hash), uint8(c.Role), nanos(c.Expires)}
 	case ClusterCmd:
-		w = &wireClusterCmd{putFixed(c.ID), toWireNode(c.First), c.Level}
+		w = &wireClusterCmd{putFixed(c.ID), toWireNode(c.First), reservedValue}
 	case PurgeCmd:
 		w = toWirePurge(c)
 	case TagCmd:
@@ -63,8 +63,6 @@ func encodeCommand(c Command) ([]byte, error) {
 			p.Drop = append(p.Drop, wireRange{uint64(r.First), uint64(r.Last)})
 		}
 		w = p
-	case FeatureCmd:
-		w = &wireFeature{c.Level}
 	case RecoverCmd:
 		w = &wireRecover{c.Recoveries}
 	default:
@@ -111,8 +109,6 @@ func decodeCommand(b []byte) (Command, error) {
 		return decodeAs(data, fromWireTag)
 	case kindPrune:
 		return decodeAs(data, fromWirePrune)
-	case kindFeature:
-		return decodeAs(data, func(w *wireFeature) (FeatureCmd, error) { return FeatureCmd{w.Level}, nil })
 	case kindRecover:
 		return decodeAs(data, func(w *wireRecover) (RecoverCmd, error) { return RecoverCmd{w.Recoveries}, nil })
 	}
@@ -239,7 +235,6 @@ func fromWireInviteCmd(w *wireInviteCmd) (c InviteCmd, err error) {
 }
 
 func fromWireClusterCmd(w *wireClusterCmd) (c ClusterCmd, err error) {
-	c = ClusterCmd{Level: w.Level}
 	if c.ID, err = getFixed[id.Cluster](w.ID); err != nil {
 		return c, err
 	}

@@ -62,8 +62,6 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 		return t.keeperCmd(e, c)
 	case InviteCmd:
 		return t.inviteCmd(e, c)
-	case FeatureCmd:
-		return t.feature(c)
 	}
 	return Outcome{}, fmt.Errorf("unhandled command %T", c)
 }

@@ -13,7 +13,7 @@ const rowVersion = 1
 
 type rowCluster struct {
 	ID         []byte `codec:"i"`
-	Level      uint32 `codec:"l"`
+	Reserved   uint32 `codec:"l"` // see reservedValue
 	Created    int64  `codec:"t"`
 	Recoveries uint64 `codec:"r,omitempty"`
 }

@@ -216,10 +216,6 @@ type Outcome struct {
 	Detail []byte
 }
 
-// FeatureLevel is the highest cluster feature level that this program supports. Applying a
-// command that requires a higher level stops the node.
-const FeatureLevel uint32 = 1
-
 // Role is the Raft role requested for a member. The values are part of the stored format.
 type Role uint8
 
@@ -257,8 +253,7 @@ func (r Role) Vote() string {
 
 // ClusterInfo holds the cluster-wide state.
 type ClusterInfo struct {
-	ID           id.Cluster // zero until ClusterCmd is applied
-	FeatureLevel uint32
+	ID id.Cluster // zero until ClusterCmd is applied
 	// Recoveries is the number of times the cluster has been recovered; see RecoverCmd.
 	Recoveries uint64
 	Created    time.Time

@@ -72,7 +72,7 @@ func (v *View) Cluster() (ClusterInfo, error) {
 		return ClusterInfo{}, err
 	}
 	c, err := getFixed[id.Cluster](w.ID)
-	return ClusterInfo{ID: c, FeatureLevel: w.Level, Recoveries: w.Recoveries, Created: fromNanos(w.Created)}, err
+	return ClusterInfo{ID: c, Recoveries: w.Recoveries, Created: fromNanos(w.Created)}, err
 }
 
 // Folders returns all folders, including removed ones, sorted by ID.

@@ -9,7 +9,7 @@ import (
 )
 
 // The wire structs define the msgpack encoding of commands. Never reuse a tag or change its
-// meaning. A new tag requires a new commandVersion or rowVersion, gated by a feature level.
+// meaning. A new tag requires a new commandVersion or rowVersion, and a new RulesVersion.
 
 // commandVersion is the first byte of an encoded command; its kind is the second.
 const commandVersion = 2
@@ -84,10 +84,14 @@ type wireInviteCmd struct {
 	Expires int64  `codec:"e,omitempty"`
 }
 
+// reservedValue fills a field of the cluster's command and row. It has no meaning, but is part of the
+// stored format.
+const reservedValue = 1
+
 type wireClusterCmd struct {
-	ID    []byte   `codec:"i"`
-	First wireNode `codec:"f"`
-	Level uint32   `codec:"l,omitempty"`
+	ID       []byte   `codec:"i"`
+	First    wireNode `codec:"f"`
+	Reserved uint32   `codec:"l,omitempty"`
 }
 
 type wireTag struct {
@@ -109,10 +113,6 @@ type wirePrune struct {
 	Later   bool        `codec:"l,omitempty"`
 	Until   uint64      `codec:"u,omitempty"`
 	UntilID []byte      `codec:"n,omitempty"`
-}
-
-type wireFeature struct {
-	Level uint32 `codec:"l"`
 }
 
 type wireRecover struct {

@@ -33,7 +33,7 @@ func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, 
 		if !c.ID.IsZero() {
 			return metaStore.Flush() // otherwise losing the log would create the cluster twice
 		}
-		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: cfg.Cluster, Level: meta.FeatureLevel, First: meta.NodeRecord{
+		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: cfg.Cluster, First: meta.NodeRecord{
 			ID: ident.ID(), Name: cfg.Name, Address: cfg.Advertise, Role: meta.RoleAuto,
 			AdmittedBy: ident.ID(), Signature: join.SignAdmission(ident, cfg.Cluster, ident.ID()),
 		}})

@@ -38,8 +38,6 @@ type Heartbeat struct {
 	Node id.Node `json:"node"` // set by the receiver, from the connection's key
 	// Version is the sender's program version.
 	Version string `json:"version"`
-	// Level is the highest feature level that the sender supports.
-	Level uint32 `json:"level,omitempty"`
 	// Uptime is the share of recent weeks in which the sender was available, in percent.
 	Uptime int `json:"uptime,omitempty"`
 	// AppliedIndex is the last Raft index that the sender has applied.

@@ -92,7 +92,6 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		AppliedIndex: b.Machine.AppliedIndex(),
 		Uptime:       b.Uptime.Percent(),
 		Version:      version.Version,
-		Level:        meta.FeatureLevel,
 		Raft:         b.Raft.View(),
 		Folders:      b.Folders.States(),
 		Remotes:      b.Remotes.States(),

@@ -83,7 +83,7 @@ func NewIn(t testing.TB, db meta.DBs) *Fixture {
 	}
 	f.Folders = manager.NewManager(manager.Options{Machine: f.Machine, Local: f.Local})
 	env := meta.Envelope{Node: f.Self, Session: f.Session}
-	f.Apply(env, meta.ClusterCmd{ID: f.Cluster, First: self, Level: meta.FeatureLevel})
+	f.Apply(env, meta.ClusterCmd{ID: f.Cluster, First: self})
 	f.Apply(env, meta.Session{})
 	env.Sequence = 1
 	f.Apply(env, meta.FolderCmd{Op: meta.FolderCreate, ID: f.Folder, Name: "docs"})
