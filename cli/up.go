@@ -561,7 +561,7 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 				return u.printLine("%s: %s", f.Name, printable(st.Cluster.Notice))
 			case f.State == api.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
-			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted):
+			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted), verdict.Is(reason.UpgradeThisNode), verdict.Is(reason.UpgradeOtherNodes):
 				return u.printLine("%s: %s", f.Name, printable(f.Summary))
 			case !api.IsInSync(verdict):
 			case f.HeadRevision == 0:

@@ -121,7 +121,7 @@ func (c ClusterStatus) HeadUnknown() *reason.Reason {
 	case c.Stale:
 		return reason.New(reason.AwaitingLog)
 	}
-	return nil
+	return c.UpgradeNeeded()
 }
 
 // Summary describes the outcome of a wait for all nodes.

@@ -75,12 +75,16 @@ func (l *reasonList) addTimeLeft(bytes, rate int64) {
 func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	// Changes that wait for the user are reported by conditions.
 	changes := f.LocalChanges - f.heldDeletions() - len(f.LocalOnly) - len(f.Transactions)
+	upgrade := c.UpgradeNeeded()
 	switch {
 	case f.State == StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 		out.addCount(reason.Uncommitted, f.Name, changes)
 	case c.Superseded != "":
 		out.add(reason.Reason{Code: reason.FolderSuperseded})
+	case upgrade != nil && f.State == StateOffline && !c.Removed:
+		out.add(*upgrade)
+		out.addCount(reason.Uncommitted, f.Name, changes)
 	case (f.State == StateOffline || c.Removed) && changes <= 0:
 		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
 	case c.Removed:
@@ -102,6 +106,8 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 		out.add(reason.Reason{Code: reason.Applying, Revision: f.HeadRevision})
 	case c.Stale:
 		out.add(reason.Reason{Code: reason.AwaitingLog})
+	case upgrade != nil:
+		out.add(*upgrade)
 	default:
 		out = append(reasonList{SyncVerdict(f.HeadRevision, f.Nodes)}, peerProgress(f.HeadRevision, f.Nodes, c, now)...)
 	}
@@ -229,6 +235,9 @@ func Problems(st Status, now time.Time) []*reason.Reason {
 	out := reasonList{}
 	if remote := st.Cluster.Superseded; remote != "" {
 		out = append(out, Superseded(remote))
+	}
+	if upgrade := st.Cluster.UpgradeNeeded(); upgrade != nil {
+		out = append(out, upgrade)
 	}
 	switch c := st.Cluster; {
 	case c.HasQuorum:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -99,6 +100,8 @@ func JoinError(dir string, err error) error {
 	case errors.Is(err, join.ErrUndecided):
 		return api.Errorf(api.CodeNoQuorum, "join: %w", err).
 			WithHint("this node will be admitted when the cluster has a quorum, unless the token expires first; to finish, run the same command again with the same home directory (%s)", dir)
+	case VersionCause(err) != nil:
+		return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.JoinNeedsUpgrade, Cause: VersionCause(err)})
 	case errors.Is(err, transport.ErrIncompatible):
 		return api.Errorf(api.CodeFailed, "join: %w", err).WithHint("install the same version of Lockstep on every machine")
 	case errors.Is(err, join.ErrUnreachable):

@@ -101,7 +101,9 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
-		if advice := api.QuorumAdvice(st); advice != nil {
+		if upgrade := st.UpgradeNeeded(); upgrade != nil {
+			st.Reasons = append(st.Reasons, upgrade)
+		} else if advice := api.QuorumAdvice(st); advice != nil {
 			st.Reasons = append(st.Reasons, advice)
 		}
 	default:

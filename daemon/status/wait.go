@@ -75,6 +75,9 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
 		return res, api.NewError(api.CodeFailed, reason.New(reason.NodeRemoved))
 	}
+	if upgrade := w.cluster.connectivity().UpgradeNeeded(); upgrade != nil && req.All {
+		return res, api.NewError(api.CodeFailed, upgrade)
+	}
 	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
 		return res, err
 	}
@@ -168,8 +171,11 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	name := w.folders.Name(f)
 	local := api.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
 	out := api.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
-	if _, known := w.cluster.leaderIndex(); !known {
-		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: api.QuorumCause(w.cluster.connectivity())}
+	connectivity := w.cluster.connectivity()
+	if upgrade := connectivity.UpgradeNeeded(); upgrade != nil {
+		out.Caveat = upgrade
+	} else if _, known := w.cluster.leaderIndex(); !known {
+		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: api.QuorumCause(connectivity)}
 	}
 	if copies > 0 {
 		if out.Replication, err = w.waitCopies(ctx, f, rev, copies); err != nil {

@@ -80,6 +80,8 @@ const (
 	ConnectionClosed Code = "connection_closed" // Detail
 	WrongNode        Code = "wrong_node"        // Detail
 	Incompatible     Code = "incompatible"      // Detail
+	OlderVersion     Code = "older_version"     // Detail
+	NewerVersion     Code = "newer_version"     // Detail
 	NotRecognized    Code = "not_recognized"    // Detail
 )
 
@@ -259,7 +261,7 @@ const (
 	StoppedRejoining         Code = "stopped_rejoining"          // Detail
 	StoppedAwaitingAdmission Code = "stopped_awaiting_admission" // Detail, Nodes
 	StoppedUnreachable       Code = "stopped_unreachable"        // Detail, Nodes
-	StoppedIncompatible      Code = "stopped_incompatible"       // Detail
+	StoppedIncompatible      Code = "stopped_incompatible"       // Detail, Cause (optional)
 	StoppedRemoved           Code = "stopped_removed"            // Detail
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )
@@ -298,6 +300,13 @@ const (
 	RemoteTakenOver   Code = "remote_taken_over"
 	RemoteInUse       Code = "remote_in_use"
 	RemoteFailed      Code = "remote_failed"
+)
+
+// Machines cannot sync because their versions have different rules. The first two fail "status --check".
+const (
+	UpgradeThisNode   Code = "upgrade_this_node"   // Nodes (the newer ones)
+	UpgradeOtherNodes Code = "upgrade_other_nodes" // Nodes (the older ones)
+	JoinNeedsUpgrade  Code = "join_needs_upgrade"  // Cause (OlderVersion or NewerVersion)
 )
 
 // The cluster was replaced by one that was recovered from a bucket. ClusterSuperseded fails "status --check".

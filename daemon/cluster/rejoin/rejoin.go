@@ -51,7 +51,7 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
-			n.setStatus(&reason.Reason{Code: reason.StoppedIncompatible, Detail: c.Reason})
+			n.setStatus(&reason.Reason{Code: reason.StoppedIncompatible, Detail: c.Reason, Cause: cluster.VersionCause(err)})
 		case errors.Is(err, errNoAnswer):
 			n.setStatus(&reason.Reason{Code: reason.StoppedUnreachable, Detail: c.Reason, Nodes: n.peerNames(n.self)})
 		default:

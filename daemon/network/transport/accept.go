@@ -86,11 +86,18 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 		return nil, "", err
 	}
 	node, proto, err := peerOf(tc.ConnectionState())
+	if err != nil {
+		return nil, "", err
+	}
+	if err := t.identity.checkRules(tc.ConnectionState()); err != nil {
+		t.links.noteRules(node, err)
+		return nil, "", err
+	}
 	c := &Conn{Conn: tc, raw: raw, node: node}
 	if proto == ProtoMember {
 		c.members = t.members
 	}
-	return c, proto, err
+	return c, proto, nil
 }
 
 // admit returns an error unless node may use proto.

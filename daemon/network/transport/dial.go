@@ -17,7 +17,8 @@ import (
 const dialTimeout = 6 * time.Second
 
 // DialKey connects to addr and verifies that the remote node has the key want. The error
-// matches ErrWrongKey if it has another key. A refusal is reported by the first read.
+// matches ErrWrongKey if it has another key, and is a *RulesError if it has other rules. A refusal
+// is reported by the first read.
 // DialKey does not check membership, so a joining node can use it.
 func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto Proto) (*Conn, error) {
 	raw, err := dialTCP(ctx, addr)
@@ -42,6 +43,10 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		if isAlert(err) {
 			err = fmt.Errorf("%w: %w", ErrIncompatible, err)
 		}
+		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
+	}
+	if err := i.checkRules(tc.ConnectionState()); err != nil {
+		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
 	return &Conn{Conn: tc, raw: raw, node: want}, nil
@@ -70,6 +75,7 @@ func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidat
 	}
 	c, err := clientHandshake(ctx, raw, t.identity, node, ProtoMember)
 	if err != nil {
+		t.links.noteRules(node, err)
 		return nil, err
 	}
 	c.members = t.members

@@ -22,6 +22,9 @@
 // resumption. Each side presents exactly one self-signed certificate, whose names, dates and
 // issuer are ignored. The client pins the key it expects and sends nothing to any other node.
 //
+// The certificate also states the node's rules version, as the organizational unit "rules N". If the
+// two differ, both sides close the connection right after the handshake; see [RulesError].
+//
 // ALPN selects the [Proto]. Only the join protocol is open to non-members, and it is never
 // relayed. Membership is checked during the handshake and again on every read.
 //

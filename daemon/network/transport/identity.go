@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -41,9 +42,10 @@ var (
 
 // Identity is a node's key pair. The public key is the node's ID.
 type Identity struct {
-	node id.Node
-	key  ed25519.PrivateKey
-	cert tls.Certificate
+	node  id.Node
+	key   ed25519.PrivateKey
+	rules int // see RulesError
+	cert  tls.Certificate
 }
 
 // NewIdentity generates a key pair.
@@ -56,9 +58,9 @@ func NewIdentity() (*Identity, error) {
 }
 
 func newIdentity(key ed25519.PrivateKey) (*Identity, error) {
-	i := &Identity{key: key}
+	i := &Identity{key: key, rules: localRules()}
 	copy(i.node[:], key.Public().(ed25519.PublicKey))
-	cert, err := selfSign(i.node, key)
+	cert, err := i.selfSign()
 	if err != nil {
 		return nil, fmt.Errorf("create certificate: %w", err)
 	}
@@ -66,22 +68,25 @@ func newIdentity(key ed25519.PrivateKey) (*Identity, error) {
 	return i, nil
 }
 
-// selfSign creates a certificate for key. It runs at every start, so only the key is stored.
+// selfSign creates a certificate for the key. It runs at every start, so only the key is stored.
 // The validity period is very wide so that a wrong clock cannot lock a node out.
-func selfSign(node id.Node, key ed25519.PrivateKey) (tls.Certificate, error) {
+func (i *Identity) selfSign() (tls.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: "lockstep " + node.Short()},
-		NotBefore:    time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
-		NotAfter:     time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
-		KeyUsage:     x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		Subject: pkix.Name{
+			CommonName:         "lockstep " + i.node.Short(),
+			OrganizationalUnit: []string{rulesPrefix + strconv.Itoa(i.rules)},
+		},
+		NotBefore:   time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
+		NotAfter:    time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, i.key.Public(), i.key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: i.key}, nil
 }
 
 // ID returns the node's ID: its public key.

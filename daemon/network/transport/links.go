@@ -25,6 +25,9 @@ const (
 	minSessionGap = time.Second
 	// drainTime lets requests finish on a relayed session that a direct one has replaced.
 	drainTime = 2 * time.Second
+	// rulesMemory is how long a RulesError is reported. A running member causes another one sooner,
+	// whichever node can dial.
+	rulesMemory = 2*slowRetry + handshakeTimeout
 )
 
 // Route is the way in which a member is connected.
@@ -56,7 +59,7 @@ type LinkStatus struct {
 	// LastHeard is when data last arrived, or zero if none has since startup.
 	LastHeard time.Time
 	// Err is the reason why there is no direct connection. It is nil if there is one, or if the
-	// first attempts are still running.
+	// first attempts are still running. It is a *RulesError if the member recently had other rules.
 	Err error
 }
 
@@ -86,6 +89,9 @@ type link struct {
 	neighbors []id.Node // the member's direct connections, as announced on session
 	since     time.Time // see LinkStatus
 	previous  *session  // the last session that ended
+
+	otherRules     *RulesError // why the member was last refused; nil once it has connected
+	otherRulesSeen time.Time
 
 	attempts    map[candidate]*attempts
 	dialCtx     context.Context
@@ -294,7 +300,9 @@ func (l *link) firstAttempt(c candidate, now time.Time) time.Time {
 func (a *attempts) finish(started time.Time, err error, urgent bool) {
 	limit := slowRetry
 	// A node that answered will probably answer the same again, and a handshake costs 5 kB.
-	if urgent && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrWrongKey) {
+	_, otherRules := errors.AsType[*RulesError](err)
+	answered := otherRules || errors.Is(err, ErrRefused) || errors.Is(err, ErrWrongKey)
+	if urgent && !answered {
 		limit = fastRetry
 	}
 	a.running = false
@@ -329,6 +337,8 @@ func (t *linkTable) add(s *session) {
 			old.close(errReplaced)
 		}
 		l.session = s
+		l.otherRules = nil
+		l.forgetRulesErrors()
 		l.neighbors = nil
 		if s.direct() {
 			l.resetDials(t.ctx)
@@ -343,6 +353,28 @@ func (t *linkTable) add(s *session) {
 			}
 		})
 	})
+}
+
+// noteRules records that a member has other rules, if the error from a handshake with it says so.
+func (t *linkTable) noteRules(node id.Node, err error) {
+	otherRules, ok := errors.AsType[*RulesError](err)
+	if !ok || node == t.self || !t.members.IsMember(node) {
+		return
+	}
+	t.update(func() {
+		l := t.link(node)
+		l.otherRules = otherRules
+		l.otherRulesSeen = time.Now()
+	})
+}
+
+// forgetRulesErrors clears the results of the attempts that failed before the member was upgraded.
+func (l *link) forgetRulesErrors() {
+	for _, a := range l.attempts {
+		if _, ok := errors.AsType[*RulesError](a.err); ok {
+			a.err = nil
+		}
+	}
 }
 
 // dropFormerMembers disconnects and forgets the nodes that are no longer members.
@@ -408,6 +440,9 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 		if l.previous != nil {
 			st.LastHeard = l.previous.frames.lastRead.load()
 			st.Err = cmp.Or(st.Err, context.Cause(l.previous.ctx))
+		}
+		if l.otherRules != nil && time.Since(l.otherRulesSeen) < rulesMemory {
+			st.Err = l.otherRules
 		}
 		return st
 	}

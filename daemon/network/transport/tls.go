@@ -33,6 +33,7 @@ var (
 	// ErrWrongKey is matched by a *WrongKeyError.
 	ErrWrongKey = errors.New("another node answers at this address")
 	// ErrIncompatible means that the remote end rejected the handshake before it was authenticated.
+	// A *RulesError also matches it.
 	ErrIncompatible = errors.New("an incompatible version of Lockstep or another program answers at this address")
 	// ErrBadPeer means that the remote certificate is not a valid node certificate, or that
 	// protocol negotiation failed.
@@ -51,7 +52,7 @@ func (e *WrongKeyError) Error() string {
 // Is makes errors.Is(err, ErrWrongKey) true.
 func (e *WrongKeyError) Is(target error) bool { return target == ErrWrongKey }
 
-// maxCert is the maximum certificate size in bytes. Ours are about 330.
+// maxCert is the maximum certificate size in bytes. Ours are about 370.
 const maxCert = 2 << 10
 
 // baseConfig returns the settings shared by clients and servers. Resumption is disabled because

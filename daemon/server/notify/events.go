@@ -70,7 +70,8 @@ func (m conflictMark) advance(open []api.Conflict) (events []event, next conflic
 func conditions(st api.Status) (out []event) {
 	for _, p := range st.Problems {
 		switch p.Code {
-		case reason.Halted, reason.NodeRemoved, reason.ClusterSuperseded, reason.Corruption, reason.FolderPendingFailed:
+		case reason.Halted, reason.NodeRemoved, reason.ClusterSuperseded, reason.Corruption, reason.FolderPendingFailed,
+			reason.UpgradeThisNode, reason.UpgradeOtherNodes:
 			out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: p})
 		case reason.FolderProblem:
 			if c := p.Cause; !st.Cluster.Halted && (c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles)) {

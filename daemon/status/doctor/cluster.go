@@ -48,6 +48,9 @@ func unreachable(m Member) api.Finding {
 		seen = render.Duration(time.Since(m.LastSeen)) + " ago"
 	}
 	x := note("it is unreachable: %s (last seen: %s; addresses: %s)", render.Message(m.Connection.Cause), seen, cmp.Or(join(m.Addresses), "none"))
+	if upgrade := m.Connection.UpgradeNeeded(m.Name); upgrade != nil {
+		return withFix(x, "%s", render.Hint(upgrade))
+	}
 	if m.Connection.Cause.Is(reason.NotRecognized) {
 		return withFix(x, "it may have been offline when this node joined; switch on a member that it knows")
 	}
@@ -103,8 +106,11 @@ func nodes(n int) string {
 func checkVersion(f Facts) []api.Finding {
 	var out []api.Finding
 	for _, m := range f.Members {
-		if m.Version != "" && m.Version != f.Node.Version {
-			out = append(out, about(m.Name, withFix(note("it runs version %s, but this node runs version %s", m.Version, f.Node.Version), "upgrade the nodes to the same version, one at a time")))
+		if upgrade := m.Connection.UpgradeNeeded(m.Name); upgrade != nil {
+			out = append(out, about(m.Name, withFix(problem("%s", render.Message(m.Connection.Cause)), "%s", render.Hint(upgrade))))
+		} else if m.Version != "" && m.Version != f.Node.Version {
+			x := note("it runs version %s, but this node runs version %s", m.Version, f.Node.Version)
+			out = append(out, about(m.Name, withFix(x, "upgrade all machines together, because not all versions can sync with each other")))
 		}
 	}
 	return orDefault(out, ok("all known nodes run version %s", f.Node.Version))

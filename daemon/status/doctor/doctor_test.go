@@ -139,6 +139,8 @@ func TestFindings(t *testing.T) {
 		{"clock", "behind", func(f *Facts) { f.Members[1].Ahead = -time.Hour }, problem, "c", "1h0m0s behind this machine's"},
 		{"clock", "not known", func(f *Facts) { f.Members[0].ClockKnown, f.Members[1].ClockKnown = false, false }, skipped, "", "no other node"},
 		{"version", "another", func(f *Facts) { f.Members[0].Version = "2" }, note, "b", "version 2"},
+		{"version", "older rules", disconnect(reason.OlderVersion), problem, "b", `upgrade Lockstep on "b"`},
+		{"version", "newer rules", disconnect(reason.NewerVersion), problem, "b", "upgrade Lockstep on this machine"},
 		{"quorum", "none", func(f *Facts) {
 			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
 		}, problem, "", `any 1 of "b" and "c"`},
