@@ -98,7 +98,7 @@ func (l *loop) offer() {
 		}
 		l.withdrawOffer(now)
 	}
-	if !l.machine.Ready(now) && (len(l.newlyBlocked) == 0 || !l.machine.Idle()) || l.paused(now) {
+	if !l.hasBatch(now) || l.paused(now) {
 		l.expireBarrier(now)
 		return
 	}
@@ -113,6 +113,14 @@ func (l *loop) offer() {
 			dirs: make(map[id.Path]bool), isLarge: len(batch) > maxRepeatedStats}
 		return b.build(b.withMoveSources(batch))
 	})
+}
+
+// hasBatch reports whether settled paths are due, or only newly blocked ones remain to be reported.
+func (l *loop) hasBatch(now time.Time) bool {
+	if l.machine.Ready(now) {
+		return true
+	}
+	return len(l.newlyBlocked) > 0 && l.machine.Idle()
 }
 
 // withdrawOffer returns the paths of an expired offer to the settle machine.
@@ -210,7 +218,7 @@ func (b *builder) add(s settle.Settled) error {
 		return nil
 	}
 	st := s.Stat
-	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge && (!b.isLarge || !wasAtRest(s)) || s.At.Before(b.l.dirReplacedAt) {
+	if b.needsNewStat(s) {
 		lstat := b.cache.Lstat
 		if st.Kind == vfs.Absent {
 			lstat = b.f.Lstat
@@ -219,12 +227,11 @@ func (b *builder) add(s settle.Settled) error {
 		if errors.Is(err, vfs.ErrEscape) { // An ancestor is a symlink, so the path does not exist.
 			again, err = vfs.Stat{}, nil
 		}
-		stillWriting := s.Overdue && again.Kind == vfs.File && st.Kind == vfs.File
-		if err != nil || !again.Same(st) && !stillWriting && !(again.SameFile(st) && again.Mode&0o222 == 0) {
+		if err != nil || !staysSettled(s, again) {
 			b.l.machine.Requeue(s, b.now)
 			return nil
 		}
-		st = again // Git touches its read-only objects, which must stay in the batch with their refs.
+		st = again
 	}
 	known, indexed, err := b.l.w.opts.Index.Lookup(s.Path)
 	if err != nil {
@@ -256,6 +263,25 @@ func (b *builder) add(s settle.Settled) error {
 	return nil
 }
 
+// needsNewStat reports whether s is examined again before it enters the batch.
+func (b *builder) needsNewStat(s settle.Settled) bool {
+	if s.Stat.Kind == vfs.Absent || s.At.Before(b.l.dirReplacedAt) {
+		return true
+	}
+	if b.isLarge && wasAtRest(s) {
+		return false
+	}
+	return b.now.Sub(s.At) > maxStatAge
+}
+
+// staysSettled reports whether s belongs in the batch, given a newer stat.
+func staysSettled(s settle.Settled, now vfs.Stat) bool {
+	stillWriting := s.Overdue && now.Kind == vfs.File && s.Stat.Kind == vfs.File
+	// Git touches its read-only objects, which must stay in the batch with their refs.
+	onlyTouched := now.SameFile(s.Stat) && now.Mode&0o222 == 0
+	return now.Same(s.Stat) || stillWriting || onlyTouched
+}
+
 // wasAtRest reports whether a file had stopped changing well before it was found, as in a first scan.
 // It is not worth another stat, because the consumer checks it when reading.
 func wasAtRest(s settle.Settled) bool {
@@ -285,7 +311,9 @@ func (b *builder) addDeleted(s settle.Settled, prev vfs.Stat, indexed bool) erro
 			b.l.machine.Touch(d, b.now)
 			return nil
 		}
-		top, prev, indexed = d, dir, true
+		top = d
+		prev = dir
+		indexed = true
 	}
 	if !indexed {
 		return nil
@@ -363,7 +391,8 @@ func (b *builder) indexDirtyInodes() {
 	checks := 0
 	b.l.machine.Each(func(s settle.Settled, isSettled bool) {
 		if !isSettled {
-			if checks++; checks > maxRenameCandidates {
+			checks++
+			if checks > maxRenameCandidates {
 				return
 			}
 			var err error

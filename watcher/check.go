@@ -55,6 +55,15 @@ type checkResult struct {
 	err        error   // index error
 }
 
+// hasUnexpectedMode reports whether a directory's mode has changed or, if the directory is new, keeps
+// its owner from listing it.
+func (r *checkResult) hasUnexpectedMode() bool {
+	if r.recorded.Kind == vfs.Dir {
+		return r.Stat.Mode != r.recorded.Mode
+	}
+	return r.Stat.Mode&0o500 != 0o500
+}
+
 func (l *loop) checkPaths(f vfs.FS, due []id.Path) []checkResult {
 	checks := make([]checkResult, len(due))
 	workers := 1
@@ -117,8 +126,7 @@ func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) e
 		}
 	} else if res.Stat.Kind != vfs.Dir {
 		l.w.unblock(p)
-	} else if l.w.isBlocked(p) || res.recorded.Kind == vfs.Dir && res.Stat.Mode != res.recorded.Mode ||
-		res.recorded.Kind != vfs.Dir && res.Stat.Mode&0o500 != 0o500 {
+	} else if l.w.isBlocked(p) || res.hasUnexpectedMode() {
 		l.startScan(p, false, nil) // Its readability may have changed.
 	}
 	if !res.same {
@@ -190,8 +198,12 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 	}
 	res.Stat = st
 	res.Tracked = indexed && res.recorded.Kind == vfs.File
-	res.same = indexed && !reread && w.unchanged(res.recorded, st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
-	if !res.same && !indexed {
+	switch {
+	case indexed:
+		res.same = !reread && w.unchanged(res.recorded, st) && !res.recorded.MayHaveMoved(st)
+	case st.Kind == vfs.Absent:
+		res.same = true
+	default:
 		if res.same, res.err = w.skips(f, p, st); res.err != nil {
 			return res
 		}
@@ -231,7 +243,10 @@ func (w *Watcher) isAtRest(f vfs.FS, n vfs.DirCache, c dirEntry) bool {
 
 // unchanged reports whether st needs no report, given the stat in the index.
 func (w *Watcher) unchanged(recorded, st vfs.Stat) bool {
-	return recorded.Same(st) && !recorded.TimeWasSet(st) && (!w.opts.DirCTimes || recorded.CTime == st.CTime)
+	if w.opts.DirCTimes && recorded.CTime != st.CTime {
+		return false
+	}
+	return recorded.Same(st) && !recorded.TimeWasSet(st)
 }
 
 // deniedAncestor returns the directory that denies access to p, which is the nearest ancestor

@@ -217,7 +217,10 @@ func (l *loop) next() (at time.Time, scheduled bool) {
 	read, waits := l.barrier.pending()
 	at, scheduled = l.machine.Next(l.offered == nil && l.inFlight == nil && !waits)
 	add := func(t time.Time) {
-		if !t.IsZero() && (!scheduled || t.Before(at)) {
+		if t.IsZero() {
+			return
+		}
+		if !scheduled || t.Before(at) {
 			at, scheduled = t, true
 		}
 	}

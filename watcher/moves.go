@@ -125,7 +125,8 @@ func (l *loop) redirectEvents(f vfs.FS, events []event) {
 // scanAcknowledgedMoves starts the scans of the moves that the consumer has processed.
 func (l *loop) scanAcknowledgedMoves(now time.Time) {
 	for to, m := range l.moves {
-		if l.isDirty(to) && (m.deadline.IsZero() || now.Before(m.deadline)) {
+		expired := !m.deadline.IsZero() && !now.Before(m.deadline)
+		if l.isDirty(to) && !expired {
 			continue
 		}
 		delete(l.moves, to)
@@ -169,11 +170,20 @@ func (l *loop) hasUnscannedMove(upTo uint64) bool {
 func (b *builder) withMoveSources(batch []settle.Settled) []settle.Settled {
 	var sources []settle.Settled
 	for _, s := range batch {
-		if m := b.l.moves[s.Path]; m != nil {
-			if st, err := b.f.Lstat(m.from); err == nil && (st.Kind == vfs.Absent || st.Kind == vfs.Dir) {
-				s.Path, s.Stat, s.Blocked, s.MissingSince = m.from, st, "", time.Time{} // It need not wait for a target.
-				sources = append(sources, s)
-			}
+		m := b.l.moves[s.Path]
+		if m == nil {
+			continue
+		}
+		st, err := b.f.Lstat(m.from)
+		if err != nil {
+			continue
+		}
+		if st.Kind == vfs.Absent || st.Kind == vfs.Dir {
+			s.Path = m.from
+			s.Stat = st
+			s.Blocked = ""
+			s.MissingSince = time.Time{} // It need not wait for a target.
+			sources = append(sources, s)
 		}
 	}
 	return append(sources, batch...)

@@ -52,7 +52,8 @@ func newSystemNotifier(root string) (notifier, error) {
 }
 
 func (n *treeNotifier) release() {
-	_, _ = windows.CloseHandle(n.dir), windows.CloseHandle(n.overlapped.HEvent)
+	_ = windows.CloseHandle(n.dir)
+	_ = windows.CloseHandle(n.overlapped.HEvent)
 }
 
 // request asks for the next changes. The system queues those that happen between requests.
@@ -76,7 +77,8 @@ func (n *treeNotifier) Read(to sink) {
 		} else {
 			n.forward(to)
 		}
-		if err != nil && err != windows.ERROR_NOTIFY_ENUM_DIR || n.request() != nil {
+		broken := err != nil && err != windows.ERROR_NOTIFY_ENUM_DIR
+		if broken || n.request() != nil {
 			to.overflow() // The loop replaces the notifier.
 			return
 		}
@@ -87,7 +89,8 @@ func (n *treeNotifier) Read(to sink) {
 func (n *treeNotifier) forward(to sink) {
 	for offset, more := uint32(0), true; more; {
 		info := (*windows.FileNotifyInformation)(unsafe.Pointer(&n.buf[offset]))
-		offset, more = offset+info.NextEntryOffset, info.NextEntryOffset != 0
+		offset += info.NextEntryOffset
+		more = info.NextEntryOffset != 0
 		e := event{n.longPath(windows.UTF16ToString(unsafe.Slice(&info.FileName, info.FileNameLength/2))), opWrite}
 		switch info.Action {
 		case windows.FILE_ACTION_ADDED, windows.FILE_ACTION_RENAMED_NEW_NAME:

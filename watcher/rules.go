@@ -152,7 +152,9 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	_, retry := r.retry[dir]
 	retry = retry || r.set.CanRetry(dir)
 	r.mu.RUnlock()
-	if old == nil && st.Kind == vfs.Absent && !notPulled || old != nil && !retry && st.Kind != vfs.Absent && prev.Same(st) {
+	stillAbsent := old == nil && st.Kind == vfs.Absent && !notPulled
+	unchanged := old != nil && !retry && st.Kind != vfs.Absent && prev.Same(st)
+	if stillAbsent || unchanged {
 		return false
 	}
 	var now *ignore.Rules
@@ -165,7 +167,8 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	defer r.mu.Unlock()
 	r.put(dir, now, st, retry)
 	now = r.set.Get(dir) // The set may have rejected the rules as too large.
-	return now != old && (now == nil || old == nil || now.Reason() == "" || now.Reason() != old.Reason())
+	sameProblem := now != nil && old != nil && now.Reason() != "" && now.Reason() == old.Reason()
+	return now != old && !sameProblem
 }
 
 // rulesAt is like readRules but first validates st, the stat of p. It returns nil rules if p is
@@ -245,7 +248,10 @@ func (w *Watcher) Ignores(f vfs.FS, p id.Path, st vfs.Stat) bool {
 		return false
 	}
 	dir := st.Kind == vfs.Dir
-	return w.Rule(p, dir).Ignored() || dir && w.rules.active.Load() && w.HasOnlyIgnored(f, p)
+	if w.Rule(p, dir).Ignored() {
+		return true
+	}
+	return dir && w.rules.active.Load() && w.HasOnlyIgnored(f, p)
 }
 
 // Refresh synchronously reloads the rule files in all ancestors of p.
@@ -274,12 +280,16 @@ func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
 		empty = false
 		q := p.Join(name)
 		st, err := f.Lstat(q)
-		if err != nil && !errors.Is(err, vfs.ErrMount) {
+		isMount := errors.Is(err, vfs.ErrMount)
+		if err != nil && !isMount {
 			return false
 		}
-		dir := st.Kind == vfs.Dir || err != nil
-		m := w.rules.match(&sc, q, dir)
-		if !m.Ignored() && w.owner(f, q) == "" && (!dir || err != nil || !w.HasOnlyIgnored(f, q)) {
+		dir := st.Kind == vfs.Dir || isMount
+		switch {
+		case w.rules.match(&sc, q, dir).Ignored():
+		case w.owner(f, q) != "":
+		case dir && !isMount && w.HasOnlyIgnored(f, q):
+		default:
 			return false
 		}
 		_, indexed, err := w.opts.Index.Lookup(q)
@@ -346,7 +356,10 @@ func (w *Watcher) skipsDir(p id.Path) (bool, error) {
 // skipsEvent reports whether e concerns an ignored, untracked path. Such paths never become
 // dirty, so constant writes to them cannot delay a batch or a Flush.
 func (l *loop) skipsEvent(f vfs.FS, e event, p id.Path) bool {
-	if e.op == opRemove || p.Base() == ignore.Name || l.w.Rule(p, true).Rule == nil && l.w.Rule(p, false).Rule == nil {
+	if e.op == opRemove || p.Base() == ignore.Name {
+		return false
+	}
+	if l.w.Rule(p, true).Rule == nil && l.w.Rule(p, false).Rule == nil {
 		return false
 	}
 	st, err := f.Lstat(p)

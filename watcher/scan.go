@@ -58,7 +58,10 @@ type scan struct {
 // follows reports whether s follows a move that includes the one between from and to. If the
 // consumer left the index as it was, the move must not be reported again.
 func (s *scan) follows(from, to id.Path) bool {
-	return s.move != nil && (to == s.under || from.Within(s.move.from) || !to.Within(s.move.to))
+	if s.move == nil {
+		return false
+	}
+	return to == s.under || from.Within(s.move.from) || !to.Within(s.move.to)
 }
 
 // scanResult is the outcome of a scan.
@@ -135,7 +138,8 @@ func (p *pool) start(s *scan) {
 // push queues jobs and starts workers up to the limit. The caller must hold mu.
 func (p *pool) push(jobs ...job) {
 	for _, j := range jobs {
-		if j.scan.remaining++; j.scan.move != nil {
+		j.scan.remaining++
+		if j.scan.move != nil {
 			p.background = append(p.background, j)
 		} else {
 			p.stack = append(p.stack, j)
@@ -149,7 +153,10 @@ func (p *pool) push(jobs ...job) {
 
 // runnable returns the stack that supplies the next job. The caller must hold mu.
 func (p *pool) runnable() *[]job {
-	if len(p.background) > 0 && !p.inBackground && (len(p.stack) == 0 || p.awaitsImport(p.stack)) {
+	if len(p.background) == 0 || p.inBackground {
+		return &p.stack
+	}
+	if len(p.stack) == 0 || p.awaitsImport(p.stack) {
 		return &p.background
 	}
 	return &p.stack
@@ -175,7 +182,10 @@ func (p *pool) setTracked(tracked, taken int, importsWait bool) {
 // isPaused reports whether the next job waits for the consumer. The caller must hold mu.
 func (p *pool) isPaused() bool {
 	jobs := *p.runnable()
-	return len(jobs) > 0 && (p.tracked+p.sent > maxTracked || p.awaitsImport(jobs))
+	if len(jobs) == 0 {
+		return false
+	}
+	return p.tracked+p.sent > maxTracked || p.awaitsImport(jobs)
 }
 
 // stop stops the workers and waits for them to exit.

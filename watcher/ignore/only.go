@@ -112,7 +112,8 @@ func syntaxError(pattern string) string {
 	for i := 0; i < len(pattern); i++ {
 		switch pattern[i] {
 		case '\\':
-			if i++; i == len(pattern) {
+			i++
+			if i == len(pattern) {
 				return "it ends with a backslash"
 			}
 		case '[':
@@ -150,7 +151,8 @@ func (r *Rule) includesAll() bool { return !r.negated && strings.Trim(r.pattern,
 
 // covers reports whether r matches everything that other does. It may return false negatives.
 func (r *Rule) covers(other *Rule) bool {
-	if strings.Trim(r.pattern, "*") == "" || r.pattern == other.pattern && r.nameOnly == other.nameOnly {
+	identical := r.pattern == other.pattern && r.nameOnly == other.nameOnly
+	if identical || strings.Trim(r.pattern, "*") == "" {
 		return true
 	}
 	if other.nameOnly || strings.ContainsAny(other.pattern, special) {

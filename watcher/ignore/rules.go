@@ -76,7 +76,8 @@ func Load(text []byte) *Rules {
 	for _, r := range out.rules {
 		runs := 0
 		for i := range len(r.pattern) {
-			if r.pattern[i] == '*' && (i == 0 || r.pattern[i-1] != '*') {
+			followsStar := i > 0 && r.pattern[i-1] == '*'
+			if r.pattern[i] == '*' && !followsStar {
 				runs++
 			}
 		}
@@ -102,7 +103,8 @@ func Check(text []byte) error {
 		for i := 0; i < len(r.pattern); i++ {
 			switch r.pattern[i] {
 			case '\\':
-				if i++; i == len(r.pattern) {
+				i++
+				if i == len(r.pattern) {
 					return fmt.Errorf("line %d ends with a backslash: %.80q", r.Line, r.Text)
 				}
 			case '[':

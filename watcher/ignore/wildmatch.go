@@ -42,7 +42,8 @@ func (w *matcher) at(i int) byte {
 // memoMatch is match with memoization. The two offsets suffice as a key, because a subpattern
 // either follows a slash or does not start with "*".
 func (w *matcher) memoMatch(p, t int) result {
-	if w.calls++; w.calls < memoizeAfter {
+	w.calls++
+	if w.calls < memoizeAfter {
 		return w.match(p, t)
 	}
 	key := uint64(p)<<32 | uint64(t)
@@ -86,7 +87,8 @@ func (w *matcher) match(p, t int) result {
 			if !ok {
 				return abortAll
 			}
-			if !in || w.path && w.text[t] == '/' {
+			isSeparator := w.path && w.text[t] == '/'
+			if !in || isSeparator {
 				return noMatch
 			}
 			p = end
@@ -107,15 +109,15 @@ func (w *matcher) match(p, t int) result {
 func (w *matcher) star(start, p, t int) (np, nt int, r result, resume bool) {
 	before := p - 1
 	slashes := !w.path // whether the star matches slashes
-	if p++; w.at(p) == '*' {
+	p++
+	if w.at(p) == '*' {
 		for w.at(p) == '*' {
 			p++
 		}
-		after := w.at(p)
-		if w.path && (before < start || w.pattern[before] == '/') &&
-			(after == 0 || after == '/' || after == '\\' && w.at(p+1) == '/') {
+		startsName := before < start || w.pattern[before] == '/'
+		if w.path && startsName && w.endsName(p) {
 			// "**/" also matches zero directories.
-			if after == '/' && w.memoMatch(p+1, t) == match {
+			if w.at(p) == '/' && w.memoMatch(p+1, t) == match {
 				return 0, 0, match, false
 			}
 			slashes = true
@@ -137,13 +139,24 @@ func (w *matcher) star(start, p, t int) (np, nt int, r result, resume bool) {
 	return 0, 0, w.tryAll(p, t, slashes), false
 }
 
+// endsName reports whether the pattern ends at p or has a slash there, which may be escaped.
+func (w *matcher) endsName(p int) bool {
+	if w.at(p) == '\\' {
+		return w.at(p+1) == '/'
+	}
+	return w.at(p) == 0 || w.at(p) == '/'
+}
+
 // tryAll tries the pattern that follows a star at each possible text offset.
 func (w *matcher) tryAll(p, t int, slashes bool) result {
 	c := w.pattern[p]
 	literal := strings.IndexByte(special, c) < 0
 	for ; t < len(w.text); t++ {
 		if literal {
-			for t < len(w.text) && w.text[t] != c && (slashes || w.text[t] != '/') {
+			for t < len(w.text) && w.text[t] != c {
+				if !slashes && w.text[t] == '/' {
+					break
+				}
 				t++
 			}
 			if t == len(w.text) || w.text[t] != c {
@@ -192,7 +205,9 @@ func (w *matcher) class(p int, c byte) (end int, in, ok bool) {
 					return 0, false, false
 				}
 			}
-			in = in || prev <= c && c <= b
+			if prev <= c && c <= b {
+				in = true
+			}
 			b = 0
 		case b == '[' && w.at(p+1) == ':':
 			close := strings.IndexByte(w.pattern[p+2:], ']')
@@ -221,7 +236,9 @@ func (w *matcher) class(p int, c byte) (end int, in, ok bool) {
 
 // inNamedClass reports whether c is in a POSIX character class, using Git's ASCII definitions.
 func inNamedClass(name string, c byte) (in, known bool) {
-	lower, upper, digit := 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
+	lower := 'a' <= c && c <= 'z'
+	upper := 'A' <= c && c <= 'Z'
+	digit := '0' <= c && c <= '9'
 	space := c == ' ' || c == '\t' || c == '\n' || c == '\r'
 	print := 0x20 <= c && c <= 0x7e
 	alnum := lower || upper || digit
@@ -249,7 +266,7 @@ func inNamedClass(name string, c byte) (in, known bool) {
 	case "upper":
 		return upper, true
 	case "xdigit":
-		return digit || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F', true
+		return strings.IndexByte("0123456789abcdefABCDEF", c) >= 0, true
 	}
 	return false, false
 }

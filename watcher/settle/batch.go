@@ -34,7 +34,8 @@ func (m *Machine) Close(now time.Time) []Settled {
 	if !m.imports.hasTurn || m.imports.count == 0 {
 		batch = m.takeSettled(now)
 	}
-	if m.imports.hasTurn = len(batch) > 0; len(batch) == 0 {
+	m.imports.hasTurn = len(batch) > 0
+	if len(batch) == 0 {
 		batch = m.takeImports()
 	}
 	if len(batch) == 0 {
@@ -128,12 +129,17 @@ func (m *Machine) Next(closing bool) (at time.Time, scheduled bool) {
 	if len(m.queue) > 0 {
 		at, scheduled = m.queue[0].due, true
 	}
-	if closing {
-		if c, ok := m.closeAt(); ok && (!scheduled || c.Before(at)) {
-			at, scheduled = c, true
-		}
+	if !closing {
+		return at, scheduled
 	}
-	return at, scheduled
+	closeAt, closes := m.closeAt()
+	if !closes {
+		return at, scheduled
+	}
+	if !scheduled || closeAt.Before(at) {
+		return closeAt, true
+	}
+	return at, true
 }
 
 // Each calls f for every dirty path that is not open for writing. s.Stat is current only if

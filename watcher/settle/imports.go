@@ -30,7 +30,8 @@ func (m *Machine) FoundAtRest(p id.Path, st vfs.Stat, isImport bool, now time.Ti
 		found: true, seen: true, since: m.oldestHold(now), event: now, checked: now,
 		immutable: st.Kind == vfs.File && st.Mode&0o222 == 0,
 	}
-	if m.entries[p] = e; !isImport {
+	m.entries[p] = e
+	if !isImport {
 		m.settle(e, now)
 		return
 	}

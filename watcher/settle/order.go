@@ -28,7 +28,8 @@ func (m *Machine) unsettledSince(now time.Time) time.Time {
 	since := m.oldestHold(now)
 	if m.active > 0 || !m.readUpTo.IsZero() {
 		for _, e := range m.entries {
-			if (e.active || m.afterBarrier(e)) && e.since.Before(since) {
+			keepsOpen := e.active || m.afterBarrier(e)
+			if keepsOpen && e.since.Before(since) {
 				since = e.since
 			}
 		}

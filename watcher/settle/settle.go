@@ -351,8 +351,9 @@ func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 	if changed { // Writes through a mapping or from another host generate no event.
 		e.event = now
 	}
+	urgent := e.Overdue || e.awaited
 	switch {
-	case obs.Probe == Closed, obs.Blocked != "", obs.Database && (e.Overdue || e.awaited), m.settlesWhileOpen(e, now):
+	case obs.Probe == Closed, obs.Blocked != "", obs.Database && urgent, m.settlesWhileOpen(e, now):
 		m.settle(e, now)
 	case obs.Probe == Busy:
 		m.observeBusy(e, obs.Tracked, now)
@@ -467,7 +468,8 @@ func (m *Machine) Postpone(p id.Path, now time.Time) {
 }
 
 func (m *Machine) setBusy(e *entry, busy bool) {
-	if e.busy = busy; busy {
+	e.busy = busy
+	if busy {
 		m.busy[e.Path] = struct{}{}
 	} else {
 		delete(m.busy, e.Path)
@@ -506,7 +508,8 @@ func (m *Machine) setOverdue(e *entry, obs Observation, now time.Time) {
 	if obs.Database {
 		limit /= databaseDivisor
 	}
-	e.Overdue = obs.Stat.Kind == vfs.File && (obs.Tracked || obs.Probe == Closed) && now.Sub(e.First) >= limit
+	mayBeIncomplete := !obs.Tracked && obs.Probe != Closed
+	e.Overdue = obs.Stat.Kind == vfs.File && !mayBeIncomplete && now.Sub(e.First) >= limit
 }
 
 // settlesWhileOpen reports whether e settles although it may be open for writing. A writer that
@@ -525,7 +528,8 @@ func (q queue) Len() int           { return len(q) }
 func (q queue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
 func (q queue) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
-	q[i].index, q[j].index = i, j
+	q[i].index = i
+	q[j].index = j
 }
 
 // Push implements heap.Interface.
