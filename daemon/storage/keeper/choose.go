@@ -34,7 +34,11 @@ type health struct {
 func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.Node) {
 	usable := func(k meta.Keeper) bool { return !k.NoRoom && !k.Gone }
 	ranked := slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool {
-		return !k.Willing() || !k.Active && (k.NoRoom || !of(k.Writer).online)
+		if !k.Willing() {
+			return true
+		}
+		canStart := !k.NoRoom && of(k.Writer).online
+		return !k.Active && !canStart
 	})
 	slices.SortStableFunc(ranked, func(a, b meta.Keeper) int {
 		return cmp.Or(
@@ -48,7 +52,9 @@ func choose(r meta.Replication, of func(id.Node) health) (assign, resign []id.No
 	})
 	for _, k := range r.Keepers {
 		rank := slices.IndexFunc(ranked, func(other meta.Keeper) bool { return other.ID == k.ID })
-		switch chosen := rank >= 0 && (rank < r.Copies || k.Offer == meta.OfferFull); {
+		hasPlace := rank < r.Copies || k.Offer == meta.OfferFull
+		chosen := rank >= 0 && hasPlace
+		switch {
 		case chosen && !k.Active:
 			assign = append(assign, k.ID)
 		case !chosen && k.Active && r.CanResign(k.ID):
@@ -72,11 +78,13 @@ func prefer(a, b bool) int {
 // Suspended reports whether folder f is paused or halted on a member, which stops its keepers.
 func (s *Service) Suspended(member id.Node, f id.Folder) bool {
 	if member == s.self {
-		e := s.opts.Folders.Engine(f)
-		return e != nil && (e.Paused() || e.Halted())
+		return isSuspended(s.opts.Folders.Engine(f))
 	}
 	h, _ := s.opts.Peers.Last(member)
-	return slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool { return st.Folder == f && (st.Paused || st.Halted) })
+	return slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool {
+		suspended := st.Paused || st.Halted
+		return st.Folder == f && suspended
+	})
 }
 
 // reachable returns a function that reports whether a keeper's copies can be read now.
@@ -97,7 +105,9 @@ func (s *Service) lead(ctx context.Context) error {
 	}
 	connected := time.Now().Add(connectTime)
 	return s.loop(ctx, s.review, func() (time.Duration, error) {
-		delay, since, reachable := never, outages{}, s.reachable()
+		delay := never
+		since := outages{}
+		reachable := s.reachable()
 		err := s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 			gone := map[id.Node]bool{}
 			for _, k := range r.Keepers {
@@ -119,12 +129,18 @@ func (s *Service) lead(ctx context.Context) error {
 			}
 			return s.reassign(ctx, f.ID, r, gone)
 		})
-		if err != nil || maps.Equal(since, saved) {
-			return delay, err
+		if err != nil {
+			return 0, err
+		}
+		if maps.Equal(since, saved) {
+			return delay, nil
 		}
 		saved = since
 		note, err := json.Marshal(saved)
-		return delay, cmp.Or(err, s.opts.Local.SetNote(offlineNote, note, false))
+		if err != nil {
+			return 0, err
+		}
+		return delay, s.opts.Local.SetNote(offlineNote, note, false)
 	})
 }
 
@@ -144,7 +160,9 @@ func (s *Service) reassign(ctx context.Context, f id.Folder, r meta.Replication,
 }
 
 func (s *Service) health(f id.Folder) func(id.Node) health {
-	return func(m id.Node) health { return health{s.opts.Peers.Online(m), s.Suspended(m, f), s.opts.Uptime(m)} }
+	return func(m id.Node) health {
+		return health{online: s.opts.Peers.Online(m), suspended: s.Suspended(m, f), uptime: s.opts.Uptime(m)}
+	}
 }
 
 // proposeEach ignores refusals. They mean that the state has changed, and the leader then chooses again.

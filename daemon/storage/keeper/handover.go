@@ -23,8 +23,7 @@ func (s *Service) CatchUp(ctx context.Context, only id.Folder, index uint64) err
 	pending := map[*request]*worker{}
 	err := s.eachFolder(only, func(f meta.Folder, _ meta.Replication) error {
 		for _, w := range s.running() {
-			r, _ := w.requests.LoadOrStore(f.ID, &request{done: make(chan struct{})})
-			pending[r.(*request)] = w
+			pending[w.ask(f.ID)] = w
 		}
 		return nil
 	})
@@ -32,7 +31,9 @@ func (s *Service) CatchUp(ctx context.Context, only id.Folder, index uint64) err
 	for r, w := range pending {
 		select {
 		case <-r.done:
-			err = cmp.Or(err, r.err)
+			if err == nil { // The other keepers get to finish, and the first error is returned.
+				err = r.err
+			}
 		case <-w.stopped:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -68,13 +69,16 @@ func (s *Service) Flush(ctx context.Context, f id.Folder) (results <-chan error)
 // SetLeaving starts or ends the departure of a member. Its keepers get successors, and no other
 // keeper can resign in their favour.
 func (s *Service) SetLeaving(ctx context.Context, member id.Node, leaving bool) error {
-	return s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) (err error) {
+	return s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 		for _, k := range r.Keepers {
-			if err == nil && k.Writer == member && k.Leaving != leaving {
-				_, err = s.propose(ctx, meta.KeeperLeave, f.ID, meta.Keeper{ID: k.ID, Leaving: leaving})
+			if k.Writer != member || k.Leaving == leaving {
+				continue
+			}
+			if _, err := s.propose(ctx, meta.KeeperLeave, f.ID, meta.Keeper{ID: k.ID, Leaving: leaving}); err != nil {
+				return err
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -95,12 +99,20 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 	heads := map[id.Folder]id.Revision{} // Later commits do not prolong the wait.
 	pending := func() bool {
 		risk.Folders = nil
-		reachable, needed := s.reachable(), false
+		reachable := s.reachable()
+		needsSuccessor := false
 		err = s.eachFolder(id.Folder{}, func(f meta.Folder, r meta.Replication) error {
 			heads[f.ID] = cmp.Or(heads[f.ID], r.Head)
 			r.Head = heads[f.ID]
-			r.Keepers = slices.DeleteFunc(r.Keepers, func(k meta.Keeper) bool { return k.Writer != member && (k.Leaving || !reachable(k)) })
-			needed = needed || slices.ContainsFunc(r.Keepers, func(k meta.Keeper) bool { return k.Leaving && reachable(k) && !r.CanResign(k.ID) })
+			r.Keepers = slices.DeleteFunc(r.Keepers, func(k meta.Keeper) bool {
+				dependable := !k.Leaving && reachable(k)
+				return k.Writer != member && !dependable
+			})
+			for _, k := range r.Keepers {
+				if k.Leaving && reachable(k) && !r.CanResign(k.ID) {
+					needsSuccessor = true
+				}
+			}
 			sole, err := s.hasSoleCopy(ctx, member, f.ID, r)
 			if sole && !f.Removed {
 				risk.Folders = append(risk.Folders, f.Name)
@@ -108,9 +120,12 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 			return err
 		})
 		slices.Sort(risk.Folders)
-		return err == nil && (needed || len(risk.Folders) > 0)
+		if err != nil {
+			return false
+		}
+		return needsSuccessor || len(risk.Folders) > 0
 	}
-	if !pending() || s.opts.Raft.Leader().IsZero() {
+	if !pending() || !s.hasLeader() {
 		return risk, err
 	}
 	for range 2 { // The first round may bring new offers, or show that a keeper has no room.
@@ -120,8 +135,12 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 		})
 		results := s.Flush(ctx, id.Folder{})
 		for range cap(results) {
-			risk.Cause = cmp.Or(risk.Cause, <-results)
-			if _, stale := s.opts.Quorum.Freshness(ctx, true); !pending() || stale != nil {
+			result := <-results
+			if risk.Cause == nil {
+				risk.Cause = result
+			}
+			_, stale := s.opts.Quorum.Freshness(ctx, true)
+			if !pending() || stale != nil {
 				return risk, err
 			}
 		}
@@ -136,10 +155,14 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 	defer v.Close()
 	records := len(r.Keepers)
 	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool { return k.Writer == member })
-	if lane, err := v.Lane(member, f); err != nil || lane.Last == 0 && len(r.Keepers) == records {
-		return false, err // It has never synced the folder.
+	lane, err := v.Lane(member, f)
+	if err != nil {
+		return false, err
 	}
-	err := v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+	if lane.Last == 0 && len(r.Keepers) == records {
+		return false, nil // It has never synced the folder.
+	}
+	err = v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c, false) {
 			return nil
 		}
@@ -198,7 +221,7 @@ func (s *Service) Detach(ctx context.Context, f id.Folder) (durable bool) {
 			durable = r.Durable(r.Copies) == r.Head
 			return nil
 		})
-		if err != nil || durable || left == 0 || s.opts.Raft.Leader().IsZero() {
+		if err != nil || durable || left == 0 || !s.hasLeader() {
 			return durable
 		}
 		if <-results == nil {

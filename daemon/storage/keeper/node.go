@@ -10,25 +10,39 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // nodeTarget is this node's chunk store.
-type nodeTarget struct{ Options }
+type nodeTarget struct {
+	chunks  *chunks.Store
+	folders *manager.Manager
+	puller  fetch.Puller
+}
 
-func (t nodeTarget) Offer(f id.Folder) meta.Offer { return t.Folders.Offer(f) }
+var _ localTarget = nodeTarget{}
+
+func (t nodeTarget) Offer(f id.Folder) meta.Offer { return t.folders.Offer(f) }
+
+func (t nodeTarget) checkPacks(f id.Folder) error { return t.chunks.Verifier().CheckFolder(f) }
+
+func (t nodeTarget) storedIn(ctx context.Context, f id.Folder) func(meta.Content) bool {
+	store := t.chunks.For(f)
+	return func(c meta.Content) bool { return store.IsStored(ctx, workspace.FileOf(c.Content)) }
+}
 
 func (t nodeTarget) Commit(ctx context.Context, _ id.Folder, _ id.Revision) error {
-	return t.Chunks.Sync(ctx)
+	return t.chunks.Sync(ctx)
 }
 
 func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content) ([]int, error) {
 	if err := failpoint.Hit("keeper/store"); err != nil {
 		return nil, err
 	}
-	c := copier{store: t.Chunks.For(f), puller: t.Peers, folder: f, users: map[id.Digest][]int{}, missing: map[int]bool{}}
+	c := copier{store: t.chunks.For(f), puller: t.puller, folder: f, users: map[id.Digest][]int{}, missing: map[int]bool{}}
 	err := c.copyAll(ctx, batch)
 	if workspace.IsDiskFull(err) {
 		err = fmt.Errorf("%w: %w", ErrNoRoom, err)
@@ -81,7 +95,8 @@ func (c *copier) add(ctx context.Context, version int, row chunks.Row) error {
 		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len})
 	}
 	c.users[row.ID] = append(c.users[row.ID], version)
-	if c.size += row.Len; c.size < batchBytes && len(c.window) < batchFiles {
+	c.size += row.Len
+	if c.size < batchBytes && len(c.window) < batchFiles {
 		return nil
 	}
 	// A live commit syncs the store too, and must not have to wait for much of this.

@@ -23,6 +23,29 @@ func resume(k meta.Keeper) progress {
 	return progress{next: meta.Position{Revision: k.Watermark + 1}, retry: slices.Clone(k.Missing)}
 }
 
+// hasWork reports whether there are versions to retry, or untried ones up to revision limit.
+func (p *progress) hasWork(limit id.Revision) bool {
+	return p.next.Revision <= limit || len(p.retry) > 0
+}
+
+// tried records that the new versions before next are stored, except for those in missing.
+func (p *progress) tried(next meta.Position, missing []meta.Span) {
+	p.next = next
+	p.missing = compact(p.missing, missing)
+}
+
+// retried records that the first span in p.retry is stored, except for the versions in missing.
+// Unless rest is zero, the versions from there on have not been retried yet.
+func (p *progress) retried(rest meta.Position, missing []meta.Span) {
+	p.missing = compact(p.missing, missing)
+	if rest.Revision == 0 {
+		p.retry = p.retry[1:]
+	} else {
+		p.retry[0].First = rest
+	}
+}
+
+// retryMissing makes the missing versions due for another attempt.
 func (p *progress) retryMissing() {
 	p.retry = compact(p.retry, p.missing)
 	p.missing = nil
@@ -51,7 +74,7 @@ func compact(a, b []meta.Span) []meta.Span {
 		var out []meta.Span
 		for _, s := range spans {
 			last := len(out) - 1
-			if last < 0 || s.First.Compare(out[last].Last) > 0 && s.First.Revision-out[last].Last.Revision >= gap {
+			if last < 0 || apart(out[last], s, gap) {
 				out = append(out, s)
 				continue
 			}
@@ -64,6 +87,11 @@ func compact(a, b []meta.Span) []meta.Span {
 			return out
 		}
 	}
+}
+
+// apart reports whether b starts after the end of a, by at least gap revisions.
+func apart(a, b meta.Span, gap id.Revision) bool {
+	return b.First.Compare(a.Last) > 0 && b.First.Revision-a.Last.Revision >= gap
 }
 
 const (
@@ -80,23 +108,38 @@ const (
 
 // pacer keeps a keeper behind a folder's live sync.
 type pacer struct {
-	state            [3]int64 // changes whenever live sync makes progress
-	moved, busySince time.Time
+	last      workload
+	moved     time.Time // when last changed
+	busySince time.Time
+}
+
+// workload changes whenever live sync makes progress.
+type workload struct {
+	onDisk id.Revision
+	files  int
+	bytes  int64
 }
 
 // observe returns the revision up to which to store, and whether live sync is busy. Unless live
 // sync is stuck, the keeper waits for files to arrive, so that nothing is downloaded twice.
 func (p *pacer) observe(live folder.Info, now time.Time) (limit id.Revision, busy bool) {
-	files, bytes := live.PendingFiles+live.LocalChanges, live.PendingBytes+live.UnprotectedBytes
-	if state := [3]int64{int64(live.OnDisk), int64(files), bytes}; state != p.state || p.moved.IsZero() {
-		p.state = state
+	load := workload{
+		onDisk: live.OnDisk,
+		files:  live.PendingFiles + live.LocalChanges,
+		bytes:  live.PendingBytes + live.UnprotectedBytes,
+	}
+	if load != p.last || p.moved.IsZero() {
+		p.last = load
 		p.moved = now
 	}
-	idle := now.Sub(p.moved)
-	if idle >= stuckTime || idle >= waitingTime && len(live.Waiting)+len(live.Blocked)+len(live.Kept) > 0 {
+	patience := stuckTime
+	if obstacles := len(live.Waiting) + len(live.Blocked) + len(live.Kept); obstacles > 0 {
+		patience = waitingTime
+	}
+	if now.Sub(p.moved) >= patience {
 		return live.Head.Revision, false
 	}
-	return live.OnDisk, files > busyFiles || bytes > busyBytes
+	return live.OnDisk, load.files > busyFiles || load.bytes > busyBytes
 }
 
 // yield reports whether to wait for live sync now.

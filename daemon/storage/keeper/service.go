@@ -68,7 +68,8 @@ type Service struct {
 // New returns a Service.
 func New(o Options) *Service {
 	s := &Service{opts: o, self: o.Members.Self(), review: make(chan struct{}, 1), proposing: semaphore.NewWeighted(1)}
-	s.node = newWorker(s, Config{ID: s.self, Target: nodeTarget{o}, Interval: nodeInterval})
+	target := nodeTarget{chunks: o.Chunks, folders: o.Folders, puller: o.Peers}
+	s.node = newWorker(Config{ID: s.self, Target: target, Interval: nodeInterval}, o, s)
 	s.workers = map[id.Node]*worker{s.self: s.node}
 	return s
 }
@@ -78,13 +79,7 @@ func (s *Service) Run(ctx context.Context) error {
 	if err := s.opts.Folders.WaitReady(ctx); err != nil {
 		return err
 	}
-	note, err := s.opts.Local.Note(indexNote)
-	if err == nil && len(note) == 0 { // Packs may have been lost together with the index.
-		if err = s.void(ctx, s.self); err == nil {
-			err = s.opts.Local.SetNote(indexNote, []byte{1}, false)
-		}
-	}
-	if err != nil {
+	if err := s.voidIfIndexIsNew(ctx); err != nil {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -93,10 +88,26 @@ func (s *Service) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
+// voidIfIndexIsNew resets this node's watermarks if the chunk index has been recreated, because packs
+// may have been lost together with it.
+func (s *Service) voidIfIndexIsNew(ctx context.Context) error {
+	note, err := s.opts.Local.Note(indexNote)
+	if err != nil {
+		return err
+	}
+	if len(note) > 0 {
+		return nil
+	}
+	if err := s.void(ctx, s.self); err != nil {
+		return err
+	}
+	return s.opts.Local.SetNote(indexNote, []byte{1}, false)
+}
+
 // Keep runs another keeper, for all folders that its target offers to keep, until ctx is done or the
 // metadata cannot be read. Failures of the target are logged and retried.
 func (s *Service) Keep(ctx context.Context, c Config) error {
-	w := newWorker(s, c)
+	w := newWorker(c, s.opts, s)
 	s.mu.Lock()
 	s.workers[c.ID] = w
 	s.mu.Unlock()
@@ -127,16 +138,13 @@ func (s *Service) Wake() {
 
 // WaitBatch waits for the batch that this node is storing, which may predate a purge. A batch ends
 // at the latest when the context of Run does.
-func (s *Service) WaitBatch() {
-	s.node.storing.Lock()
-	defer s.node.storing.Unlock()
-}
+func (s *Service) WaitBatch() { s.node.waitBatch() }
 
 // Void makes a running keeper that has lost data reset its watermarks and store everything again.
 // It does not block.
 func (s *Service) Void(keeper id.Node) {
 	if w := s.running()[keeper]; w != nil {
-		signal(w.lost)
+		signal(w.dataLost)
 	}
 }
 
@@ -160,11 +168,7 @@ func (s *Service) void(ctx context.Context, keeper id.Node) error {
 }
 
 // Err returns the reason why this node cannot store the history of f, or nil.
-func (s *Service) Err(f id.Folder) error {
-	failure, _ := s.node.failures.Load(f)
-	err, _ := failure.(error)
-	return err
-}
+func (s *Service) Err(f id.Folder) error { return s.node.failure(f) }
 
 // Unstored returns the number of versions of f that no keeper holds, if this node fails to store them.
 func (s *Service) Unstored(v *meta.View, f id.Folder, r meta.Replication) (n int, err error) {
@@ -189,15 +193,17 @@ func (s *Service) eachFolder(only id.Folder, fn func(meta.Folder, meta.Replicati
 	for _, f := range slices.DeleteFunc(all, func(f meta.Folder) bool { return !only.IsZero() && f.ID != only }) {
 		v := s.opts.Machine.View()
 		r, err := v.Replication(f.ID)
-		if err = errors.Join(err, v.Close()); err == nil {
-			err = fn(f, r)
+		if err := errors.Join(err, v.Close()); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := fn(f, r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+func (s *Service) hasLeader() bool { return !s.opts.Raft.Leader().IsZero() }
 
 // propose commits a command. Without a quorum, it blocks until ctx is done.
 func (s *Service) propose(ctx context.Context, op meta.KeeperOp, f id.Folder, k meta.Keeper) (meta.Outcome, error) {

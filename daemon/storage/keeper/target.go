@@ -3,6 +3,10 @@
 // A member offers to keep the folders that it syncs, and the leader chooses among the offers. A
 // keeper copies every retained version to its [Target] in the background, and commits a watermark:
 // "I hold everything up to this revision, except these versions". See [meta.Keeper].
+//
+// Each keeper has a worker, with a job for each folder. A job makes the decisions and does no I/O;
+// state.go lists its states and transitions. The worker reads the metadata, lets its feeder pass
+// versions to the target, and proposes a watermark only after [Target.Commit] has made it true.
 package keeper
 
 import (
@@ -29,6 +33,15 @@ type Target interface {
 	// Commit makes all that was stored for f durable. Every version up to revision upTo has been
 	// passed to Store. The watermark is proposed afterwards.
 	Commit(ctx context.Context, f id.Folder, upTo id.Revision) error
+}
+
+// localTarget is the Target that shares its store with live sync: this node's chunk store.
+type localTarget interface {
+	Target
+	// checkPacks returns an error if packs on the disk of f are gone, or the disk is absent.
+	checkPacks(f id.Folder) error
+	// storedIn returns a function that reports whether a version of f is stored already.
+	storedIn(ctx context.Context, f id.Folder) func(meta.Content) bool
 }
 
 // Config describes a keeper that this node writes.

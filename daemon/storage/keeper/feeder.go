@@ -1,0 +1,212 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// A batch ends when it has batchFiles versions or batchBytes bytes.
+	batchFiles = 1024
+	batchBytes = 32 << 20
+	// maxSkipped bounds the versions that one call of skipStored examines.
+	maxSkipped = 32 * batchFiles
+)
+
+// errStop ends an iteration early.
+var errStop = errors.New("stop iteration")
+
+// feeder passes versions to a target in batches, and gives way to live sync. It advances a job's
+// progress, but never its watermark.
+type feeder struct {
+	target  Target
+	local   localTarget // nil for a bucket
+	machine *meta.Machine
+	folders *manager.Manager
+	peers   *peers.Peers
+	isLost  func(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool
+
+	storing sync.Mutex // held from reading a batch until it is stored
+}
+
+// wait waits for the batch that is being stored.
+func (f *feeder) wait() {
+	f.storing.Lock()
+	defer f.storing.Unlock()
+}
+
+// isSuspended reports whether a folder is paused or halted. e is nil if it is not synced on this node.
+func isSuspended(e *folder.Engine) bool {
+	if e == nil {
+		return false
+	}
+	return e.Paused() || e.Halted()
+}
+
+// feed stores the next batch of j, unless live sync comes first. It returns the delay until the next
+// call, which is never if there is nothing to do. After an error, the caller must discard j's progress.
+func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Duration, error) {
+	engine := f.folders.Engine(j.folder)
+	suspended := isSuspended(engine)
+	requested := j.request != nil
+	onHold := suspended && !requested
+	if onHold || !j.hasWork(head) {
+		j.pacer = pacer{}
+		return never, nil
+	}
+
+	limit, busy := head, false
+	if engine != nil && !suspended {
+		live, err := engine.Info()
+		if err != nil {
+			return 0, err
+		}
+		limit, busy = j.pacer.observe(live, time.Now())
+	}
+	backlog := j.hasBacklog()
+	if !busy {
+		if err := f.storeArrivals(ctx, j, limit); err != nil {
+			return 0, err
+		}
+		busy = backlog && f.peers.Behind(j.folder)
+	}
+
+	yield := j.pacer.yield(busy && !requested, time.Now())
+	switch {
+	case !yield && j.hasWork(limit):
+		return 0, f.storeNext(ctx, j, limit)
+	case backlog:
+		return settleDelay, nil
+	}
+	return settleDelay, f.skipStored(ctx, j, limit)
+}
+
+// storeArrivals stores the versions that have just arrived on this node ahead of a backlog, because
+// the user may overwrite them.
+func (f *feeder) storeArrivals(ctx context.Context, j *job, limit id.Revision) error {
+	if limit <= j.newest {
+		return nil
+	}
+	if f.local != nil && j.hasBacklog() {
+		if _, _, err := f.storeBatch(ctx, j.folder, meta.SpanOf(j.newest, limit)); err != nil {
+			return err
+		}
+	}
+	j.newest = limit
+	return nil
+}
+
+// skipStored advances over the versions up to limit that live sync has just packed on this node. That
+// takes no I/O now, whereas later each would have to be looked up and verified on disk.
+func (f *feeder) skipStored(ctx context.Context, j *job, limit id.Revision) error {
+	if f.local == nil || j.next.Revision > limit {
+		return nil
+	}
+	f.storing.Lock()
+	defer f.storing.Unlock()
+	isStored := f.local.storedIn(ctx, j.folder)
+	examined := 0
+	rest, err := f.takeWhile(j.folder, spanUpTo(j.next, limit), func(c meta.Content) bool {
+		examined++
+		return examined <= maxSkipped && c.Size <= batchBytes && ctx.Err() == nil && isStored(c)
+	})
+	if err != nil {
+		return err
+	}
+	j.next = continueAt(rest, limit)
+	return nil
+}
+
+// storeNext stores a batch of new versions, and then a batch of those to retry.
+func (f *feeder) storeNext(ctx context.Context, j *job, limit id.Revision) error {
+	if j.next.Revision <= limit {
+		next, missing, err := f.storeFrom(ctx, j.folder, j.next, limit)
+		if err != nil {
+			return err
+		}
+		j.tried(next, missing)
+	}
+	if len(j.retry) > 0 {
+		rest, missing, err := f.storeBatch(ctx, j.folder, j.retry[0])
+		if err != nil {
+			return err
+		}
+		j.retried(rest, missing)
+	}
+	return nil
+}
+
+// storeFrom stores a batch that starts at first and ends at or before limit. next follows the batch.
+func (f *feeder) storeFrom(ctx context.Context, folder id.Folder, first meta.Position, limit id.Revision) (next meta.Position, missing []meta.Span, err error) {
+	rest, missing, err := f.storeBatch(ctx, folder, spanUpTo(first, limit))
+	return continueAt(rest, limit), missing, err
+}
+
+// storeBatch stores the first versions in s. rest is the first one that did not fit, or zero.
+func (f *feeder) storeBatch(ctx context.Context, folder id.Folder, s meta.Span) (rest meta.Position, missing []meta.Span, err error) {
+	f.storing.Lock()
+	defer f.storing.Unlock()
+	var batch []meta.Content
+	var size int64
+	rest, err = f.takeWhile(folder, s, func(c meta.Content) bool {
+		if len(batch) == batchFiles || size >= batchBytes {
+			return false
+		}
+		batch = append(batch, c)
+		size += c.Size
+		return true
+	})
+	if err != nil {
+		return rest, nil, err
+	}
+	if len(batch) == 0 {
+		return rest, nil, nil
+	}
+	unavailable, err := f.target.Store(ctx, folder, batch)
+	if err != nil {
+		return rest, nil, err
+	}
+	for _, i := range unavailable {
+		c := batch[i]
+		missing = append(missing, meta.Span{First: c.Position, Last: c.Position, Lost: f.isLost(ctx, folder, c, s.Lost)})
+	}
+	return rest, missing, nil
+}
+
+// takeWhile passes the versions in s to take until it returns false. rest is the version that it did
+// not take, or zero.
+func (f *feeder) takeWhile(folder id.Folder, s meta.Span, take func(meta.Content) bool) (rest meta.Position, err error) {
+	view := f.machine.View()
+	err = view.ContentsIn(folder, s, func(c meta.Content) error {
+		if take(c) {
+			return nil
+		}
+		rest = c.Position
+		return errStop
+	})
+	if errors.Is(err, errStop) {
+		err = nil
+	}
+	return rest, errors.Join(err, view.Close())
+}
+
+// spanUpTo returns the versions from first to the end of revision limit.
+func spanUpTo(first meta.Position, limit id.Revision) meta.Span {
+	return meta.Span{First: first, Last: meta.SpanOf(0, limit).Last}
+}
+
+// continueAt returns rest, or the first position after limit if there is no rest.
+func continueAt(rest meta.Position, limit id.Revision) meta.Position {
+	if rest.Revision == 0 {
+		return meta.Position{Revision: limit + 1}
+	}
+	return rest
+}
