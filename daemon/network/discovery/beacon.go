@@ -148,7 +148,8 @@ func (d *directory) accept(text string, now time.Time) (netip.Addr, bool) {
 	if i < 0 {
 		return netip.Addr{}, false
 	}
-	node, ip := members[i], netip.AddrFrom16(b.Claim.IP).Unmap()
+	node := members[i]
+	ip := netip.AddrFrom16(b.Claim.IP).Unmap()
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -174,8 +175,10 @@ func (d *directory) expire(now time.Time) {
 
 // store replaces the sightings of node. The caller must hold d.mu.
 func (d *directory) store(node id.Node, list []sighting) {
-	if d.sightings[node] = list; len(list) == 0 {
+	if len(list) == 0 {
 		delete(d.sightings, node)
+	} else {
+		d.sightings[node] = list
 	}
 	var addrs []string
 	for _, s := range list {

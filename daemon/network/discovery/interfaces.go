@@ -91,7 +91,8 @@ func selectEndpoints(all []endpoint, sources, unstable []netip.Addr) (selected [
 	}
 	for _, e := range all {
 		a := e.prefix.Addr()
-		if !a.IsGlobalUnicast() || slices.Contains(unstable, a) || isVirtual(e.name) && !hasDefault[e.index] {
+		internal := isVirtual(e.name) && !hasDefault[e.index]
+		if !a.IsGlobalUnicast() || slices.Contains(unstable, a) || internal {
 			continue
 		}
 		// One IPv6 address per subnet is enough. Not every system says which are temporary.

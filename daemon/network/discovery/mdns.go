@@ -51,7 +51,8 @@ type lan struct {
 func newLAN(d *directory, endpoints []endpoint, listen netip.AddrPort) *lan {
 	l := &lan{directory: d, port: listen.Port(), servers: make(map[int]*mdns.Server), sockets: make(map[endpoint]*net.UDPConn)}
 	for _, e := range endpoints {
-		if e.multicast && (listen.Addr().IsUnspecified() || listen.Addr().Unmap() == e.prefix.Addr()) {
+		bound := listen.Addr().IsUnspecified() || listen.Addr().Unmap() == e.prefix.Addr()
+		if e.multicast && bound {
 			l.endpoints = append(l.endpoints, e)
 		}
 	}

@@ -40,7 +40,8 @@ type rateMeter struct {
 func (f *rateMeter) startRead(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.waiting++; f.waiting == 1 {
+	f.waiting++
+	if f.waiting == 1 {
 		f.since = now
 	}
 }
@@ -53,7 +54,8 @@ func (f *rateMeter) finishRead(now time.Time, n int) {
 	f.busy += now.Sub(f.since)
 	f.since = now
 	f.bytes += int64(n)
-	if f.bytes >= rateWindowBytes || f.bytes > 0 && f.busy >= rateWindowTime {
+	windowFull := f.bytes >= rateWindowBytes || f.busy >= rateWindowTime
+	if windowFull && f.bytes > 0 {
 		f.rate.Store(max(int64(float64(f.bytes)/max(f.busy, time.Microsecond).Seconds()), 1))
 		f.busy = 0
 		f.bytes = 0
@@ -64,10 +66,14 @@ func (f *rateMeter) finishRead(now time.Time, n int) {
 // if it is unknown.
 func (f *rateMeter) advertised(limit *throttle) int64 {
 	rate := f.rate.Load()
-	if limit != nil && (rate == 0 || rate > int64(limit.limiter.Limit())) {
-		return int64(limit.limiter.Limit())
+	if limit == nil {
+		return rate
 	}
-	return rate
+	allowed := int64(limit.limiter.Limit())
+	if rate == 0 {
+		return allowed
+	}
+	return min(rate, allowed)
 }
 
 // A compressor compresses outgoing objects if that is faster than sending them uncompressed. It
@@ -99,7 +105,10 @@ func (s *compressor) probeDue(now time.Time) bool {
 // the cost comparison.
 func (s *compressor) compress(data []byte, always bool, rate int64) ([]byte, bool) {
 	started := time.Now()
-	if chunks.LooksIncompressible(data) || !always && !s.worthwhile(rate) && !s.probeDue(started) {
+	if chunks.LooksIncompressible(data) {
+		return nil, false
+	}
+	if !always && !s.worthwhile(rate) && !s.probeDue(started) {
 		return nil, false
 	}
 	compressed, ok := chunks.Compress(data)

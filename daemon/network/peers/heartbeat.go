@@ -193,7 +193,8 @@ func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
 	tick := time.NewTicker(p.interval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		kick, changed := p.kicked(), p.transport.Changed()
+		kick := p.kicked()
+		changed := p.transport.Changed()
 		started := time.Now()
 		if p.heartbeatDue(l) && failpoint.Hit("peers/heartbeat") == nil {
 			if err := p.Refresh(ctx, l.node); err != nil {

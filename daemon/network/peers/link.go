@@ -256,7 +256,8 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		}
 		c := candidate{link: l, rank: 2, slow: !p.transport.Link(n).Responsive()}
 		at, syncs := l.last.folder(folder)
-		c.behind = syncs && at.Applied < head && (len(prefer) == 0 || n != prefer[0])
+		firstChoice := len(prefer) > 0 && n == prefer[0]
+		c.behind = syncs && at.Applied < head && !firstChoice
 		c.suspended = c.behind && at.Suspended()
 		switch preferred := slices.Contains(prefer, n); {
 		case preferred && !c.behind, syncs && head > 0 && at.Applied >= head:

@@ -157,7 +157,8 @@ func New(o Options) *Peers {
 	if p.decode == nil {
 		p.decode = chunks.Decode
 	}
-	p.bulk, p.streams = newClient(p.transport.DialBulk), newClient(p.transport.DialPeer)
+	p.bulk = newClient(p.transport.DialBulk)
+	p.streams = newClient(p.transport.DialPeer)
 	return p
 }
 

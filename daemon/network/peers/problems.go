@@ -51,7 +51,8 @@ func limitProblems(folders []FolderState) {
 		if p.Error == "" && p.Sample == [SampleSize]PathProblem{} {
 			continue
 		}
-		if sampled++; sampled > maxSampledFolders {
+		sampled++
+		if sampled > maxSampledFolders {
 			p.Error = ""
 			p.Sample = [SampleSize]PathProblem{}
 			continue

@@ -70,7 +70,7 @@ func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, re
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	l := &pull{
-		p: p, folder: folder, want: want, got: got, cancel: cancel, meter: p.counters(folder),
+		peers: p, folder: folder, want: want, got: got, cancel: cancel, meter: p.counters(folder),
 		state:      make([]atomic.Uint32, len(want)),
 		tried:      make([]uint64, len(want)),
 		members:    p.candidates(folder, prefer),
@@ -80,7 +80,8 @@ func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, re
 		swarmState: swarmState{owner: make([]int8, len(want)), retryAt: make([]time.Time, len(want)), polls: make([]uint8, len(want))},
 	}
 	if remote {
-		l.remote, l.members = true, p.bucketWriters(l.members)
+		l.remote = true
+		l.members = p.bucketWriters(l.members)
 	}
 	l.assign()
 	l.meter.startPull(want)
@@ -108,7 +109,7 @@ const (
 // pull is the state of one call to Pull. The calling goroutine does all scheduling. Request
 // goroutines only update state and send their request to results when done.
 type pull struct {
-	p      *Peers
+	peers  *Peers
 	folder id.Folder
 	want   []Want
 	small  bool // see smallPull
@@ -171,7 +172,7 @@ func (l *pull) run(ctx context.Context) {
 	for i := range l.pending {
 		l.pending[i] = i
 	}
-	tick := time.NewTicker(l.p.hedgeAfter / 2)
+	tick := time.NewTicker(l.peers.hedgeAfter / 2)
 	defer tick.Stop()
 	wake := time.NewTimer(time.Hour)
 	defer wake.Stop()
@@ -181,7 +182,8 @@ func (l *pull) run(ctx context.Context) {
 			l.reclaim(time.Now())
 			l.dispatch(ctx)
 		}
-		if len(l.requests) == 0 && (l.wake.IsZero() || ctx.Err() != nil) {
+		willRetry := !l.wake.IsZero() && ctx.Err() == nil
+		if len(l.requests) == 0 && !willRetry {
 			return
 		}
 		if !l.wake.IsZero() {
@@ -254,6 +256,7 @@ func (l *pull) dispatch(ctx context.Context) {
 func (l *pull) next() *request {
 	var f *request
 	size, limit := 0, 0
+	fits := func(i int) bool { return size == 0 || size+l.want[i].maxLen() <= limit }
 	now := time.Now()
 	l.wake = time.Time{}
 	rest := l.pending[:0]
@@ -263,21 +266,29 @@ func (l *pull) next() *request {
 		}
 		if f == nil {
 			if m := l.pick(i, now, -1); m >= 0 {
-				f, limit = &request{member: m, started: now}, l.members[m].link.batch()
+				f = &request{member: m, started: now}
+				limit = l.members[m].link.batch()
 			}
 		}
-		if f != nil && len(f.index) < batchObjects && (size == 0 || size+l.want[i].maxLen() <= limit) && l.tier(i, f.member, now) >= 0 {
+		if f != nil && len(f.index) < batchObjects && fits(i) && l.tier(i, f.member, now) >= 0 {
 			f.index = append(f.index, i)
 			size += l.want[i].maxLen()
 			continue
 		}
 		rest = append(rest, i)
-		if l.retryAt[i].After(now) && (l.wake.IsZero() || l.retryAt[i].Before(l.wake)) {
-			l.wake = l.retryAt[i]
+		if l.retryAt[i].After(now) {
+			l.wakeBy(l.retryAt[i])
 		}
 	}
 	l.pending = rest
 	return f
+}
+
+// wakeBy makes the scheduler run again no later than t.
+func (l *pull) wakeBy(t time.Time) {
+	if l.wake.IsZero() || t.Before(l.wake) {
+		l.wake = t
+	}
 }
 
 // handleResult updates the peer's state after a request and requeues undelivered objects.
@@ -294,8 +305,9 @@ func (l *pull) handleResult(f *request, canceled bool) {
 			l.tried[i] |= 1 << f.member
 		}
 	}
-	if c.corrupt += f.corrupt; f.corrupt > 0 {
-		l.p.sentCorrupt(c.link)
+	c.corrupt += f.corrupt
+	if f.corrupt > 0 {
+		l.peers.sentCorrupt(c.link)
 		c.dead = c.dead || c.corrupt > maxCorrupt
 	}
 	if since := f.sentAt.Load(); since > 0 && !l.remote {
@@ -306,15 +318,16 @@ func (l *pull) handleResult(f *request, canceled bool) {
 	case f.err == nil:
 		c.failures = 0
 		if f.corrupt == 0 {
-			l.p.succeeded(c.link)
+			l.peers.succeeded(c.link)
 		}
 	case errors.Is(f.err, errSuperseded): // not the peer's fault
 	default:
-		l.p.log.Debug("pull failed", "node", c.link.node, "err", f.err)
-		if c.failures++; c.failures >= maxFails || c.inSwarm {
+		l.peers.log.Debug("pull failed", "node", c.link.node, "err", f.err)
+		c.failures++
+		if c.failures >= maxFails || c.inSwarm {
 			c.dead = true
 		}
-		l.p.failed(c.link, f.err)
+		l.peers.failed(c.link, f.err)
 	}
 	for _, i := range f.owned {
 		if l.state[i].Load() == wantOpen {
@@ -374,11 +387,11 @@ func (l *pull) hedge() {
 // overdue reports whether a request has stalled, or is so slow that an idle peer would finish
 // it sooner.
 func (l *pull) overdue(f *request, now time.Time) bool {
-	timeout := l.p.hedgeAfter
+	timeout := l.peers.hedgeAfter
 	if since := f.waiting.Load(); since > 0 && now.Sub(time.Unix(0, since)) >= timeout {
 		return true
 	}
-	if l.p.down != nil {
+	if l.peers.down != nil {
 		return false // the local download limit may be the cause
 	}
 	sentAt := f.sentAt.Load()
@@ -389,7 +402,8 @@ func (l *pull) overdue(f *request, now time.Time) bool {
 	if took < timeout {
 		return false
 	}
-	left, rate := 0, float64(f.bytes.Load())/took.Seconds()
+	rate := float64(f.bytes.Load()) / took.Seconds()
+	left := 0
 	for _, i := range f.owned {
 		if l.state[i].Load() == wantOpen {
 			left += l.want[i].maxLen()
@@ -400,25 +414,41 @@ func (l *pull) overdue(f *request, now time.Time) bool {
 	}
 	for m := range l.members {
 		c := &l.members[m]
-		if r := c.link.rate.Load(); m != f.member && !c.dead && !c.slow && !c.inSwarm && c.link.inFlight.Load() == 0 && (r == 0 || float64(r) > 2*rate) {
+		if m != f.member && c.idleSeed() && c.mayExceed(2*rate) {
 			return true
 		}
 	}
 	return false
 }
 
+// idleSeed reports whether the peer is healthy, outside the swarm and serving no pull.
+func (c *candidate) idleSeed() bool {
+	return !c.dead && !c.slow && !c.inSwarm && c.link.inFlight.Load() == 0
+}
+
+// mayExceed reports whether the peer's transfer rate is unknown or above rate.
+func (c *candidate) mayExceed(rate float64) bool {
+	known := c.link.rate.Load()
+	return known == 0 || float64(known) > rate
+}
+
 // pick returns the member other than except to ask for object i, or -1 if there is none now. It
 // prefers the lowest tier and then the fewest running requests across all pulls.
 func (l *pull) pick(i int, now time.Time, except int) int {
-	best, bestTier, bestLoad := -1, 0, int32(0)
+	best := -1
+	var bestTier int
+	var bestLoad int32
 	for m := range l.members {
 		t := l.tier(i, m, now)
 		if t < 0 || m == except {
 			continue
 		}
 		load := l.members[m].link.inFlight.Load()
-		if best < 0 || t < bestTier || t == bestTier && load < bestLoad {
-			best, bestTier, bestLoad = m, t, load
+		lessBusy := t == bestTier && load < bestLoad
+		if best < 0 || t < bestTier || lessBusy {
+			best = m
+			bestTier = t
+			bestLoad = load
 		}
 	}
 	return best

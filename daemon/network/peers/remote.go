@@ -80,7 +80,8 @@ func ReadFirst[T any](ctx context.Context, sources []Source[T], want []Want, got
 		}
 		missing, want = nil, nil
 		for _, i := range left {
-			missing, want = append(missing, index[i]), append(want, asked[i])
+			missing = append(missing, index[i])
+			want = append(want, asked[i])
 		}
 	}
 	return missing, nil
@@ -115,7 +116,8 @@ func (a *objectResponse) sendRemote(want []Want) error {
 	defer reading.Wait()
 	ctx, cancel := context.WithCancel(a.ctx)
 	defer cancel()
-	found, sent := make(chan object), make([]bool, len(want))
+	found := make(chan object)
+	sent := make([]bool, len(want))
 	reading.Go(func() {
 		defer close(found)
 		// It fails only when the response is abandoned.

@@ -21,18 +21,18 @@ var (
 
 // send performs one request of a pull. It sets all result fields of f except err.
 func (l *pull) send(ctx context.Context, f *request, to *link) error {
-	if down := l.p.down; down != nil && !l.remote {
+	if down := l.peers.down; down != nil && !l.remote {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
 		}
 		defer down.turns.Release(1)
 	}
-	client, slots := l.p.bulk, to.bulk
+	client, slots := l.peers.bulk, to.bulk
 	if l.small {
-		client, slots = l.p.streams, to.small
+		client, slots = l.peers.streams, to.small
 	}
 	if l.remote { // a slow bucket must not delay other pulls
-		slots = l.p.remoteSlots
+		slots = l.peers.remoteSlots
 	}
 	if err := slots.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
@@ -45,19 +45,19 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The watchdog runs only while waiting for the peer, not for memory or the got callback.
-	watchdog := time.AfterFunc(l.p.stallAfter, func() { cancel(errStalled) })
+	watchdog := time.AfterFunc(l.peers.stallAfter, func() { cancel(errStalled) })
 	defer watchdog.Stop()
 	// Connecting through a relay takes several round trips and has its own timeout.
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { watchdog.Stop() },
-		GotConn: func(httptrace.GotConnInfo) { watchdog.Reset(l.p.stallAfter) },
+		GotConn: func(httptrace.GotConnInfo) { watchdog.Reset(l.peers.stallAfter) },
 	})
 
 	body := encodeWants(want)
 	now := time.Now().UnixNano()
 	f.sentAt.Store(now)
 	f.waiting.Store(now)
-	resp, err := l.p.post(ctx, client, to.node, objectsPath+l.query(to), bytes.NewReader(body))
+	resp, err := l.peers.post(ctx, client, to.node, objectsPath+l.query(to), bytes.NewReader(body))
 	f.waiting.Store(0)
 	if err != nil {
 		return cause(ctx, err)
@@ -69,7 +69,7 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	if resp.StatusCode != http.StatusOK {
 		return statusError(resp)
 	}
-	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.p.stallAfter, count: &l.meter.received, down: l.p.down}
+	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.peers.stallAfter, count: &l.meter.received, down: l.peers.down}
 	if err := l.receive(ctx, f, newFrameReader(r, want), r); err != nil {
 		return cause(ctx, err)
 	}
@@ -82,7 +82,7 @@ func (l *pull) query(to *link) string {
 	if l.remote {
 		q += "&" + remoteQuery
 	}
-	if rate := to.in.advertised(l.p.down); rate > 0 {
+	if rate := to.in.advertised(l.peers.down); rate > 0 {
 		q += "&" + rateQuery + "=" + strconv.FormatInt(rate, 10)
 	}
 	return q
@@ -117,7 +117,7 @@ func (l *pull) receive(ctx context.Context, f *request, frames *frameReader, r i
 		if corrupt == nil {
 			l.meter.sources.record(l.members[f.member].link.node)
 		} else {
-			l.p.log.Warn("peer sent a corrupt object", "node", l.members[f.member].link.node, "err", corrupt)
+			l.peers.log.Warn("peer sent a corrupt object", "node", l.members[f.member].link.node, "err", corrupt)
 			f.tried = append(f.tried, i)
 			f.corrupt++
 			continue
@@ -142,10 +142,10 @@ func (l *pull) receiveObject(ctx context.Context, i int, h frame, r io.Reader) (
 	if h.state == frameZstd {
 		need += int64(w.maxLen())
 	}
-	if err := l.p.memory.Acquire(ctx, need); err != nil {
+	if err := l.peers.memory.Acquire(ctx, need); err != nil {
 		return nil, err
 	}
-	defer l.p.memory.Release(need)
+	defer l.peers.memory.Release(need)
 	stored := getBuffer(h.size)
 	defer putBuffer(stored)
 	if _, err := io.ReadFull(r, *stored); err != nil {
@@ -163,7 +163,7 @@ func (l *pull) receiveObject(ctx context.Context, i int, h frame, r io.Reader) (
 		defer putBuffer(b)
 		plain = *b
 	}
-	data, corrupt := l.p.decode(w.Kind, w.ID, *stored, h.state == frameZstd, w.Len, plain)
+	data, corrupt := l.peers.decode(w.Kind, w.ID, *stored, h.state == frameZstd, w.Len, plain)
 	if corrupt != nil {
 		return corrupt, nil
 	}

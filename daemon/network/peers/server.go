@@ -174,7 +174,8 @@ func (p *Peers) leave(node id.Node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.serving[node]
-	if g.requests--; g.requests == 0 {
+	g.requests--
+	if g.requests == 0 {
 		delete(p.serving, node)
 	}
 }

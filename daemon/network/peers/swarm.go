@@ -63,7 +63,7 @@ func rendezvousScore(n id.Node, d id.Digest) uint64 {
 // assign divides the chunks among the swarm peers and this node, provided that the pull is
 // large enough and there is a seed.
 func (l *pull) assign() {
-	size, seeds, swarmPeers := 0, 0, 0
+	var size, seeds, swarmPeers int
 	for _, w := range l.want {
 		size += w.Len
 	}
@@ -92,7 +92,7 @@ func (l *pull) assign() {
 			eligible = append(eligible, m)
 		}
 	}
-	self := l.p.transport.Self()
+	self := l.peers.transport.Self()
 	for i, w := range l.want {
 		if w.Kind != chunks.Chunk {
 			continue
@@ -160,7 +160,8 @@ func (l *pull) handleSwarmResult(f *request, now time.Time) {
 		c.pause = min(2*c.pause, maxPause)
 	}
 	retryLater := func(i, limit int) {
-		if l.polls[i]++; int(l.polls[i]) >= limit {
+		l.polls[i]++
+		if int(l.polls[i]) >= limit {
 			l.giveUp(i, f.member)
 			l.polls[i] = 0
 			return
@@ -229,14 +230,15 @@ func (l *pull) reclaim(now time.Time) {
 		took := now.Sub(l.started)
 		left := time.Duration(float64(took) * float64(len(wants)) / float64(max(c.delivered, 1)))
 		switch {
-		case c.dead || silent > l.p.hedgeAfter:
-		case now.Sub(l.idleSince) > l.p.hedgeAfter/3 && left > max(l.p.hedgeAfter, took/4):
+		case c.dead || silent > l.peers.hedgeAfter:
+		case now.Sub(l.idleSince) > l.peers.hedgeAfter/3 && left > max(l.peers.hedgeAfter, took/4):
 			wants = wants[len(wants)/2:] // the half that the peer would fetch last
 		default:
 			continue
 		}
 		// Compare progress instead of time, since load can slow down every node.
-		if c.reclaims++; c.reclaims >= maxReclaims && lagRatio*c.delivered < c.assigned {
+		c.reclaims++
+		if c.reclaims >= maxReclaims && lagRatio*c.delivered < c.assigned {
 			c.link.laggingUntil.Store(now.Add(lagPenalty).UnixNano())
 		}
 		for _, i := range wants {

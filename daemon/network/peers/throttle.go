@@ -104,7 +104,8 @@ func (p pacedWriter) Write(b []byte) (n int, err error) {
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		m, err := p.w.Write(part)
-		if n += m; err != nil {
+		n += m
+		if err != nil {
 			return n, err
 		}
 		if p.up != nil {

@@ -144,7 +144,8 @@ func (f *frameReader) next() (frame, error) {
 	case frameMissing, frameFailed, frameSoon:
 		ok = h.size == 0
 	case frameRaw:
-		ok = h.size > 0 && h.size <= w.maxLen() && (w.Len == 0 || h.size == w.Len)
+		asRequested := w.Len == 0 || h.size == w.Len
+		ok = h.size > 0 && h.size <= w.maxLen() && asRequested
 	case frameZstd:
 		ok = h.size > 0 && h.size <= w.Kind.MaxLen()
 	}

@@ -102,7 +102,10 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 
 // admit returns an error unless node may use proto.
 func (t *Transport) admit(node id.Node, proto Proto) error {
-	if proto != ProtoJoin && (node == t.Self() || !t.members.IsMember(node)) {
+	if proto == ProtoJoin {
+		return nil
+	}
+	if node == t.Self() || !t.members.IsMember(node) {
 		return fmt.Errorf("node %s: %w", node.Short(), ErrNotMember)
 	}
 	return nil
@@ -119,7 +122,10 @@ func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
 		return t.acceptSession(c, via, arrived)
 	}
 	s := t.links.session(c.node)
-	if s == nil || !via.IsZero() && h.purpose != purposePeer {
+	if s == nil {
+		return errUnexpected
+	}
+	if relayed := !via.IsZero(); relayed && h.purpose != purposePeer {
 		return errUnexpected
 	}
 	if err := s.attach(c); err != nil {
@@ -224,7 +230,8 @@ func (l *connLimiter) add(c net.Conn) {
 	var evicted net.Conn
 	l.mu.Lock()
 	if len(l.conns) >= l.limit {
-		count, most := make(map[netip.Prefix]int), 0
+		count := make(map[netip.Prefix]int)
+		most := 0
 		for _, o := range l.conns {
 			from := remoteNetwork(o)
 			count[from]++

@@ -3,8 +3,8 @@ package transport
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -41,7 +41,8 @@ func (t *Transport) sendAnnouncements(s *session) error {
 	defer c.Close()
 	var sent []byte
 	for s.ctx.Err() == nil {
-		linksChanged, addressesChanged := t.links.watch(), t.book.Changed()
+		linksChanged := t.links.watch()
+		addressesChanged := t.book.Changed()
 		a := announcement{Addresses: t.book.Lookup(t.Self())}
 		if s.direct() {
 			a.Neighbors = t.links.neighbors()
@@ -82,7 +83,7 @@ func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
 		t.recordAnnounced(s.node, a.Addresses)
 		_ = ctxutil.Sleep(s.ctx, announceGap)
 	}
-	return cmp.Or(lines.Err(), c.Close())
+	return errors.Join(lines.Err(), c.Close())
 }
 
 // recordAnnounced stores a node's current addresses, and forgets those that it has withdrawn.

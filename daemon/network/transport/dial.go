@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -111,7 +110,10 @@ var errRedundant = errors.New("the node is already connected")
 // improves reports whether a session through via, or a direct one if via is zero, is better than
 // current, which may be nil.
 func improves(via id.Node, current *session) bool {
-	return current == nil || via.IsZero() && !current.direct()
+	if current == nil {
+		return true
+	}
+	return via.IsZero() && !current.direct()
 }
 
 // offerSession asks the peer to use c as their session. See acceptSession for the other side.
@@ -133,7 +135,10 @@ func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) erro
 	}
 	frames := newFrameConn(c)
 	if _, err := frames.in.Peek(1); err != nil {
-		return cmp.Or(ctx.Err(), err)
+		if ctx.Err() != nil { // which closed the connection
+			return ctx.Err()
+		}
+		return err
 	}
 	frames.lastRead.touch()
 	return t.startSession(c, frames, via, true)

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -228,7 +227,8 @@ func (t *linkTable) run(dial dialFunc) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for t.ctx.Err() == nil {
-		changed, addressesChanged := t.watch(), t.book.Changed()
+		changed := t.watch()
+		addressesChanged := t.book.Changed()
 		wait := slowRetry
 		for _, node := range t.members.Nodes() {
 			if node != t.self {
@@ -248,7 +248,9 @@ func (t *linkTable) run(dial dialFunc) {
 func (t *linkTable) startDials(node id.Node, dial dialFunc, wg *sync.WaitGroup) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l, now, wait := t.link(node), time.Now(), slowRetry
+	l := t.link(node)
+	now := time.Now()
+	wait := slowRetry
 	candidates := t.candidates(node)
 	running := 0
 	for c, a := range l.attempts {
@@ -439,7 +441,9 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 	if s == nil {
 		if l.previous != nil {
 			st.LastHeard = l.previous.frames.lastRead.load()
-			st.Err = cmp.Or(st.Err, context.Cause(l.previous.ctx))
+			if st.Err == nil {
+				st.Err = context.Cause(l.previous.ctx)
+			}
 		}
 		if l.otherRules != nil && time.Since(l.otherRulesSeen) < rulesMemory {
 			st.Err = l.otherRules

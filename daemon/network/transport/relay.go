@@ -83,7 +83,8 @@ func (l *circuitLimiter) release(pair [2]id.Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.total--
-	if l.pairs[pair]--; l.pairs[pair] == 0 {
+	l.pairs[pair]--
+	if l.pairs[pair] == 0 {
 		delete(l.pairs, pair)
 	}
 }

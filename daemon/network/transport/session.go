@@ -95,11 +95,12 @@ func (s *session) run(serve func(*Conn)) {
 	var serving atomic.Int32 // unlike NumStreams, this includes streams that the peer has reset
 	for {
 		st, err := s.mux.AcceptStream()
-		if err == nil && (serving.Add(1) > maxStreams || s.mux.NumStreams() > maxStreams) {
-			err = errFlood
-		}
 		if err != nil {
 			s.close(err)
+			return
+		}
+		if serving.Add(1) > maxStreams || s.mux.NumStreams() > maxStreams {
+			s.close(errFlood)
 			return
 		}
 		wg.Go(func() {
@@ -162,7 +163,8 @@ func (s *session) keepAlive(ping func()) error {
 		}
 		silence := min(time.Since(pinged), time.Since(s.frames.lastWrite.load()))
 		if silence >= interval || time.Since(pinged) >= rttInterval || probed.After(pinged) {
-			pinged, silence = time.Now(), 0
+			pinged = time.Now()
+			silence = 0
 			ping()
 		}
 		select {
