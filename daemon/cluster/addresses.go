@@ -24,7 +24,10 @@ func addressRank(book *addrbook.Book, node id.Node, addr string) (rank int) {
 	}
 	// A global IPv6 address earns nothing, because home routers usually block it.
 	ap, err := netip.ParseAddrPort(addr)
-	if ip := ap.Addr(); err != nil || ip.Is4() && ip.IsGlobalUnicast() && !ip.IsPrivate() {
+	isHostName := err != nil
+	ip := ap.Addr()
+	isPublicIPv4 := ip.Is4() && ip.IsGlobalUnicast() && !ip.IsPrivate()
+	if isHostName || isPublicIPv4 {
 		rank++
 	}
 	return rank
@@ -46,7 +49,8 @@ func tokenMembers(book *addrbook.Book, nodes []id.Node, online func(id.Node) boo
 			continue
 		}
 		out = append(out, join.Member{ID: n, Addresses: addrs})
-		if rank[n] = addressRank(book, n, addrs[0]); online(n) {
+		rank[n] = addressRank(book, n, addrs[0])
+		if online(n) {
 			rank[n] += 2
 		}
 	}

@@ -90,8 +90,12 @@ func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 	secret := r.Secret.Hash()
 	v := a.opts.Machine.View()
 	defer v.Close()
-	if _, member, err := v.Node(node); err != nil || member {
+	_, member, err := v.Node(node)
+	if err != nil {
 		return err
+	}
+	if member {
+		return nil
 	}
 	inv, ok, err := v.Invite(secret)
 	switch {
@@ -201,9 +205,13 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	}
 	st.Recoveries = c.Recoveries
 	st.Online = a.opts.Peers.Online(from)
-	if _, st.Member, err = v.Node(from); err != nil || st.Member {
-		st.Applied = a.opts.Machine.AppliedIndex()
+	_, st.Member, err = v.Node(from)
+	if err != nil {
 		return st, err
+	}
+	if st.Member {
+		st.Applied = a.opts.Machine.AppliedIndex()
+		return st, nil
 	}
 	former, err := v.FormerNodes()
 	if err != nil {
@@ -232,13 +240,20 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 // checkReplace returns join.ErrRemoved unless the old key is entitled to rejoin.
 func (a *Admission) checkReplace(next, old id.Node) error {
 	st, err := a.Standing(old)
-	if err != nil || st.Member || st.Lost {
+	if err != nil {
 		return err
+	}
+	if st.Member || st.Lost {
+		return nil
 	}
 	v := a.opts.Machine.View()
 	defer v.Close()
-	if same, err := v.SameNode(next, old); err != nil || same { // a repeated request
+	repeated, err := v.SameNode(next, old)
+	if err != nil {
 		return err
+	}
+	if repeated {
+		return nil
 	}
 	return join.ErrRemoved
 }

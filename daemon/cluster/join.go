@@ -25,10 +25,7 @@ func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, 
 	for {
 		v := machine.View()
 		c, err := v.Cluster()
-		if cerr := v.Close(); err == nil {
-			err = cerr
-		}
-		if err != nil {
+		if err := errors.Join(err, v.Close()); err != nil {
 			return err
 		}
 		if !c.ID.IsZero() {

@@ -139,8 +139,11 @@ func (m *Members) Refresh() error {
 		return err
 	}
 	records, err := v.Nodes()
-	if err != nil || len(records) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(records) == 0 {
+		return nil
 	}
 	names, err := v.NodeNames()
 	if err != nil {
@@ -151,7 +154,9 @@ func (m *Members) Refresh() error {
 		next[n.ID] = n
 	}
 	m.mu.Lock()
-	if _, ok := next[m.self]; index < m.index || !ok && m.index == 0 {
+	_, isMember := next[m.self]
+	beforeAdmission := !isMember && m.index == 0
+	if beforeAdmission || index < m.index {
 		// The state machine has not yet reached this node's admission, or the index it had
 		// before a crash.
 		m.mu.Unlock()
@@ -195,10 +200,13 @@ func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node,
 	m.mu.Lock()
 	v := m.machine.View() // taken under the lock, so that it is no older than the last Refresh
 	former, err := v.FormerNodes()
-	err = errors.Join(err, v.Close())
-	if _, trusted := m.nodes[by]; err != nil || !trusted || list.Index <= m.index {
+	if err := errors.Join(err, v.Close()); err != nil {
 		m.mu.Unlock()
 		return nil, err
+	}
+	if _, trusted := m.nodes[by]; !trusted || list.Index <= m.index {
+		m.mu.Unlock()
+		return nil, nil
 	}
 	room := maxIntroduced
 	for _, in := range m.introduced {
@@ -209,7 +217,8 @@ func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node,
 	for n := range list.Nodes {
 		_, member := m.nodes[n]
 		_, introduced := m.introduced[n]
-		if !member && !introduced && !former[n] && n != m.self && !n.IsZero() && len(added) < room {
+		known := member || introduced || former[n] || n == m.self
+		if !known && !n.IsZero() && len(added) < room {
 			m.introduced[n] = introduction{by, list.Index}
 			added = append(added, n)
 		}

@@ -108,18 +108,22 @@ func (q *Quorum) tooFewVotersOnline() bool {
 // Unreachable reports whether this member is cut off from the leader and from a majority of the
 // voters. It waits, for a few seconds at most, only for nodes that are not known to be offline.
 func (q *Quorum) Unreachable(ctx context.Context) bool {
-	self, leader, voters := q.opts.Members.Self(), q.Leader(), q.Voters()
+	self := q.opts.Members.Self()
+	leader := q.Leader()
+	voters := q.Voters()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	votes := make(chan int, len(voters))
 	for _, m := range voters {
 		go func() {
-			p := q.opts.Peers
-			offline := leader.IsZero() && !p.Online(m) && (p.LastError(m) != nil || !p.LastSeen(m).IsZero())
 			switch {
-			case m != self && (offline || len(q.Poll(ctx, []id.Node{m})) == 0):
+			case m == self:
+				votes <- 1
+			case leader.IsZero() && q.knownOffline(m):
 				votes <- 0
-			case m != self && m == leader:
+			case len(q.Poll(ctx, []id.Node{m})) == 0:
+				votes <- 0
+			case m == leader:
 				votes <- len(voters)
 			default:
 				votes <- 1
@@ -128,11 +132,21 @@ func (q *Quorum) Unreachable(ctx context.Context) bool {
 	}
 	reached := 0
 	for range voters {
-		if reached += <-votes; 2*reached > len(voters) {
+		reached += <-votes
+		if 2*reached > len(voters) {
 			return false
 		}
 	}
 	return len(voters) > 0 && !q.Removed()
+}
+
+// knownOffline reports whether m is offline, rather than not yet contacted.
+func (q *Quorum) knownOffline(m id.Node) bool {
+	p := q.opts.Peers
+	if p.Online(m) {
+		return false
+	}
+	return p.LastError(m) != nil || !p.LastSeen(m).IsZero()
 }
 
 // ErrNoQuorum means that no leader is known, so nothing can be committed.

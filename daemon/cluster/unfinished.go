@@ -55,9 +55,12 @@ func (a *Admission) unfinished() (out []unfinishedJoin, err error) {
 // removeUnfinished removes the unfinished joins that match.
 func (a *Admission) removeUnfinished(ctx context.Context, match func(unfinishedJoin) bool) error {
 	all, err := a.unfinished()
-	i := slices.IndexFunc(all, match)
-	if err != nil || i < 0 {
+	if err != nil {
 		return err
+	}
+	i := slices.IndexFunc(all, match)
+	if i < 0 {
+		return nil
 	}
 	if err := ctxutil.Sleep(ctx, nameGrace-a.opts.Quorum.LeaderTime().Sub(all[i].Added).Abs()); err != nil {
 		return err
@@ -90,7 +93,8 @@ func (a *Admission) closeInvites(ctx context.Context, member id.Node, r join.Adm
 	for _, inv := range invites {
 		confirmed := r.Confirm && inv.UsedBy == member
 		presented := inv.UsedBy.IsZero() && inv.Hash == r.Secret.Hash()
-		if !inv.Revoked && (confirmed || presented) {
+		spent := confirmed || presented
+		if spent && !inv.Revoked {
 			if _, err := a.opts.Proposer.Do(ctx, meta.InviteCmd{Op: meta.InviteRevoke, Hash: inv.Hash}); err != nil {
 				return err
 			}

@@ -64,7 +64,8 @@ func (m *UptimeMeter) Percent() int { return int(m.percent.Load()) }
 
 // Run measures until ctx is done. It must be called at most once, and always returns nil.
 func (m *UptimeMeter) Run(ctx context.Context) error {
-	sample, save := time.Tick(voters.SampleInterval), time.Tick(uptimeSaveInterval)
+	sample := time.Tick(voters.SampleInterval)
+	save := time.Tick(uptimeSaveInterval)
 	for {
 		select {
 		case <-sample:

@@ -16,8 +16,10 @@ const defaultPort = "7417"
 // port on the same host.
 func bind(address string, anyPort bool) (l net.Listener, port string, err error) {
 	l, err = net.Listen("tcp", address)
-	if host, _, splitErr := net.SplitHostPort(address); err != nil && splitErr == nil && anyPort {
-		l, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil && anyPort {
+		if host, _, splitErr := net.SplitHostPort(address); splitErr == nil {
+			l, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
+		}
 	}
 	if err != nil {
 		return nil, "", err
@@ -92,6 +94,5 @@ func InterfaceAddresses() (out []net.IP) {
 }
 
 func unspecified(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
+	return host == "" || net.ParseIP(host).IsUnspecified()
 }

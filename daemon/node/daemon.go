@@ -117,7 +117,8 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 			d.log.Warn("restarting the node", "reason", err)
 			return true, nil
 		}
-		if cause = cluster.AsFatal(err); cause == nil {
+		cause = cluster.AsFatal(err)
+		if cause == nil {
 			return false, err
 		}
 		if cause.Remedy == cluster.Restart {

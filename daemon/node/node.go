@@ -131,9 +131,10 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 		if n.history != nil {
 			n.history.Close()
 		}
-		// Closing a broken chunk store would only repeat the error.
-		if cerr := n.closeStores(); !errors.Is(err, chunks.ErrBroken) {
-			err = errors.Join(err, cerr)
+		closeErr := n.closeStores()
+		// Closing a broken chunk store only repeats the error.
+		if !errors.Is(err, chunks.ErrBroken) {
+			err = errors.Join(err, closeErr)
 		}
 	}()
 	listener, err := n.home.Listen(&n.cfg, n.log)
@@ -222,7 +223,8 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.peers.Flush()
 	}
 	stopNetwork()
-	if networkErr := network.Wait(); errors.Is(err, errNetworkStopped) {
+	networkErr := network.Wait()
+	if errors.Is(err, errNetworkStopped) {
 		err = networkErr
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {

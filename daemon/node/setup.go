@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,8 +97,11 @@ func Join(ctx context.Context, o JoinOptions) error {
 	c.Cluster = r.Cluster
 	c.Name = r.Name
 	c.Members = r.Nodes
-	if err := h.Finalize(c); err != nil || o.Starting {
+	if err := h.Finalize(c); err != nil {
 		return err
+	}
+	if o.Starting {
+		return nil
 	}
 	return cluster.ConfirmAdmission(ctx, ident, r)
 }
@@ -124,5 +126,9 @@ func prepare(h home.Dir, name, listen, advertise string) (home.Config, error) {
 	if errors.Is(err, ErrUsage) {
 		return c, err
 	}
-	return c, cmp.Or(h.Create(), err)
+	// A problem with the directory comes first. For example, an existing node occupies the port.
+	if err := h.Create(); err != nil {
+		return c, err
+	}
+	return c, err
 }

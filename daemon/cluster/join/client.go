@@ -1,7 +1,6 @@
 package join
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,21 +111,32 @@ func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest,
 			return resp, err
 		}
 		if _, ok := errors.AsType[*refusal](err); ok {
-			refused, uncertain = err, uncertain || errors.Is(err, ErrFailed)
+			refused = err
+			uncertain = uncertain || errors.Is(err, ErrFailed)
 		} else {
-			failed, uncertain = errors.Join(failed, err), true
+			failed = errors.Join(failed, err)
+			uncertain = true
 		}
 		if isFinal(err) {
 			break
 		}
-		if try < busyTries && (errors.Is(err, ErrBusy) || errors.Is(err, ErrBehind)) {
+		temporary := errors.Is(err, ErrBusy) || errors.Is(err, ErrBehind)
+		if temporary && try < busyTries {
 			_ = ctxutil.Sleep(ctx, time.Duration(try)*busyWait)
 			try++
 			continue
 		}
 		members = slices.DeleteFunc(slices.Clone(members), func(o Member) bool { return o.ID == m.ID })
 	}
-	err := cmp.Or(ctx.Err(), refused, fmt.Errorf("%w: %w", ErrUnreachable, failed))
+	var err error
+	switch {
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case refused != nil:
+		err = refused
+	default:
+		err = fmt.Errorf("%w: %w", ErrUnreachable, failed)
+	}
 	if !uncertain {
 		err = noEffectError{err}
 	}
@@ -153,17 +163,21 @@ func dialFirst(ctx context.Context, identity *transport.Identity, members []Memb
 				case first != nil:
 					_ = c.Close()
 				default:
-					first, to = c, Member{ID: m.ID, Addresses: []string{addr}}
+					first = c
+					to = Member{ID: m.ID, Addresses: []string{addr}}
 					cancel()
 				}
 			})
 		}
 	}
 	wg.Wait()
-	if first == nil {
-		return nil, to, cmp.Or(errors.Join(failed...), transport.ErrNoAddress)
+	switch {
+	case first != nil:
+		return first, to, nil
+	case len(failed) == 0:
+		return nil, to, transport.ErrNoAddress
 	}
-	return first, to, nil
+	return nil, to, errors.Join(failed...)
 }
 
 // exchange sends w on c, reads the response and closes c. It returns an error response as a

@@ -1,7 +1,6 @@
 package join
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
 	"encoding/json"
@@ -132,13 +131,22 @@ type Response struct {
 }
 
 // SaveAddresses stores the addresses of the members other than self in book.
-func (r Response) SaveAddresses(book *addrbook.Book, self id.Node) (err error) {
-	for _, n := range r.Nodes {
-		if addrs := r.Addresses[n.ID]; n.ID != self && len(addrs) > 0 {
-			err = cmp.Or(err, book.Set(n.ID, addrbook.Referred, addrs...))
+func (r Response) SaveAddresses(book *addrbook.Book, self id.Node) error {
+	// An address takes effect even if it cannot be saved, so a failure does not stop the others.
+	var firstErr error
+	set := func(node id.Node, source addrbook.Source, addrs []string) {
+		err := book.Set(node, source, addrs...)
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	return cmp.Or(err, book.Set(r.From.ID, addrbook.Verified, r.From.Addresses...))
+	for _, n := range r.Nodes {
+		if addrs := r.Addresses[n.ID]; n.ID != self && len(addrs) > 0 {
+			set(n.ID, addrbook.Referred, addrs)
+		}
+	}
+	set(r.From.ID, addrbook.Verified, r.From.Addresses)
+	return firstErr
 }
 
 // wireRequest is the JSON form of a request. See the package comment.

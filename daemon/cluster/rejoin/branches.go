@@ -103,7 +103,8 @@ func (b *BranchCleaner) redundant(dir string) (redundant bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	archived, current := m.View(), b.Machine.View()
+	archived := m.View()
+	current := b.Machine.View()
 	defer func() { err = errors.Join(err, archived.Close(), current.Close()) }()
 	records, err := archived.Folders()
 	if err != nil {
@@ -117,8 +118,12 @@ func (b *BranchCleaner) redundant(dir string) (redundant bool, err error) {
 		if head.Revision == 0 {
 			continue
 		}
-		if c, ok, err := current.Commit(f.ID, head.Revision); err != nil || !ok || c.Hash != head.Hash {
+		c, ok, err := current.Commit(f.ID, head.Revision)
+		if err != nil {
 			return false, err
+		}
+		if !ok || c.Hash != head.Hash {
+			return false, nil
 		}
 	}
 	return true, nil

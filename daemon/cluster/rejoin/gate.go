@@ -1,7 +1,6 @@
 package rejoin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +61,10 @@ func (g *gate) waitInbound(ctx context.Context, node id.Node) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("check Raft state of node %s: %w", node.Short(), cmp.Or(err, ctx.Err()))
+			if err == nil {
+				err = ctx.Err()
+			}
+			return fmt.Errorf("check Raft state of node %s: %w", node.Short(), err)
 		}
 	}
 }
@@ -95,7 +97,10 @@ func (g *gate) checkOutbound(node id.Node) error {
 	if ok, _ := g.detector.allowed(node); ok {
 		return nil
 	}
-	return fmt.Errorf("check Raft state of node %s: %w", node.Short(), cmp.Or(err, errStateMismatch))
+	if err == nil {
+		err = errStateMismatch
+	}
+	return fmt.Errorf("check Raft state of node %s: %w", node.Short(), err)
 }
 
 var errStateMismatch = errors.New("one of the two nodes has stale or diverged state")
@@ -134,7 +139,10 @@ func (g *gate) Accept() (net.Conn, error) {
 	case <-g.ctx.Done():
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return nil, cmp.Or(g.err, net.ErrClosed)
+		if g.err != nil {
+			return nil, g.err
+		}
+		return nil, net.ErrClosed
 	}
 }
 

@@ -69,7 +69,8 @@ func (s *clusterState) read(m *meta.Machine) error {
 // spent reports whether token is known to be no longer valid.
 func (s *clusterState) spent(token join.Token) bool {
 	return s.former[token.Inviter] || slices.ContainsFunc(s.invites, func(inv meta.Invite) bool {
-		return inv.Hash == token.Secret.Hash() && (inv.Revoked || !inv.UsedBy.IsZero())
+		closed := inv.Revoked || !inv.UsedBy.IsZero()
+		return closed && inv.Hash == token.Secret.Hash()
 	})
 }
 
@@ -261,7 +262,8 @@ func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 	root, _ := filepath.EvalSymlinks(string(r.Path)) // a missing directory matches no folder
 	for i, p := range pending {
 		if p.Root == root {
-			pending[i].Name, pending[i].Prefer = cmp.Or(r.Name, p.Name), r.Prefer
+			pending[i].Name = cmp.Or(r.Name, p.Name)
+			pending[i].Prefer = r.Prefer
 		} else if p.Name == r.Name {
 			return api.Errorf(api.CodeFailed, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
 				WithHint("to merge it, run the command again with that path; otherwise run `lockstep folder rm %s` first", p.Name)

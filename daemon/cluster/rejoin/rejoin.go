@@ -113,30 +113,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 // adopt switches the home directory to the new membership. Every step is idempotent, and
 // replacing the key comes last.
 func (n *stoppedNode) adopt(r join.Response, detail string) error {
-	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
-	if err != nil {
-		return quarantine.Wrap(quarantine.PartLocal, err)
-	}
-	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Nodes: r.Nodes})
-	if err == nil {
-		err = l.SetMembers(members)
-	}
-	if err == nil {
-		err = l.NewHistory(r.Index)
-	}
-	if err == nil { // positions in the old log are not comparable
-		err = l.SetNote(peerRunsNote, nil, false)
-	}
-	if err == nil { // it describes the cluster that this node leaves
-		err = l.SetNote(cluster.SupersessionNote, nil, false)
-	}
-	if err == nil {
-		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: detail})
-	}
-	if note, merr := json.Marshal(n.namesByID()); err == nil && merr == nil && len(n.folders) > 0 {
-		err = l.SetNote(mappings.NamesNote, note, true)
-	}
-	if err := errors.Join(err, l.Close()); err != nil {
+	if err := n.adoptLocal(r, detail); err != nil {
 		return err
 	}
 	cfg, err := n.home.LoadConfig()
@@ -172,6 +149,44 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	}
 	n.log.Info("rejoined the cluster", "name", r.Name, "reason", detail)
 	return endRejoin(n.home)
+}
+
+// adoptLocal records the new membership and history in the local store.
+func (n *stoppedNode) adoptLocal(r join.Response, detail string) (err error) {
+	db, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return quarantine.Wrap(quarantine.PartLocal, err)
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Nodes: r.Nodes})
+	if err != nil {
+		return err
+	}
+	if err := db.SetMembers(members); err != nil {
+		return err
+	}
+	if err := db.NewHistory(r.Index); err != nil {
+		return err
+	}
+	// Positions in the old log are not comparable.
+	if err := db.SetNote(peerRunsNote, nil, false); err != nil {
+		return err
+	}
+	// This note describes the cluster that the node leaves.
+	if err := db.SetNote(cluster.SupersessionNote, nil, false); err != nil {
+		return err
+	}
+	if err := cluster.SaveRejoinRecord(db, cluster.RejoinRecord{At: time.Now(), Why: detail}); err != nil {
+		return err
+	}
+	if len(n.folders) == 0 {
+		return nil
+	}
+	names, err := json.Marshal(n.namesByID())
+	if err != nil {
+		return err
+	}
+	return db.SetNote(mappings.NamesNote, names, true)
 }
 
 // contacts returns the members to ask for admission. After an invite, these are only the members that

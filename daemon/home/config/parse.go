@@ -125,8 +125,7 @@ func lineOf(text []byte, key string) int {
 }
 
 func unspecified(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
+	return host == "" || net.ParseIP(host).IsUnspecified()
 }
 
 // Keys returns the keys that a config.toml may have, in the sample's order.
@@ -208,12 +207,21 @@ func addressSetter(to *string) func(string) error {
 		if s == "" {
 			return nil
 		}
-		host, port, err := net.SplitHostPort(s)
-		if n, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil || n == 0 || strings.ContainsFunc(host, unprintable) {
+		if !validAddress(s) {
 			return fmt.Errorf(`invalid address %q: use HOST:PORT with a port from 1 to 65535, such as "0.0.0.0:7417"`, s)
 		}
 		return nil
 	}
+}
+
+// validAddress reports whether s is HOST:PORT with a printable host and a port other than 0.
+func validAddress(s string) bool {
+	host, port, err := net.SplitHostPort(s)
+	if err != nil || strings.ContainsFunc(host, unprintable) {
+		return false
+	}
+	n, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && n != 0
 }
 
 // ParseAdvertise splits a comma-separated list of HOST:PORT, which may be empty. It returns an
@@ -338,7 +346,8 @@ func (c *Config) setNotifyCommand(value any) error {
 	}
 	for i, v := range list {
 		arg, ok := v.(string)
-		if !ok || i == 0 && arg == "" {
+		noProgram := i == 0 && arg == ""
+		if !ok || noProgram {
 			return invalid
 		}
 		c.NotifyCommand = append(c.NotifyCommand, arg)

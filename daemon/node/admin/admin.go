@@ -154,7 +154,10 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		return rec.ID, nil
 	}
 	for _, v := range s.opts.Quorum.Voters() {
-		if v != s.opts.Members.Self() && s.opts.Peers.Online(v) && (target.IsZero() || s.opts.Quorum.AppliedIndex(v) > s.opts.Quorum.AppliedIndex(target)) {
+		if v == s.opts.Members.Self() || !s.opts.Peers.Online(v) {
+			continue
+		}
+		if target.IsZero() || s.opts.Quorum.AppliedIndex(v) > s.opts.Quorum.AppliedIndex(target) {
 			target = v
 		}
 	}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,7 +17,6 @@ import (
 )
 
 const (
-
 	// catchUpTimeout limits how long a removal waits for the remaining members to sync.
 	catchUpTimeout = 5 * time.Second
 	// handOverTimeout limits the wait for keepers in a forced removal or a dry run.
@@ -31,10 +29,14 @@ const (
 func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
 	const action = "remove node"
 	var none api.NodeRemoveResult
-	if lost, ok, err := s.findLost(r.Name); err != nil || ok {
+	lost, isLost, err := s.findLost(r.Name)
+	if err != nil {
+		return none, err
+	}
+	if isLost {
 		res := api.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
-		if err != nil || r.DryRun {
-			return res, err
+		if r.DryRun {
+			return res, nil
 		}
 		return res, s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: lost.ID}})
 	}
@@ -90,10 +92,10 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 		return err
 	}
 	limit, err := s.handOver(ctx, action, r, rec, res)
-	if err == nil {
-		err = failpoint.Hit("node/removing")
-	}
 	if err != nil {
+		return err
+	}
+	if err := failpoint.Hit("node/removing"); err != nil {
 		return err
 	}
 	res.Voters = s.voterNames()
@@ -104,17 +106,27 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (id.Sequence, error) {
 	for range maxRounds {
 		before, err := s.proposals(ctx, rec.ID)
-		if err = cmp.Or(err, failpoint.Hit("node/handover")); err == nil {
-			res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec)
-		}
-		if err == nil {
-			res.HistoryAtRisk, err = s.checkHistory(ctx, action, r, rec)
-		}
-		if err != nil || r.Force {
+		if err != nil {
 			return 0, err
 		}
-		if after, err := s.proposals(ctx, rec.ID); err != nil || after == before {
-			return after + 1, err
+		if err := failpoint.Hit("node/handover"); err != nil {
+			return 0, err
+		}
+		if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
+			return 0, err
+		}
+		if res.HistoryAtRisk, err = s.checkHistory(ctx, action, r, rec); err != nil {
+			return 0, err
+		}
+		if r.Force {
+			return 0, nil
+		}
+		after, err := s.proposals(ctx, rec.ID)
+		if err != nil {
+			return 0, err
+		}
+		if after == before {
+			return after + 1, nil
 		}
 	}
 	return 0, stillCommittingError(action, rec.Name)
@@ -124,8 +136,11 @@ func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveR
 // error, except in a forced removal or a dry run.
 func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord) ([]string, error) {
 	names, err := s.unreplicatedFolders(ctx, rec.ID)
-	if err != nil || len(names) == 0 || r.Force || r.DryRun {
-		return names, err
+	if err != nil {
+		return nil, err
+	}
+	if len(names) == 0 || r.Force || r.DryRun {
+		return names, nil
 	}
 	return nil, api.Errorf(api.CodeFailed, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", ")).
 		WithHint("wait until `lockstep status` shows another node in sync, or use --force to remove it anyway; its files are not deleted")
@@ -140,10 +155,16 @@ func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRem
 		return risk.Folders, err
 	}
 	risk, err := s.opts.Keepers.HandOver(ctx, rec.ID)
-	if err != nil || len(risk.Folders) == 0 {
+	if err != nil {
 		return nil, err
 	}
-	cause := cmp.Or(risk.Cause, errors.New("no other online keeper could copy them"))
+	if len(risk.Folders) == 0 {
+		return nil, nil
+	}
+	cause := risk.Cause
+	if cause == nil {
+		cause = errors.New("no other online keeper could copy them")
+	}
 	return nil, api.Errorf(api.CodeFailed, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
 		WithHint("try again while %s and the other keepers are online (a keeper needs history=full, or history=auto without only=), "+
 			"or use --force to remove it anyway and lose those versions", rec.Name)
@@ -151,8 +172,11 @@ func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRem
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.
 func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord) error {
-	if err := s.setRole(ctx, action, rec.ID, meta.RoleLearner); err != nil || !s.opts.Quorum.IsVoter(rec.ID) {
+	if err := s.setRole(ctx, action, rec.ID, meta.RoleLearner); err != nil {
 		return err
+	}
+	if !s.opts.Quorum.IsVoter(rec.ID) {
+		return nil
 	}
 	return api.Errorf(api.CodeTimeout, "%s: the node is still a voter", action).
 		WithHint("try again in a few seconds; `lockstep node ls` shows the voters")
@@ -163,12 +187,16 @@ func (s *Service) findLost(name string) (meta.NodeRecord, bool, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.LostNodes()
+	if err != nil {
+		return meta.NodeRecord{}, false, err
+	}
 	for _, r := range all {
-		if r.Name == name || len(name) >= minIDPrefix && strings.HasPrefix(r.ID.String(), strings.ToLower(name)) {
-			return r, true, err
+		matchesID := len(name) >= minIDPrefix && strings.HasPrefix(r.ID.String(), strings.ToLower(name))
+		if r.Name == name || matchesID {
+			return r, true, nil
 		}
 	}
-	return meta.NodeRecord{}, false, err
+	return meta.NodeRecord{}, false, nil
 }
 
 // unreplicatedFolders returns the names of the folders in which node may have data that no
@@ -220,7 +248,8 @@ func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Fol
 	out := make(map[id.Folder]id.Revision)
 	for _, f := range all {
 		i := slices.IndexFunc(h.Folders, func(st peers.FolderState) bool { return st.Folder == f.ID })
-		if f.Removed || seen && i < 0 {
+		notSynced := seen && i < 0
+		if f.Removed || notSynced {
 			continue
 		}
 		head, err := v.Head(f.ID)

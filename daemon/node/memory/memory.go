@@ -66,7 +66,8 @@ func (t *Trimmer) Run(ctx context.Context) error {
 		case <-next.C:
 		}
 		allocated, reclaimable := heapUse()
-		idle, burst := allocated-before < idleBytes, allocated-flushed >= burstBytes
+		idle := allocated-before < idleBytes
+		burst := allocated-flushed >= burstBytes
 		if !idle {
 			releaseMappedFiles()
 		}
@@ -88,11 +89,14 @@ func (t *Trimmer) Run(ctx context.Context) error {
 			runtime.GC() // emptying a sync.Pool takes two collections
 			flushed = allocated
 		}
-		if idle && (burst || reclaimable >= minReclaimable) {
+		worthFreeing := burst || reclaimable >= minReclaimable
+		if idle && worthFreeing {
 			debug.FreeOSMemory()
 		}
 		before = allocated
-		if wait = min(2*wait, maxInterval); !idle {
+		if idle {
+			wait = min(2*wait, maxInterval)
+		} else {
 			wait = minInterval
 		}
 		next.Reset(wait)
