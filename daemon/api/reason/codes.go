@@ -321,6 +321,30 @@ const (
 	CommitTimedOut Code = "commit_timed_out" // Detail
 )
 
+// Notices in the results of commands.
+const (
+	RollbackHeld     Code = "rollback_held" // Folder
+	ClockAhead       Code = "clock_ahead"   // Count (days), Seconds (until the clock is trusted), Time (the last trusted one)
+	RecoverRequested Code = "recover_requested"
+)
+
+// Notes on the problems that "verify" finds.
+const (
+	CorruptOrEdited    Code = "corrupt_or_edited"
+	HistoryRepairable  Code = "history_repairable"
+	HistoryRefetching  Code = "history_refetching"
+	DatabaseRebuilding Code = "database_rebuilding"
+	RemoteUnchecked    Code = "remote_unchecked"
+)
+
+// Causes of a refused command that concern the command line itself.
+const (
+	InvalidPreference Code = "invalid_preference" // Detail
+	InvalidAdvertise  Code = "invalid_advertise"  // Detail
+	InvalidListen     Code = "invalid_listen"     // Path (the address), Detail
+	VerifyRunning     Code = "verify_running"
+)
+
 // Other is a condition that has no code of its own. Detail describes it.
 const (
 	Other Code = "other" // Detail

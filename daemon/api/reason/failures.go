@@ -160,7 +160,6 @@ const (
 	StillCommitting    Code = "still_committing"
 	NoReplacementVoter Code = "no_replacement_voter"
 	TokenMalformed     Code = "token_malformed"
-	ClusterFull        Code = "cluster_full"
 	NoLongerMember     Code = "no_longer_member"
 	CommitNotProposed  Code = "commit_not_proposed"
 	CommitUnconfirmed  Code = "commit_unconfirmed" // Detail

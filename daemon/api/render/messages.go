@@ -512,5 +512,33 @@ var states = table{
 	reason.CommitNoQuorum: {text: "{detail:plain}: no quorum; {nodes:or} must be online to commit"},
 	reason.CommitTimedOut: {text: "{detail:plain}: the cluster did not commit in time"},
 
+	reason.RollbackHeld: {text: "deletions are held for approval; run `lockstep folder allow {folder}` to sync them"},
+	reason.ClockAhead: {
+		text: "the system clock is {count:plain} days ahead of the last trusted time and no other member is online to confirm it; " +
+			"for the next {seconds} of uptime, revision ages are computed as of {time:day}; correct the clock if it is wrong",
+	},
+	reason.RecoverRequested: {text: "`lockstep recover` was run"},
+
+	reason.CorruptOrEdited: {
+		text: "it is corrupt, or was edited without changing its size and time; touch it to sync it, or replace it with `lockstep restore --force`",
+	},
+	reason.HistoryRepairable: {
+		text: "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this node",
+	},
+	reason.HistoryRefetching: {
+		text: "after this check the node will rejoin and fetch the history from the other members; " +
+			"its files and queued changes are preserved, and the old history is archived in its home directory. " +
+			"Verify again when `lockstep status` shows that it has rejoined",
+	},
+	reason.DatabaseRebuilding: {
+		text: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
+	},
+	reason.RemoteUnchecked: {text: "see `lockstep remote ls`"},
+
+	reason.InvalidPreference: {text: "invalid --prefer {detail:quoted}: use cluster, mine or both"},
+	reason.InvalidAdvertise:  {text: "--advertise: {detail:plain}"},
+	reason.InvalidListen:     {text: "--listen {path}: {detail:plain}; use HOST:PORT, such as 0.0.0.0:7417"},
+	reason.VerifyRunning:     {text: "another `lockstep verify` is already running on this node"},
+
 	reason.Other: {text: "{detail}"},
 }

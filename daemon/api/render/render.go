@@ -122,6 +122,10 @@ func expand(template string, r *reason.Reason) string {
 			return r.Time.Local().Format(time.TimeOnly)
 		case "{time:date}":
 			return r.Time.Local().Format("2006-01-02 15:04")
+		case "{time:day}":
+			return r.Time.Local().Format(time.DateOnly)
+		case "{detail:quoted}":
+			return strconv.Quote(r.Detail)
 		case "{detail}":
 			return strings.ReplaceAll(r.Detail, "\n", "; ")
 		case "{detail:plain}":
