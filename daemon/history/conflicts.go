@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -118,7 +119,7 @@ func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest,
 		}
 	}
 	if !found {
-		return api.Errorf(api.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
 	return nil
 }
@@ -145,7 +146,7 @@ func (s *ConflictService) find(v *meta.View, r api.ConflictRequest) (meta.Folder
 	}
 	x, ok, err := v.Conflict(f.ID, r.Number)
 	if err == nil && !ok {
-		err = api.Errorf(api.CodeFailed, "there is no conflict %s", r.ID()).WithHint("see `lockstep conflicts --all`")
+		err = reason.Errorf(reason.UnknownConflict, "there is no conflict %s", r.ID())
 	}
 	return f, x, err
 }
@@ -212,7 +213,7 @@ var keepChoices = map[string]meta.Keep{
 func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
-		return res, api.Errorf(api.CodeUsage, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
+		return res, reason.Errorf(reason.InvalidRequest, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
 	}
 	f, x, e, err := s.findOpen(r.ConflictRequest)
 	if err != nil {
@@ -236,7 +237,7 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 		return res, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return res, api.Errorf(api.CodeFailed, "%s: %s", op, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
+		return res, reason.Errorf(reason.ConflictNotResolvable, "%s: %s", op, out.Reason).WithDetail(r.ID())
 	}
 	v := s.machine.View()
 	defer v.Close()
@@ -258,15 +259,15 @@ func (s *ConflictService) findOpen(r api.ConflictRequest) (meta.Folder, meta.Con
 	}
 	switch x.State {
 	case meta.ConflictResolved:
-		return f, x, nil, api.Errorf(api.CodeFailed, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
-			WithHint("see `lockstep conflicts show %s`", r.ID())
+		return f, x, nil, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
+			WithDetail(r.ID())
 	case meta.ConflictAutomatic:
-		return f, x, nil, api.Errorf(api.CodeFailed, "resolve %s: the conflict was resolved automatically", r.ID()).
-			WithHint("see `lockstep conflicts show %s`", r.ID())
+		return f, x, nil, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically", r.ID()).
+			WithDetail(r.ID())
 	}
 	e := s.folders.Engine(f.ID)
 	if e == nil {
-		return f, x, nil, api.Errorf(api.CodeFailed, "resolve %s: folder %q is not on this node; resolve it on a node that syncs it", r.ID(), f.Name)
+		return f, x, nil, fmt.Errorf("resolve %s: folder %q is not on this node; resolve it on a node that syncs it", r.ID(), f.Name)
 	}
 	return f, x, e, nil
 }
@@ -327,7 +328,7 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 		return c, err
 	}
 	if !ok {
-		return c, api.Errorf(api.CodeFailed, "resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
+		return c, fmt.Errorf("resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
 	}
 	for _, p := range []id.Path{x.Path, x.CopyPath} {
 		at, _, err := v.At(x.Folder, p, head.Revision)
@@ -343,8 +344,8 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 		}
 		if commit.Node != s.self {
 			text, _ := api.EncodePath(string(p))
-			return c, api.Errorf(api.CodeFailed, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
-				WithHint("review it again with `lockstep conflicts show %s`", r.ID())
+			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
+				WithDetail(r.ID())
 		}
 		c = head
 	}
@@ -355,7 +356,7 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 // streamed because the daemon may lack permission to read the client's files.
 func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine, w api.WithFile, r io.Reader) (out entry.Entry, err error) {
 	if w.Size < 0 {
-		return out, api.Errorf(api.CodeUsage, "invalid file size %d", w.Size)
+		return out, reason.Errorf(reason.InvalidRequest, "invalid file size %d", w.Size)
 	}
 	spool, err := os.CreateTemp(string(s.home), ".given-*")
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -32,8 +33,7 @@ func (s *Service) planningView(f id.Folder, r api.Rev, dryRun, offline bool) (*m
 // editLocally changes the files on this node, and returns the public number of the resulting head.
 func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder, edits []folder.Edit) (uint64, error) {
 	if err := e.Edit(ctx, edits); err != nil {
-		return 0, api.Errorf(api.CodeFailed, "%w", err).
-			WithHint("try again later, name fewer paths, or use `lockstep restore` to copy what is available")
+		return 0, reason.Errorf(reason.EditUnavailable, "%w", err)
 	}
 	if err := e.Capture(ctx); err != nil {
 		return 0, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -21,7 +22,7 @@ const maxListScan = 10 * api.MaxListLimit
 // directory nor on the length of the history.
 func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPage, err error) {
 	if r.Limit < 0 || strings.ContainsRune(string(r.Prefix), 0) {
-		return page, api.Errorf(api.CodeUsage, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
+		return page, reason.Errorf(reason.InvalidRequest, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
 	}
 	limit := min(cmp.Or(r.Limit, api.MaxListLimit), api.MaxListLimit)
 	var after id.Path
@@ -119,7 +120,7 @@ func parseCursor(s string) (api.Rev, id.Path, error) {
 	n, errNumber := strconv.ParseUint(number, 10, 64)
 	after, errPath := base64.RawURLEncoding.DecodeString(encoded)
 	if errNumber != nil || errPath != nil || id.Path(after).Check() != nil {
-		return api.Rev{}, "", api.Errorf(api.CodeUsage, "invalid cursor %q", s).WithHint("start again without a cursor")
+		return api.Rev{}, "", reason.Errorf(reason.InvalidCursor, "invalid cursor %q", s)
 	}
 	return api.Rev{Kind: api.RevNumber, Number: n, Text: number}, id.Path(after), nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -16,8 +17,7 @@ import (
 // follows renames and omits pruned revisions.
 func (s *Service) Log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 	if r.Sample < 0 || r.Sample > api.MaxLogSample {
-		return api.Freshness{}, api.Errorf(api.CodeUsage, "invalid sample size %d", r.Sample).
-			WithHint("use a number from 0 to %d", api.MaxLogSample)
+		return api.Freshness{}, reason.Errorf(reason.InvalidSampleSize, "invalid sample size %d", r.Sample).WithCount(api.MaxLogSample)
 	}
 	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -62,8 +63,8 @@ func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, 
 	if before == 0 {
 		near = fmt.Sprintf("the oldest retained revision is %d", after)
 	}
-	return 0, "", api.Errorf(api.CodeFailed, "revision %d of folder %q was pruned by its retention policy; %s", pruned, f.Name, near).
-		WithHint("see `lockstep log %s`", f.Name)
+	return 0, "", reason.Errorf(reason.NotInHistory, "revision %d of folder %q was pruned by its retention policy; %s", pruned, f.Name, near).
+		WithDetail(f.Name)
 }
 
 // sameAt returns whichever of before and after has the version of p that the pruned revision

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 func purgedError(folder string, x meta.Version) error {
-	return api.Errorf(api.CodeFailed, "the content of %s at revision %d was purged", displayPath(x.Path), x.Revision).
-		WithHint("see `lockstep purge --list %s`", folder)
+	return reason.Errorf(reason.ContentPurged, "the content of %s at revision %d was purged", displayPath(x.Path), x.Revision).
+		WithFolder(folder)
 }
 
 // notePurged adds the number of skipped files to a notice.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -143,8 +144,8 @@ func lookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err e
 		return errStop
 	})
 	if err == nil {
-		err = api.Errorf(api.CodeFailed, "folder %q has no save %s on this node", f.Name, api.FormatRevision(n)).
-			WithHint("it may be queued on another node, or another node committed the same change first; see `lockstep log %s`", f.Name)
+		err = reason.Errorf(reason.UnknownSave, "folder %q has no save %s on this node", f.Name, api.FormatRevision(n)).
+			WithFolder(f.Name)
 	}
 	return found, ignoreStop(err)
 }

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -118,8 +118,7 @@ func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatI
 		return err
 	}
 	if p == "" || x.Entry.Kind == entry.Dir {
-		return api.Errorf(api.CodeFailed, "%s@%s is a directory", r.Target, r.Rev).
-			WithHint("specify a file, or use `lockstep restore` for a directory")
+		return reason.Errorf(reason.NotAFile, "%s@%s is a directory", r.Target, r.Rev)
 	}
 	x.Entry = entryAt(x, c.Revision)
 	if !ok || x.Entry.Kind == entry.Absent {
@@ -146,15 +145,14 @@ func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatI
 	defer src.Close()
 	_, err = io.Copy(start(info), src)
 	if errors.Is(err, chunks.ErrMissing) {
-		err = api.Errorf(api.CodeFailed, "the content is not available on this node or any reachable member: %w", err).
-			WithHint("%s", s.missingHint(v, f, author.Node))
+		err = s.unavailableError(v, f, author.Node, err)
 	}
 	return err
 }
 
-// missingHint suggests where to find the content of a version that author committed.
-func (s *Service) missingHint(v *meta.View, f meta.Folder, author id.Node) string {
-	name := s.members.Name(author)
+// unavailableError explains err, a failure to fetch content that author committed. Its code says
+// where the content may be.
+func (s *Service) unavailableError(v *meta.View, f meta.Folder, author id.Node, err error) error {
 	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint
 	var offline []string
 	for _, k := range keepers {
@@ -162,19 +160,23 @@ func (s *Service) missingHint(v *meta.View, f meta.Folder, author id.Node) strin
 			offline = append(offline, s.members.Name(k.Writer))
 		}
 	}
+	var code reason.Code
 	switch {
 	case len(offline) > 0:
-		return fmt.Sprintf("%s committed this version, but it may now be stored only on a keeper; start %s and try again", name, strings.Join(offline, " or "))
+		code = reason.ContentOnOfflineKeeper
 	case slices.ContainsFunc(keepers, meta.Keeper.IsBucket):
-		return fmt.Sprintf("%s committed this version, but it may now be stored only in a bucket; see `lockstep remote ls`", name)
-	case !s.members.IsMember(author) && author != s.self:
-		return fmt.Sprintf("%s committed this version but is no longer a member", name)
+		code = reason.ContentInBucket
 	case author == s.self:
-		return "this node committed this version; run `lockstep verify` to check for corruption"
+		code = reason.AuthorIsSelf
+	case !s.members.IsMember(author):
+		code = reason.AuthorRemoved
 	case s.peers.Online(author):
-		return fmt.Sprintf("%s committed this version and is online; try again shortly, or run the command on that node", name)
+		code = reason.AuthorOnline
+	default:
+		code = reason.AuthorOffline
 	}
-	return fmt.Sprintf("%s committed this version; start that node and try again", name)
+	return reason.Errorf(code, "the content is not available on this node or any reachable member: %w", err).
+		WithDetail(s.members.Name(author)).WithNodes(offline...)
 }
 
 // leasedViews holds the views that Tree calls have leased to clients. Reading through one lets
@@ -218,7 +220,7 @@ func (s *Service) viewFor(r api.CatRequest) (v *meta.View, f meta.Folder, p id.P
 	}
 	all, ok := s.views.all.Load(r.Lease)
 	if !ok || !all.(*leasedView).reading.TryRLock() {
-		return nil, f, p, nil, api.Errorf(api.CodeFailed, "read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
+		return nil, f, p, nil, fmt.Errorf("read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
 	}
 	x := all.(*leasedView)
 	return x.v, x.f, p, x.reading.RUnlock, nil

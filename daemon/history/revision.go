@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -43,8 +44,8 @@ func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (re
 	case err != nil:
 	case r.Kind == api.RevTime:
 		if err = c.includeLateSaves(v, f.ID, r.Time); err == nil && c.Revision == 0 {
-			err = api.Errorf(api.CodeFailed, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime)).
-				WithHint("see `lockstep log %s`", f.Name)
+			err = reason.Errorf(reason.NotInHistory, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime)).
+				WithDetail(f.Name)
 		}
 	case r.Kind == api.RevNumber && api.IsQueued(r.Number):
 		err = c.followSave(v)
@@ -90,7 +91,7 @@ func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Com
 		}
 	case api.RevHead:
 		if r.Back >= uint64(head.Revision) && r.Back > 0 {
-			return head, api.Errorf(api.CodeFailed, "folder %q has only %d revisions", f.Name, head.Revision)
+			return head, fmt.Errorf("folder %q has only %d revisions", f.Name, head.Revision)
 		}
 		want = head.Revision - id.Revision(r.Back)
 	case api.RevTime:
@@ -110,17 +111,16 @@ func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Com
 			return head, err
 		}
 		if !ok {
-			return head, api.Errorf(api.CodeFailed, "folder %q has no tag %q", f.Name, r.Text).
-				WithHint("see `lockstep tags %s`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"", f.Name)
+			return head, reason.Errorf(reason.UnknownRevisionName, "folder %q has no tag %q", f.Name, r.Text).WithFolder(f.Name)
 		}
 		want = t.Revision
 	default:
-		return head, api.Errorf(api.CodeUsage, "revision %q: unknown kind %q", r.Text, string(r.Kind))
+		return head, reason.Errorf(reason.InvalidRequest, "revision %q: unknown kind %q", r.Text, string(r.Kind))
 	}
 	c, ok, err := v.Commit(f.ID, want)
 	if err == nil && !ok && r.Kind != api.RevTime {
-		err = api.Errorf(api.CodeFailed, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, label(v, f.ID, head.Revision)).
-			WithHint("see `lockstep log %s`", f.Name)
+		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, label(v, f.ID, head.Revision)).
+			WithDetail(f.Name)
 	}
 	return c, err
 }
@@ -143,23 +143,23 @@ func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, wan
 	if before := later[0] - 1; before > 0 && len(list) <= maxCandidates {
 		list = append(list, candidate{before, "last revision before the inconsistent timestamps"})
 	}
-	var paths []api.BlockedPath
+	var paths []reason.Item
 	for i, x := range list {
 		if i == maxCandidates {
-			paths = append(paths, api.BlockedPath{Path: f.Name, Reason: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
+			paths = append(paths, reason.Item{Path: f.Name, Note: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
 			break
 		}
 		c, _, err := v.Commit(f.ID, x.r)
 		if err != nil {
 			return err
 		}
-		paths = append(paths, api.BlockedPath{
-			Path:   fmt.Sprintf("%s@%s", f.Name, label(v, f.ID, x.r)),
-			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.reason),
+		paths = append(paths, reason.Item{
+			Path: fmt.Sprintf("%s@%s", f.Name, label(v, f.ID, x.r)),
+			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.reason),
 		})
 	}
-	return api.Errorf(api.CodeFailed, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
-		r.Text, f.Name).WithHint("choose one of these revisions by number").WithPaths(paths)
+	return reason.Errorf(reason.AmbiguousTime, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
+		r.Text, f.Name).WithItems(paths)
 }
 
 // notExistError explains why p does not exist at revision r.
@@ -176,9 +176,9 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		}
 		author := s.members.Name(c.Node)
 		if x.To != "" {
-			return api.Errorf(api.CodeFailed, "%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
+			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
 		}
-		notFound := api.Errorf(api.CodeFailed, "%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, label(v, f.ID, x.Revision), author)
+		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, label(v, f.ID, x.Revision), author)
 		retained, err := retainedBefore(v, f.ID, x.Revision)
 		if err != nil {
 			return err
@@ -186,7 +186,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if old, _, err := v.At(f.ID, p, retained); err != nil || old.Entry.Kind == entry.Absent {
 			return errors.Join(notFound, err)
 		}
-		return notFound.WithHint("the previous version is %s@%s", name, label(v, f.ID, retained))
+		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + label(v, f.ID, retained))
 	}
 	var first meta.Version
 	err = v.History(f.ID, p, func(x meta.Version) error { first = x; return nil })
@@ -196,20 +196,19 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 	if first.Path == "" {
 		return noHistoryError(f, p)
 	}
-	notFound := api.Errorf(api.CodeFailed, "%s does not exist at revision %s: it first appears in revision %s", name, at, label(v, f.ID, first.Revision))
+	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s", name, at, label(v, f.ID, first.Revision))
 	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}
 	if prev != "" {
-		return notFound.WithHint("use its earlier name, %s:%s@%s", f.Name, displayPath(prev), at)
+		return reason.Errorf(reason.PathHadOtherName, "%w", notFound).WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, displayPath(prev), at))
 	}
-	return notFound.WithHint("see `lockstep log %s`", name)
+	return reason.Errorf(reason.NotInHistory, "%w", notFound).WithDetail(name)
 }
 
 func noHistoryError(f meta.Folder, p id.Path) error {
-	return api.Errorf(api.CodeFailed, "folder %q has no history of %q", f.Name, string(p)).
-		WithHint("the path after the colon is relative to the folder's root, which `lockstep status` shows")
+	return reason.Errorf(reason.PathNeverTracked, "folder %q has no history of %q", f.Name, string(p))
 }
 
 // lastKind returns the kind that p had when it last existed, or entry.Absent if it never did.

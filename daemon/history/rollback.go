@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -71,7 +72,7 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, err
 	}
 	if c.path != p && !r.DryRun {
-		return res, api.Errorf(api.CodeFailed, "%s", c.notice).WithHint("roll it back on a node that sends changes to this folder")
+		return res, reason.Errorf(reason.RollbackNotSent, "%s", c.notice)
 	}
 	if err := s.checker.CheckRestorable(ctx, v, f, source, c.Revision, head.Revision); err != nil {
 		return res, err
@@ -82,7 +83,7 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	}
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
-		return res, api.Errorf(api.CodeFailed, "folder %q is not on this node; roll it back on a node that syncs it", f.Name)
+		return res, fmt.Errorf("folder %q is not on this node; roll it back on a node that syncs it", f.Name)
 	}
 	commit, err := s.submitRollback(ctx, e, "roll back", r.Target, cmd)
 	if err != nil || commit.Revision == 0 {
@@ -137,7 +138,7 @@ func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.
 	res.Changes = uint64(len(edits))
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 	if e.HeldDeletes() > 0 {
-		res.Notice = joinNotices(res.Notice, fmt.Sprintf("deletions are held for approval; run `lockstep folder allow %s` to sync them", f.Name))
+		res.Notice = joinNotices(res.Notice, api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name}))
 	}
 	return err
 }
@@ -155,15 +156,14 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 		return p, err
 	}
 	if now.Entry.Kind == entry.Dir {
-		return p, api.Errorf(api.CodeFailed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
-			WithHint("roll back %s:%s@%s to restore it under that name", f.Name, displayPath(old), label(v, f.ID, target))
+		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
+			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, displayPath(old), label(v, f.ID, target)))
 	}
 	return old, nil
 }
 
 // checkSeen returns an error if number is not 0 and a path within p has changed since.
 func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Revision) error {
-	const hint = "nothing was rolled back; preview the rollback again"
 	seen := id.Revision(number)
 	if seen == 0 {
 		return nil
@@ -171,18 +171,18 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 	if api.IsQueued(number) {
 		i := slices.IndexFunc(v.Queued(f.ID), func(c meta.Commit) bool { return saveID(c) == number })
 		if i < 0 { // Other nodes' changes may now precede it.
-			return api.Errorf(api.CodeFailed, "queued saves have been committed since your preview").WithHint(hint)
+			return reason.Errorf(reason.RollbackPreviewStale, "queued saves have been committed since your preview")
 		}
 		seen = v.Queued(f.ID)[i].Revision
 	} else if seen > committedUpTo(v, f.ID, head) {
-		return api.Errorf(api.CodeFailed, "folder %q has no revision %d", f.Name, seen).WithHint(hint)
+		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
 	}
 	x, err := lastChange(v, f.ID, p, seen, head)
 	if err != nil || x.Revision == 0 {
 		return err
 	}
-	return api.Errorf(api.CodeFailed, "%s changed in revision %s, after your preview at revision %s",
-		displayPath(x.Path), label(v, f.ID, x.Revision), label(v, f.ID, seen)).WithHint(hint)
+	return reason.Errorf(reason.RollbackPreviewStale, "%s changed in revision %s, after your preview at revision %s",
+		displayPath(x.Path), label(v, f.ID, x.Revision), label(v, f.ID, seen))
 }
 
 // lastChange returns a newest version within p from the revisions in (after, last], or the zero
@@ -215,7 +215,7 @@ func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op strin
 		return meta.Commit{}, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return meta.Commit{}, api.Errorf(api.CodeFailed, "%s %s: %s", op, t, out.Reason)
+		return meta.Commit{}, fmt.Errorf("%s %s: %s", op, t, out.Reason)
 	}
 	v := s.machine.View()
 	defer v.Close()
@@ -295,8 +295,8 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 				return err
 			}
 		default:
-			return api.Errorf(api.CodeFailed, "roll back %s: %s is now a %s", displayPath(p), displayPath(p[:i]), now.Entry.Kind).
-				WithHint("roll back %s instead", displayPath(p[:i]))
+			return reason.Errorf(reason.RollbackParentChanged, "roll back %s: %s is now a %s", displayPath(p), displayPath(p[:i]), now.Entry.Kind).
+				WithPath(displayPath(p[:i]))
 		}
 	}
 	return nil

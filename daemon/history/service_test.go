@@ -271,12 +271,11 @@ func TestAmbiguousTime(t *testing.T) {
 		return c.Commit, err
 	}
 	_, err := at(3)
-	e, ok := errors.AsType[*api.Error](err)
-	if !ok || e.Code != api.CodeFailed {
+	if api.CodeOf(err) != api.CodeFailed {
 		t.Fatalf("%v", err)
 	}
 	var got []string
-	for _, x := range e.Paths {
+	for _, x := range api.AsError(err).Paths {
 		got = append(got, x.Path)
 	}
 	if want := []string{"docs@4", "docs@3", "docs@2", "docs@1"}; !slices.Equal(got, want) {

@@ -3,10 +3,12 @@ package history
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -16,21 +18,21 @@ import (
 func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 	var none api.Tag
 	if err := id.CheckName(r.Name); err != nil {
-		return none, api.Errorf(api.CodeUsage, "tag: %w", err)
+		return none, reason.Errorf(reason.InvalidRequest, "tag: %w", err)
 	}
 	if r.Name == "head" || strings.Trim(r.Name, "0123456789") == "" {
-		return none, api.Errorf(api.CodeUsage, "invalid tag name %q: it would be mistaken for a revision", r.Name)
+		return none, reason.Errorf(reason.InvalidRequest, "invalid tag name %q: it would be mistaken for a revision", r.Name)
 	}
 	f, e, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
 		return none, err
 	}
 	if p != "" {
-		return none, api.Errorf(api.CodeUsage, "tag %s: only a whole folder can be tagged", r.Name).
-			WithHint("omit the path %q", displayPath(p))
+		return none, reason.Errorf(reason.TagOnPath, "tag %s: only a whole folder can be tagged", r.Name).
+			WithPath(displayPath(p))
 	}
 	if e == nil {
-		return none, api.Errorf(api.CodeFailed, "folder %q is not on this node", f.Name).WithHint("tag it on a node that syncs it")
+		return none, reason.Errorf(reason.TagNotLocal, "folder %q is not on this node", f.Name)
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -54,7 +56,7 @@ func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 		return none, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return none, api.Errorf(api.CodeFailed, "tag: %s", out.Reason).WithHint("see `lockstep tags %s`", f.Name)
+		return none, reason.Errorf(reason.TagRefused, "tag: %s", out.Reason).WithFolder(f.Name)
 	}
 	if r.Remove {
 		return tag, nil
@@ -84,17 +86,16 @@ func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *meta.TagCmd) 
 	case err != nil:
 		return api.Tag{}, err
 	case r.Remove && !ok:
-		return api.Tag{}, api.Errorf(api.CodeFailed, "folder %q has no tag %q", f.Name, r.Name).
-			WithHint("see `lockstep tags %s`", f.Name)
+		return api.Tag{}, reason.Errorf(reason.TagRefused, "folder %q has no tag %q", f.Name, r.Name).WithFolder(f.Name)
 	case r.Remove:
 		return s.describeTag(v, f, old)
 	case ok:
-		return api.Tag{}, api.Errorf(api.CodeFailed, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
-			WithHint("choose another name, or run `lockstep tag --delete %s %s` first", r.Name, f.Name)
+		return api.Tag{}, reason.Errorf(reason.TagExists, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
+			WithDetail(r.Name).WithFolder(f.Name)
 	}
 	c, err := s.resolve(v, f, "", r.Rev)
 	if err == nil && c.Revision == 0 {
-		err = api.Errorf(api.CodeFailed, "folder %q has no revisions yet", f.Name)
+		err = fmt.Errorf("folder %q has no revisions yet", f.Name)
 	}
 	cmd.Revision = c.Revision
 	return api.Tag{Notice: c.notice}, err
@@ -128,7 +129,7 @@ func (s *Service) Tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error
 		}
 	}
 	if !found {
-		return nil, api.Errorf(api.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return nil, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
 	slices.SortStableFunc(out, func(a, b api.Tag) int { return strings.Compare(a.Folder, b.Folder) })
 	return out, nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -73,7 +74,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	offline := false
 	if !r.DryRun {
 		if e == nil {
-			return plan.res, api.Errorf(api.CodeFailed, "folder %q is not on this node; run the command on a node that syncs it", f.Name)
+			return plan.res, fmt.Errorf("folder %q is not on this node; run the command on a node that syncs it", f.Name)
 		}
 		if offline, err = s.saveChanges(ctx, e); err != nil {
 			return plan.res, s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
@@ -340,11 +341,10 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		case err != nil:
 			return err
 		case local == nil && u.root != "":
-			return api.Errorf(api.CodeFailed, "%s is missing on this node, but no deletion has been committed", name).
-				WithHint("see `lockstep why %s`; to undo held or local-only deletions, run `lockstep folder revert %s`", name, u.res.Folder)
+			return reason.Errorf(reason.DeletionNotCommitted, "%s is missing on this node, but no deletion has been committed", name).
+				WithPath(name).WithFolder(u.res.Folder)
 		case x.Entry.Kind != entry.Dir:
-			return api.Errorf(api.CodeFailed, "%s is not deleted", name).
-				WithHint("to get an earlier version, see `lockstep log %s` and use `lockstep restore` or `lockstep rollback`", name)
+			return reason.Errorf(reason.NotDeleted, "%s is not deleted", name).WithPath(name)
 		}
 		return nil
 	}
@@ -352,11 +352,10 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 	case u.target == "" || len(u.paths) > 0:
 		return nil
 	case u.res.Occupied > 0:
-		return api.Errorf(api.CodeFailed, "undelete %s: another file is in its place or in that of a parent directory", name).
-			WithHint("move that file away, or get a copy with `lockstep restore`")
+		return reason.Errorf(reason.UndeleteObstructed, "undelete %s: another file is in its place or in that of a parent directory", name)
 	case u.res.Older > 0:
 		return nil
 	}
-	return api.Errorf(api.CodeFailed, "undelete %s: it was forgotten, or its last version was pruned", name).
-		WithHint("see `lockstep log %s`", name)
+	return reason.Errorf(reason.NotInHistory, "undelete %s: it was forgotten, or its last version was pruned", name).
+		WithDetail(name)
 }
