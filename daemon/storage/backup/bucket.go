@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
@@ -101,16 +102,16 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 }
 
 func recoverError(url string, err error) error {
-	for cause, hint := range map[error]string{
-		bucket.ErrWrongKey:    "use the key that `lockstep remote add` printed for this bucket and prefix",
-		bucket.ErrUnreachable: "check --endpoint and the network, then run the command again",
-		bucket.ErrDenied:      "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only",
-		bucket.ErrNoBucket:    "check the URL and --endpoint",
-		bucket.ErrAhead:       "its cluster wrote it during the download; join that cluster, or add --read-only",
-		bucket.ErrNotFound:    "check the prefix",
+	for cause, code := range map[error]reason.Code{
+		bucket.ErrWrongKey:    reason.RecoverWrongKey,
+		bucket.ErrUnreachable: reason.RecoverUnreachable,
+		bucket.ErrDenied:      reason.RecoverDenied,
+		bucket.ErrNoBucket:    reason.RecoverNoBucket,
+		bucket.ErrAhead:       reason.RecoverBucketChanged,
+		bucket.ErrNotFound:    reason.RecoverNotFound,
 	} {
 		if errors.Is(err, cause) {
-			return api.Errorf(api.CodeFailed, "recover from %s: %w", url, err).WithHint("%s", hint)
+			return reason.Errorf(code, "recover from %s: %w", url, err)
 		}
 	}
 	return fmt.Errorf("recover from %s: %w", url, err)
@@ -221,7 +222,7 @@ func (b *bucketSource) planFolders(v *meta.View, paths map[string]string) error 
 		}
 		root, err := b.createRoot(f.Name, paths[f.Name])
 		if err != nil {
-			return fmt.Errorf("folder %s: %w; choose a directory for the folders with --to", f.Name, err)
+			return reason.Errorf(reason.RecoverNoDirectory, "folder %s: %w", f.Name, err)
 		}
 		t, err := v.Totals(f.ID)
 		b.folders = append(b.folders, mappings.Pending{ID: f.ID, Name: f.Name, Root: root})
@@ -268,7 +269,7 @@ func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access b
 		}
 	}
 	if a, _ := b.job.probeOnce(ctx, ident, members); len(a.answered) > 0 {
-		return fmt.Errorf("the cluster still exists (reachable: %s); join it with a token from `lockstep invite`, or add --read-only to test the recovery", strings.Join(a.answered, ", "))
+		return reason.Errorf(reason.RecoverClusterExists, "the cluster still exists (reachable: %s)", strings.Join(a.answered, ", "))
 	}
 	_, err = bucket.Claim(ctx, access, owner) // The owner stays the same.
 	return err

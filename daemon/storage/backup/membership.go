@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
@@ -59,14 +59,12 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	a := r.probe(ctx, old)
 	switch {
 	case a.running:
-		return api.Errorf(api.CodeFailed, "restore backup: the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name).
-			WithHint("stop it first, or to run both, create a token there with `lockstep invite` and pass it with --join")
+		return reason.Errorf(reason.OriginalStillRunning, "restore backup: the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name)
 	case r.opts.Alone && len(a.answered) > 0:
-		return api.Errorf(api.CodeFailed, "restore backup: the cluster still exists (reachable: %s)", strings.Join(a.answered, ", ")).
-			WithHint("omit --i-know-the-others-are-gone to rejoin the cluster and receive its newer changes")
+		return reason.Errorf(reason.ClusterStillExists, "restore backup: the cluster still exists (reachable: %s)", strings.Join(a.answered, ", "))
 	case len(a.answered) > 0 && !a.member:
-		return api.Errorf(api.CodeFailed, "restore backup: %s is no longer a member of the cluster", r.info.Node.Name).
-			WithHint("run `lockstep invite` on %s and pass the token with --join", a.answered[0])
+		return reason.Errorf(reason.BackupNotMember, "restore backup: %s is no longer a member of the cluster", r.info.Node.Name).
+			WithNodes(a.answered[0])
 	}
 	r.membership = &membership{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
 	if r.opts.Alone || len(r.info.Members) == 0 {

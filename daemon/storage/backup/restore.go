@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
@@ -102,7 +102,8 @@ func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	} else {
 		err = r.build(ctx, r.stageArchive)
 	}
-	if _, ok := errors.AsType[*api.Error](err); err != nil && !ok {
+	// The failures that have a code name the action themselves.
+	if _, coded := errors.AsType[*reason.Error](err); err != nil && !coded {
 		err = fmt.Errorf("restore backup: %w", err)
 	}
 	return r.result, err
@@ -115,7 +116,7 @@ func (r *restoreJob) check(ctx context.Context) error {
 		return err
 	}
 	if len(r.result.Corruption) > 0 {
-		return api.Errorf(api.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
+		return reason.Errorf(reason.BackupCorrupt, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
 	}
 	r.result.Incomplete = r.trailer.Incomplete
 	r.result.IncompleteNames = append(r.result.IncompleteNames, r.trailer.Names...)
@@ -265,6 +266,5 @@ func (r *restoreJob) validate() error {
 		return nil
 	}
 	detail := cmp.Or(strings.Join(r.result.Corruption, "; "), "objects are missing")
-	return api.Errorf(api.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete).
-		WithHint("nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
+	return reason.Errorf(reason.BackupIncomplete, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -139,7 +140,7 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 	res.Needed = stats.Live
 	unsure := errors.Is(err, chunks.ErrIncompleteMark)
 	if unsure && len(lost) == 0 {
-		return res, api.Errorf(api.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")
+		return res, reason.Errorf(reason.DataUnreadable, "%w", err)
 	}
 	if err != nil && !unsure || len(lost) == 0 {
 		return res, err
@@ -156,8 +157,8 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 	if len(affected) > maxNamed {
 		versions += " and others"
 	}
-	return res, api.Errorf(api.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
-		WithHint("it will be repaired automatically from any member that has it (%s); if none does, run `lockstep gc --accept-loss`", c.repairer.PeerSummary())
+	return res, reason.Errorf(reason.ChunkListMissing, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
+		WithDetail(c.repairer.PeerSummary())
 }
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
@@ -264,8 +265,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 			if read.Unsure {
 				format = "nothing was freed: %s is reading the history of %s and is too far behind to know whether it was pruned"
 			}
-			return api.Errorf(api.CodeFailed, format, c.members.Name(m), source).
-				WithHint("try again when the restore, cat, bisect or backup on that node has finished")
+			return reason.Errorf(reason.HistoryBeingRead, format, c.members.Name(m), source)
 		})
 	}
 	return g.Wait()
@@ -320,12 +320,11 @@ func (c *Collector) confirmUnrecoverable(ctx context.Context, lost []id.Digest) 
 			}
 			has, err := c.peers.Has(ctx, m.ID, want)
 			if err != nil {
-				return api.Errorf(api.CodeFailed, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
-					WithHint("start that node or, if it is gone for good, run `lockstep node rm %s` first", m.Name)
+				return reason.Errorf(reason.HolderUnresponsive, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
+					WithNodes(m.Name)
 			}
 			if slices.Contains(has, true) {
-				return api.Errorf(api.CodeFailed, "nothing was discarded: %s has some of the missing data", m.Name).
-					WithHint("it will be repaired automatically; try again in a minute")
+				return reason.Errorf(reason.RepairPossible, "nothing was discarded: %s has some of the missing data", m.Name)
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -66,18 +66,18 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	const op = "collect garbage"
 	quarantined, err := os.ReadDir(mk.home.QuarantineDir())
 	if err == nil && len(quarantined) > 0 {
-		return api.Errorf(api.CodeFailed, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
-			WithHint("remove %s once you no longer need anything from it", mk.home.QuarantineDir())
+		return reason.Errorf(reason.StoreQuarantined, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
+			WithPath(mk.home.QuarantineDir())
 	}
 	wait, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := mk.waitReady(wait); err != nil {
-		return api.Errorf(api.CodeTimeout, "%s: this node has not caught up with the cluster's log yet", op).WithHint("try again when `lockstep status` shows that it is in sync")
+		return reason.Errorf(reason.LogNotCaughtUp, "%s: this node has not caught up with the cluster's log yet", op)
 	}
 	v := mk.machine.View()
 	defer v.Close()
 	if c, err := v.Cluster(); err != nil || c.ID != mk.clusterID {
-		return errors.Join(err, api.Errorf(api.CodeFailed, "%s: this node does not have the cluster's history yet", op))
+		return errors.Join(err, fmt.Errorf("%s: this node does not have the cluster's history yet", op))
 	}
 	mappings, err := mk.local.Folders()
 	if err != nil {
@@ -89,8 +89,8 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 			return err
 		}
 		if !ok || m.Diverged || m.IndexLost {
-			return api.Errorf(api.CodeFailed, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
-				WithHint("try again when `lockstep status %s` shows that it is in sync", f.Name)
+			return reason.Errorf(reason.FolderNotCompared, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
+				WithFolder(f.Name)
 		}
 	}
 	return nil

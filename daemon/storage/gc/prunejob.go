@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/history"
@@ -104,11 +105,10 @@ func policyOf(f meta.Folder) string {
 
 // policyError converts an error from retention.Parse into a usage error with a hint.
 func policyError(text string, err error) error {
-	out := api.Errorf(api.CodeUsage, "retention=%q: %w", text, err)
 	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
-		out = out.WithHint("%s", bad.Hint)
+		return reason.Errorf(reason.InvalidSetting, "retention=%q: %w", text, err).WithDetail(bad.Hint)
 	}
-	return out
+	return reason.Errorf(reason.InvalidRequest, "retention=%q: %w", text, err)
 }
 
 // loadHistory fills in h.Times, h.Saved and h.Pins.
@@ -219,7 +219,7 @@ func (job *pruneJob) engine() (*folder.Engine, error) {
 	if e := job.pruner.folders.Engine(job.folder.ID); e != nil {
 		return e, nil
 	}
-	return nil, api.Errorf(api.CodeFailed, "folder %q is not on this node", job.folder.Name).WithHint("apply its retention policy on a node that syncs it")
+	return nil, reason.Errorf(reason.PruneNotLocal, "folder %q is not on this node", job.folder.Name)
 }
 
 // submit commits c. The command names the planned policy, so it is refused if the policy has
@@ -238,7 +238,7 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 	c.Policy = job.folder.Options[retention.Option]
 	out, err := e.Submit(ctx, c)
 	if err == nil && out.Kind == meta.Refused {
-		return api.Errorf(api.CodeFailed, "prune folder %q: %s", job.folder.Name, out.Reason)
+		return fmt.Errorf("prune folder %q: %s", job.folder.Name, out.Reason)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/history"
@@ -70,8 +71,8 @@ func NewPruner(o PrunerOptions) *Pruner {
 // it prunes immediately. With r.Each it emits a verdict for every revision.
 func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit func(api.RevisionDecision) error) (api.RetentionResult, error) {
 	if r.Apply && r.Policy != "" {
-		return api.RetentionResult{}, api.Errorf(api.CodeUsage, "retention: a trial policy cannot be applied").
-			WithHint("set it first with `lockstep folder set %s retention=%s`", r.Folder, r.Policy)
+		return api.RetentionResult{}, reason.Errorf(reason.TrialPolicy, "retention: a trial policy cannot be applied").
+			WithFolder(r.Folder).WithDetail(r.Policy)
 	}
 	rec, err := p.folders.ByName(r.Folder)
 	if err != nil {
@@ -112,7 +113,7 @@ func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult) error {
 			return context.Cause(ctx)
 		}
 		if err != nil {
-			res.NotApplied = append(res.NotApplied, api.NotApplied{Folder: f.Name, Reason: err.Error()})
+			res.NotApplied = append(res.NotApplied, api.NotApplied{Folder: f.Name, Reason: api.ErrorText(err)})
 		}
 		if got.Notice != "" {
 			res.Notice = got.Notice // the clock notice is the same for all folders

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -135,7 +136,7 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 		})
 	}
 	if r.Folder != "" && len(out.Folders) == 0 {
-		return out, api.Errorf(api.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return out, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
 	out.Packs, err = u.chunks.PackBytes()
 	return out, err

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -72,8 +73,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 		return res, err
 	}
 	if p == "" {
-		return res, api.Errorf(api.CodeUsage, "purge: %s is a whole folder", r.Target).
-			WithHint("name a path in it, or run `lockstep folder rm %s --everywhere` and then `lockstep folder destroy %[1]s`", f.Name)
+		return res, reason.Errorf(reason.PurgeWholeFolder, "purge: %s is a whole folder", r.Target).WithFolder(f.Name)
 	}
 	if err := s.catchUp(ctx, "purge", e); err != nil {
 		return res, err
@@ -87,24 +87,22 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if _, known, err := v.At(f.ID, p, ^id.Revision(0)); err != nil {
 		return res, err
 	} else if !known && pruned.Revisions == 0 {
-		return res, api.Errorf(api.CodeFailed, "purge: %q has no history in folder %q", string(p), f.Name).
-			WithHint("see `lockstep ls --deleted -R %s`", f.Name)
+		return res, reason.Errorf(reason.PurgeNoHistory, "purge: %q has no history in folder %q", string(p), f.Name).
+			WithFolder(f.Name)
 	}
 	plan, err := v.PlanPurge(f.ID, p)
 	if err != nil {
 		return res, err
 	}
 	if len(plan.Current) > 0 && !r.KeepCurrent {
-		return res, api.Errorf(api.CodeFailed, "purge: %q still exists", string(plan.Current[0])).
-			WithHint("delete it or move it out of the folder first, or use --keep-current to purge only earlier content")
+		return res, reason.Errorf(reason.PurgeStillExists, "purge: %q still exists", string(plan.Current[0]))
 	}
 	if len(plan.Versions) == 0 && len(plan.Elsewhere) > 0 {
-		return res, api.Errorf(api.CodeFailed, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0])).
-			WithHint("purge that path instead")
+		return res, reason.Errorf(reason.PurgeCopyExists, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0]))
 	}
 	res = describe(f, p, plan)
 	if r.Plan != "" && r.Plan != res.Plan {
-		return res, api.Errorf(api.CodeFailed, "purge: %q has changed since the preview", string(p)).WithHint("nothing was purged; try again")
+		return res, reason.Errorf(reason.PurgePreviewStale, "purge: %q has changed since the preview", string(p))
 	}
 	res.DryRun = r.DryRun
 	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
@@ -234,7 +232,7 @@ func (s *Service) commit(ctx context.Context, action string, cmd meta.Command) e
 		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return api.Errorf(api.CodeFailed, "%s: %s", action, out.Reason)
+		return fmt.Errorf("%s: %s", action, out.Reason)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -56,10 +57,9 @@ func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedF
 	case err != nil:
 		return f, res, err
 	case len(all) == 0:
-		return f, res, api.Errorf(api.CodeFailed, "%s: there is no removed folder %q", action, r.Name).WithHint("see `lockstep folder ls --removed`")
+		return f, res, reason.Errorf(reason.UnknownRemovedFolder, "%s: there is no removed folder %q", action, r.Name)
 	case len(all) > 1:
-		return f, res, api.Errorf(api.CodeFailed, "%s: %d removed folders are named %q", action, len(all), r.Name).
-			WithHint("use an ID from `lockstep folder ls --removed`")
+		return f, res, reason.Errorf(reason.AmbiguousRemovedFolder, "%s: %d removed folders are named %q", action, len(all), r.Name)
 	}
 	res, err = s.describeRemoved(v, all[0])
 	res.DryRun = r.DryRun
@@ -75,10 +75,10 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 	}
 	res.Name = cmp.Or(r.As, f.Name)
 	if err := id.CheckName(res.Name); err != nil {
-		return res, api.Errorf(api.CodeUsage, "%s: %w", action, err)
+		return res, reason.Errorf(reason.InvalidRequest, "%s: %w", action, err)
 	}
 	if _, err := s.opts.Folders.ByName(res.Name); err == nil {
-		return res, api.Errorf(api.CodeFailed, "%s: another folder is named %q", action, res.Name).WithHint("choose a new name with --as")
+		return res, reason.Errorf(reason.RestoredNameTaken, "%s: another folder is named %q", action, res.Name)
 	}
 	if r.DryRun {
 		return res, nil

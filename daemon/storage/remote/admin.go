@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -37,7 +36,7 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 		defer func() { s.admin <- run }()
 		return fn(ctx, run)
 	case <-ctx.Done():
-		return api.Errorf(api.CodeTimeout, "the node is not ready to change its remotes").WithHint("see `lockstep status`")
+		return reason.Errorf(reason.RemotesNotReady, "the node is not ready to change its remotes")
 	}
 }
 
@@ -82,10 +81,10 @@ func (s *Service) replace(run context.Context, old *remote, add ...Config) error
 func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
 	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
-		return res, api.Errorf(api.CodeUsage, "add remote: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
 	}
 	if (c.AccessKey == "") != (c.SecretKey == "") {
-		return res, api.Errorf(api.CodeUsage, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+		return res, reason.Errorf(reason.InvalidRequest, "add remote: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
 	res.Name = c.Name
 	res.URL = c.URL
@@ -113,12 +112,12 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 	switch {
 	case old != nil && (old.Name != c.Name || old.URL != c.URL):
-		return api.Errorf(api.CodeFailed, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
-			WithHint("choose another, or run `lockstep remote rm %s` first", old.Name)
+		return reason.Errorf(reason.RemoteExists, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
+			WithDetail(old.Name)
 	case old != nil:
 		return nil // Replacing credentials needs no quorum.
 	case len(s.all()) >= peers.MaxRemotes:
-		return api.Errorf(api.CodeFailed, "a node can write at most %d remotes", peers.MaxRemotes).WithHint("add this one on another node")
+		return reason.Errorf(reason.TooManyRemotes, "a node can write at most %d remotes", peers.MaxRemotes)
 	}
 	return s.awaitMetadata(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
 }
@@ -156,21 +155,20 @@ func connectError(c Config, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = bucket.ErrUnreachable
 	}
-	e := api.Errorf(api.CodeFailed, "add %s: %w", c.URL, err)
-	switch code := codeOf(err); {
+	code := codeOf(err)
+	switch {
 	case errors.Is(err, bucket.ErrExists):
-		return api.NewError(api.CodeFailed, reason.New(reason.RemoteInUse))
+		return reason.Because(reason.Explained, reason.New(reason.RemoteInUse))
 	case errors.Is(err, bucket.ErrOtherCluster):
-		return e.WithHint("choose another prefix, or recover that cluster with `lockstep remote recover`")
+		code = reason.BucketOfOtherCluster
 	case errors.Is(err, bucket.ErrProfile):
-		return e.WithHint("check AWS_PROFILE and the ~/.aws files of the daemon's user")
+		code = reason.BucketProfileInvalid
 	case code == reason.RemoteGone:
-		return e.WithHint("check the URL, and give a recovery key only for a prefix that is already in use")
+		code = reason.BucketEmpty
 	case code == reason.RemoteFailed, code == reason.RemoteCorrupt:
-		return e.WithHint("check the URL, --endpoint and --region")
-	default:
-		return e.WithHint("%s", render.Hint(reason.New(code)))
+		code = reason.BucketUnusable
 	}
+	return reason.Errorf(code, "add %s: %w", c.URL, err)
 }
 
 // RemoteRemove implements api.Service.
@@ -186,8 +184,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			}
 		}
 		if r == nil {
-			return api.Errorf(api.CodeFailed, "this node has no remote %q", req.Name).
-				WithHint("run the command on the writer that `lockstep remote ls` shows")
+			return reason.Errorf(reason.UnknownRemote, "this node has no remote %q", req.Name)
 		}
 		res.Name = r.Name
 		res.URL = r.URL
@@ -234,8 +231,8 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		successor := slices.ContainsFunc(f.Keepers, func(k meta.Keeper) bool { return k.ID != r.ID && k.Willing() })
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
 			if r.s.opts.Keepers.Flush(ctx, f.ID); !successor || ctxutil.Sleep(ctx, time.Second) != nil {
-				return api.Errorf(api.CodeFailed, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
-					WithHint("run `lockstep folder set %[1]s history=full` and `lockstep wait %[1]s --copies 2` on a node with enough space, or use --force", f.Name)
+				return reason.Errorf(reason.RemoteHasOnlyCopy, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
+					WithFolder(f.Name)
 			}
 		}
 		if err != nil {

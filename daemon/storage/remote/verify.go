@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node/service"
 )
 
@@ -47,7 +48,10 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 			return err
 		})
 		if err != nil {
-			found = append(found, api.VerifyProblem{Message: "it cannot be checked: " + err.Error(), Note: "see `lockstep remote ls`"})
+			found = append(found, api.VerifyProblem{
+				Message: "it cannot be checked: " + err.Error(),
+				Note:    api.Message(reason.New(reason.RemoteUnchecked)),
+			})
 		} else {
 			res.Remotes++
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -153,8 +154,8 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if count > 1 {
 		files += fmt.Sprintf(" and %d more", count-1)
 	}
-	return api.Errorf(api.CodeFailed, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
-		path, files, target).WithHint("roll back the other paths individually, or use `lockstep restore` to recover what is available")
+	return reason.Errorf(reason.RollbackIncomplete, "roll back %s: no member has the content of %s at revision %d; nothing was rolled back",
+		path, files, target)
 }
 
 // checkVersion adds the missing objects of x to the batch.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -44,16 +45,15 @@ func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err err
 func (v *verification) repairHistory(ctx context.Context) (note string) {
 	const manualFix = "; if the problem persists, stop the daemon, move HOME/meta elsewhere and restart to rebuild it from the other members"
 	if !v.repair {
-		return "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this node" + manualFix
+		return api.Message(reason.New(reason.HistoryRepairable)) + manualFix
 	}
 	if !v.rejoin {
-		if reason := v.s.rejoinBlocker(ctx); reason != "" {
-			return reason + manualFix
+		if blocker := v.s.rejoinBlocker(ctx); blocker != "" {
+			return blocker + manualFix
 		}
 		v.rejoin = true
 	}
-	return "after this check the node will rejoin and fetch the history from the other members; its files and queued changes are preserved, and the old history is archived in its home directory. " +
-		"Verify again when `lockstep status` shows that it has rejoined"
+	return api.Message(reason.New(reason.HistoryRefetching))
 }
 
 // rejoinBlocker returns the reason why the node must not rejoin, or "". The other voters need a

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -269,7 +270,7 @@ func (s *Scrubber) recordResult(v *verification, only *meta.Folder) error {
 		s.state.Found = append(others, v.found...)
 	}
 	if v.res.Unrepaired > 0 {
-		s.log.Error("found corruption that was not repaired; see `lockstep status`", "problems", v.res.Unrepaired)
+		s.log.Error("found corruption that was not repaired", "problems", v.res.Unrepaired)
 	}
 	s.changed()
 	return s.save(true)
@@ -312,7 +313,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 			return v.res, err
 		}
 		if !ok || s.folders.Engine(f.ID) == nil {
-			return v.res, api.Errorf(api.CodeFailed, "verify: folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
+			return v.res, reason.Errorf(reason.UnknownFolder, "verify: folder %q is not on this node", r.Folder)
 		}
 		v.only = &f
 	}
@@ -326,7 +327,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 	case s.running <- struct{}{}:
 	default:
 		if !preempted {
-			return v.res, api.Errorf(api.CodeFailed, "verify: another `lockstep verify` is already running on this node")
+			return v.res, fmt.Errorf("verify: %w", reason.Because(reason.Failed, reason.New(reason.VerifyRunning)))
 		}
 		select {
 		case s.running <- struct{}{}:

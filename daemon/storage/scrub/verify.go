@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -269,7 +270,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 		},
 	})
 	if err != nil && ctx.Err() == nil && !quarantine.IsCorrupt(err) {
-		return v.report(api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
+		return v.report(api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: "cannot verify the folder's files: " + api.ErrorText(err)})
 	}
 	return err
 }
@@ -376,7 +377,7 @@ func (v *verification) checkIndex(ctx context.Context) error {
 func (v *verification) reportCorruptStore(err error) error {
 	return v.report(api.VerifyProblem{
 		Part: api.PartIndex, Message: fmt.Sprintf("a database on this node is corrupt: %v", err),
-		Note: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
+		Note: api.Message(reason.New(reason.DatabaseRebuilding)),
 	})
 }
 
