@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -61,14 +61,14 @@ func tokenMembers(book *addrbook.Book, nodes []id.Node, online func(id.Node) boo
 // SetAddresses replaces the manual addresses of node. It returns a usage error for invalid ones.
 func SetAddresses(book *addrbook.Book, node id.Node, addrs []string) error {
 	if len(addrs) > addrbook.MaxAddresses {
-		return api.Errorf(api.CodeUsage, "too many addresses: give at most %d", addrbook.MaxAddresses)
+		return reason.Errorf(reason.InvalidRequest, "too many addresses: give at most %d", addrbook.MaxAddresses)
 	}
 	for _, addr := range addrs {
 		if err := addrbook.Check(addr); err != nil {
-			return api.Errorf(api.CodeUsage, "invalid %w", err).WithHint("for example, nas.example.com:7417 or [2001:db8::1]:7417")
+			return reason.Errorf(reason.InvalidAddress, "invalid %w", err)
 		}
 		if host, _, _ := net.SplitHostPort(addr); net.ParseIP(host).IsUnspecified() {
-			return api.Errorf(api.CodeUsage, "invalid address %q: use an address that other machines can connect to", addr)
+			return reason.Errorf(reason.InvalidRequest, "invalid address %q: use an address that other machines can connect to", addr)
 		}
 	}
 	return book.Set(node, addrbook.Manual, addrs...)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
@@ -50,7 +51,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	roles := map[string]meta.Role{"": meta.RoleAuto, "auto": meta.RoleAuto, "voter": meta.RoleVoter, "learner": meta.RoleLearner}
 	role, ok := roles[r.Role]
 	if !ok {
-		return api.Invite{}, api.Errorf(api.CodeUsage, "invalid role %q: use auto, voter or learner", r.Role)
+		return api.Invite{}, reason.Errorf(reason.InvalidRequest, "invalid role %q: use auto, voter or learner", r.Role)
 	}
 	if r.TTL <= 0 {
 		r.TTL = time.Hour

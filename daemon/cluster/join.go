@@ -8,7 +8,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -80,41 +79,34 @@ func RequestAdmission(ctx context.Context, h home.Dir, c home.Config, token join
 // ConfirmAdmission calls join.Confirm and explains a failure to the user.
 func ConfirmAdmission(ctx context.Context, ident *transport.Identity, r join.Response) error {
 	if err := join.Confirm(ctx, ident, r); err != nil {
-		return api.Errorf(api.CodeFailed, "join: confirm the admission: %w", err).
-			WithHint("to finish, run the same command or `lockstep daemon` before the token expires")
+		return reason.Errorf(reason.JoinUnconfirmed, "join: confirm the admission: %w", err)
 	}
 	return nil
 }
 
-// JoinError adds a control API code and a hint to an error from package join.
+// JoinError adds a reason code to an error from package join.
 func JoinError(dir string, err error) error {
 	switch {
 	case errors.Is(err, join.ErrBadToken):
-		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
+		return reason.Errorf(reason.TokenMalformed, "join: %w", err)
 	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):
-		return api.Errorf(api.CodeNoQuorum, "join: %w", err).
-			WithHint("nothing was changed and the token is still valid; try again when more nodes are online")
+		return reason.Errorf(reason.JoinUnavailable, "join: %w", err)
 	case errors.Is(err, join.ErrUndecided):
-		return api.Errorf(api.CodeNoQuorum, "join: %w", err).
-			WithHint("this node will be admitted when the cluster has a quorum, unless the token expires first; to finish, run the same command again with the same home directory (%s)", dir)
+		return reason.Errorf(reason.JoinUndecided, "join: %w", err).WithPath(dir)
 	case VersionCause(err) != nil:
-		return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.JoinNeedsUpgrade, Cause: VersionCause(err)})
+		return reason.Because(reason.Explained, &reason.Reason{Code: reason.JoinNeedsUpgrade, Cause: VersionCause(err)})
 	case errors.Is(err, transport.ErrIncompatible):
-		return api.Errorf(api.CodeFailed, "join: %w", err).WithHint("install the same version of Lockstep on every machine")
+		return reason.Errorf(reason.JoinIncompatible, "join: %w", err)
 	case errors.Is(err, join.ErrUnreachable):
-		return api.Errorf(api.CodeFailed, "join: %w", err).
-			WithHint("this machine must be able to connect to one member; check that it is running and that its firewall allows the port; if it is a cloud server or behind port forwarding, run `lockstep node set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; if only this machine accepts connections, run `lockstep up` here and its join command on the other machine")
+		return reason.Errorf(reason.JoinUnreachable, "join: %w", err)
 	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken), errors.Is(err, join.ErrUnknownToken):
-		return api.Errorf(api.CodeFailed, "join: %w", err).
-			WithHint("a token works once and then expires; run `lockstep invite` on the other machine to get a new one")
+		return reason.Errorf(reason.TokenNotValid, "join: %w", err)
 	case errors.Is(err, join.ErrInviterRemoved):
-		return api.Errorf(api.CodeFailed, "join: %w", err).
-			WithHint("run `lockstep invite` on a machine that is still in the cluster (`lockstep node ls`)")
+		return reason.Errorf(reason.InviterRemoved, "join: %w", err)
 	case errors.Is(err, join.ErrBusy):
-		return api.Errorf(api.CodeTimeout, "join: %w", err)
+		return reason.Errorf(reason.TimedOut, "join: %w", err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return api.Errorf(api.CodeTimeout, "join: %w", err).
-			WithHint("the node may have been admitted; to finish, run the same command again with the same home directory (%s)", dir)
+		return reason.Errorf(reason.JoinTimedOut, "join: %w", err).WithPath(dir)
 	}
 	return fmt.Errorf("join: %w", err)
 }

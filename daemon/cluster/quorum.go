@@ -167,34 +167,31 @@ func (q *Quorum) MissingVoters() []string {
 	return names
 }
 
-// CommitError converts an error from WaitLeader or from a proposal into an API error for the
+// CommitError converts an error from WaitLeader or from a proposal into a *reason.Error for the
 // given action. A proposal that timed out stays queued, and timeoutHint tells the user what
 // will become of it. Unrelated errors are returned unchanged.
 func (q *Quorum) CommitError(action string, err error, timeoutHint string) error {
-	hint := timeoutHint + "; see `lockstep node ls`"
+	code := reason.CommitUnconfirmed
 	switch {
 	case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, folder.ErrPaused):
 		return err
 	case q.Removed():
-		return api.Errorf(api.CodeFailed, "%s: this node was removed from the cluster", action).WithHint("%s", HintFilesUntouched)
+		return reason.Errorf(reason.NoLongerMember, "%s: this node was removed from the cluster", action)
 	case errors.Is(err, ErrNoQuorum):
-		hint = "nothing was changed; try again when `lockstep status` shows a quorum"
+		code = reason.CommitNotProposed
 	case errors.Is(err, folder.ErrPaused):
-		return api.Errorf(api.CodeFailed, "%s: %w", action, err).WithHint("resume it with `lockstep folder resume NAME`")
+		return reason.Errorf(reason.CommitPaused, "%s: %w", action, err)
 	}
 	cause := &reason.Reason{Code: reason.CommitTimedOut, Detail: action}
 	if missing := q.MissingVoters(); len(missing) > 0 {
 		cause.Code = reason.CommitNoQuorum
 		cause.Nodes = missing
 	}
-	return api.NewError(api.CodeNoQuorum, cause).WithHint("%s", hint)
+	return reason.Because(code, cause).WithDetail(timeoutHint)
 }
 
 // HintQueued is the usual timeout hint for CommitError.
 const HintQueued = "the command is queued and will take effect when the cluster has a quorum"
-
-// HintFilesUntouched is the hint shown on a node that is no longer a member.
-const HintFilesUntouched = "your files are untouched, but changes made here are no longer synced"
 
 // Freshness reports how current this node's state is. If linearizable is set, it first catches
 // up with the leader.

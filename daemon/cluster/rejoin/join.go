@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
@@ -135,7 +136,7 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, api.Errorf(api.CodeFailed, "join: this node is already joining a cluster").WithHint("see `lockstep status`")
+		return none, reason.Errorf(reason.AlreadyJoining, "join: this node is already joining a cluster")
 	}
 	var a joinAttempt
 	if a.token, err = join.ParseToken(r.Token); err != nil {
@@ -152,13 +153,12 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 	}
 	if a.token.Cluster == a.cfg.Cluster {
 		if r.DryRun {
-			return none, api.Errorf(api.CodeUsage, "join: a dry run requires a token for another cluster")
+			return none, reason.Errorf(reason.InvalidRequest, "join: a dry run requires a token for another cluster")
 		}
 		return j.returnToCluster(ctx, a, r)
 	}
 	if others := a.peerNames(a.ident.ID()); len(others) > 0 {
-		return none, api.Errorf(api.CodeFailed, "join: this node is in another cluster, with %s; nothing was changed", strings.Join(others, ", ")).
-			WithHint("to add the other machine to this cluster, run `lockstep invite` here and join there; to move this machine, first remove the other members with `lockstep node rm`, or with `lockstep recover` if they are gone; to be in both clusters, use a different --home")
+		return none, reason.Errorf(reason.InAnotherCluster, "join: this node is in another cluster, with %s; nothing was changed", strings.Join(others, ", "))
 	}
 	return j.joinAsNew(ctx, a, r)
 }
@@ -265,8 +265,8 @@ func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 			pending[i].Name = cmp.Or(r.Name, p.Name)
 			pending[i].Prefer = r.Prefer
 		} else if p.Name == r.Name {
-			return api.Errorf(api.CodeFailed, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
-				WithHint("to merge it, run the command again with that path; otherwise run `lockstep folder rm %s` first", p.Name)
+			return reason.Errorf(reason.JoinFolderExists, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
+				WithFolder(p.Name)
 		}
 	}
 	return nil

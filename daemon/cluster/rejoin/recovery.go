@@ -14,7 +14,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -48,7 +47,7 @@ func Pending(h home.Dir) *cluster.FatalError {
 		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(detail, "an earlier rejoin was interrupted")}
 	}
 	if detail, ok := pendingRecover(h); ok {
-		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(detail, "`lockstep recover` was run")}
+		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(detail, api.Message(reason.New(reason.RecoverRequested)))}
 	}
 	return nil
 }
@@ -216,8 +215,8 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 func (n *stoppedNode) setStatus(status *reason.Reason) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if text := render.Text(status); text != render.Text(n.status) {
-		n.log.Info("the node is not running", "status", text)
+	if status.String() != n.status.String() {
+		n.log.Info("the node is not running", "status", status)
 	}
 	n.status = status
 }
@@ -248,11 +247,11 @@ func (n *stoppedNode) Status() api.Status {
 // Why returns the error for unavailable commands. Its code marks the failure as temporary
 // unless the node is halted.
 func (n *stoppedNode) Why() error {
-	code := api.CodeNoQuorum
+	code := reason.NodeRepairing
 	if n.remedy == cluster.Halt {
-		code = api.CodeFailed
+		code = reason.NodeStopped
 	}
-	return api.NewError(code, n.notice()).WithHint("see `lockstep status` for progress")
+	return reason.Because(code, n.notice())
 }
 
 // Recover implements api.Halted.
@@ -264,7 +263,7 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 	if r.DryRun {
 		return res, nil
 	}
-	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover` was run"})
+	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested))})
 	return res, nil
 }
 
@@ -287,8 +286,8 @@ func (n *stoppedNode) NodeSet(_ context.Context, r api.NodeSetRequest) (none api
 			return res, cluster.SetAddresses(n.addresses, rec.ID, *r.Addresses)
 		}
 	}
-	return none, api.Errorf(api.CodeFailed, "configure node: no member is named %q", r.Name).
-		WithHint("the other members are %s", strings.Join(n.peerNames(n.self), ", "))
+	return none, reason.Errorf(reason.UnknownMember, "configure node: no member is named %q", r.Name).
+		WithDetail(strings.Join(n.peerNames(n.self), ", "))
 }
 
 // request switches to another remedy, unless one has already been requested.

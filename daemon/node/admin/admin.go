@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -64,10 +66,9 @@ func (s *Service) findMember(action, name string) (meta.NodeRecord, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return meta.NodeRecord{}, api.Errorf(api.CodeFailed, "%s: there is no node %q", action, name).WithHint("see `lockstep node ls`")
+		return meta.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no node %q", action, name)
 	}
-	return meta.NodeRecord{}, api.Errorf(api.CodeUsage, "%s: %q matches the IDs of %d nodes", action, name, len(found)).
-		WithHint("use a longer prefix or the node's name")
+	return meta.NodeRecord{}, reason.Errorf(reason.AmbiguousNode, "%s: %q matches the IDs of %d nodes", action, name, len(found))
 }
 
 // commit commits a membership change and refreshes the member list.
@@ -81,7 +82,7 @@ func (s *Service) commit(ctx context.Context, action string, cmd meta.NodeCmd) e
 	case out.Kind == meta.Refused && out.Reason == meta.ReasonProposedSince:
 		return stillCommittingError(action, s.opts.Members.Name(cmd.Record.ID))
 	case out.Kind == meta.Refused:
-		return api.Errorf(api.CodeFailed, "%s: %s", action, out.Reason).WithHint("see `lockstep node ls`")
+		return reason.Errorf(reason.NodeChangeRefused, "%s: %s", action, out.Reason)
 	}
 	return s.opts.Members.Refresh()
 }
@@ -94,8 +95,8 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 	case leader.IsZero():
 		return none, s.opts.Quorum.CommitError(action, cluster.ErrNoQuorum, "")
 	case leader != s.opts.Members.Self():
-		return none, api.Errorf(api.CodeFailed, "%s: this node is not the leader", action).
-			WithHint("run this command on the leader, %s", s.opts.Members.Name(leader))
+		return none, reason.Errorf(reason.NotLeader, "%s: this node is not the leader", action).
+			WithNodes(s.opts.Members.Name(leader))
 	}
 	target, err := s.chooseLeader(action, r.To)
 	if err != nil {
@@ -108,8 +109,7 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 		return none, err
 	}
 	if !leads {
-		return none, api.Errorf(api.CodeFailed, "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout).
-			WithHint("see `lockstep node ls`, and try again")
+		return none, reason.Errorf(reason.LeadNotTransferred, "%s: %s did not become leader within %v", action, s.opts.Members.Name(target), voteTimeout)
 	}
 	return api.NodeLeadResult{Leader: s.opts.Members.Name(target), ID: target.String()}, nil
 }
@@ -147,9 +147,9 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		case err != nil:
 			return target, err
 		case rec.ID == s.opts.Members.Self():
-			return target, api.Errorf(api.CodeFailed, "%s: %s is already the leader", action, rec.Name)
+			return target, fmt.Errorf("%s: %s is already the leader", action, rec.Name)
 		case !s.opts.Quorum.IsVoter(rec.ID) || !s.opts.Peers.Online(rec.ID):
-			return target, api.Errorf(api.CodeFailed, "%s: %s is not an online voter", action, rec.Name).WithHint("see `lockstep node ls`")
+			return target, reason.Errorf(reason.NodeChangeRefused, "%s: %s is not an online voter", action, rec.Name)
 		}
 		return rec.ID, nil
 	}
@@ -162,7 +162,7 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 		}
 	}
 	if target.IsZero() {
-		return target, api.Errorf(api.CodeFailed, "%s: no other voter is online", action).WithHint("see `lockstep node ls`")
+		return target, reason.Errorf(reason.NodeChangeRefused, "%s: no other voter is online", action)
 	}
 	return target, nil
 }
@@ -177,13 +177,12 @@ func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverR
 	slices.Sort(res.Others)
 	switch {
 	case s.opts.Raft.Status().HasQuorum:
-		return res, api.Errorf(api.CodeFailed, "%s: the cluster has a quorum and does not need recovery", action).
-			WithHint("to remove a lost machine, run `lockstep node rm NAME`")
+		return res, reason.Errorf(reason.RecoveryNotNeeded, "%s: the cluster has a quorum and does not need recovery", action)
 	case s.opts.Quorum.LogEmpty():
-		return res, api.Errorf(api.CodeFailed, "%s: this node has not received any cluster data yet", action).WithHint("run it on another machine")
+		return res, reason.Errorf(reason.NothingToRecover, "%s: this node has not received any cluster data yet", action)
 	}
 	if !r.DryRun {
-		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover`"})
+		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested))})
 	}
 	return res, nil
 }

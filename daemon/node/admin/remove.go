@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -46,8 +47,7 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 	}
 	res := api.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.opts.Quorum.IsVoter(rec.ID), DryRun: r.DryRun}
 	if rec.ID == s.opts.Members.Self() {
-		return none, api.Errorf(api.CodeUsage, "%s: %s cannot remove itself", action, rec.Name).
-			WithHint("run this command on another node")
+		return none, reason.Errorf(reason.RemoveSelf, "%s: %s cannot remove itself", action, rec.Name)
 	}
 	// Catch up first, so that the checks see the member's latest commits.
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil && !r.DryRun {
@@ -142,8 +142,7 @@ func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemov
 	if len(names) == 0 || r.Force || r.DryRun {
 		return names, nil
 	}
-	return nil, api.Errorf(api.CodeFailed, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", ")).
-		WithHint("wait until `lockstep status` shows another node in sync, or use --force to remove it anyway; its files are not deleted")
+	return nil, reason.Errorf(reason.NodeHasOnlyCopy, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
 }
 
 // checkHistory is like checkFiles for the versions in history. It waits for the other keepers first.
@@ -165,9 +164,8 @@ func (s *Service) checkHistory(ctx context.Context, action string, r api.NodeRem
 	if cause == nil {
 		cause = errors.New("no other online keeper could copy them")
 	}
-	return nil, api.Errorf(api.CodeFailed, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
-		WithHint("try again while %s and the other keepers are online (a keeper needs history=full, or history=auto without only=), "+
-			"or use --force to remove it anyway and lose those versions", rec.Name)
+	return nil, reason.Errorf(reason.NodeHasOnlyHistory, "%s: some old versions of %s may exist only on %s: %w", action, strings.Join(risk.Folders, ", "), rec.Name, cause).
+		WithNodes(rec.Name)
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.
@@ -178,8 +176,7 @@ func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord
 	if !s.opts.Quorum.IsVoter(rec.ID) {
 		return nil
 	}
-	return api.Errorf(api.CodeTimeout, "%s: the node is still a voter", action).
-		WithHint("try again in a few seconds; `lockstep node ls` shows the voters")
+	return reason.Errorf(reason.StillVoter, "%s: the node is still a voter", action)
 }
 
 // findLost looks up a member that a recovery dropped, by name or ID prefix.
@@ -285,8 +282,7 @@ func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []pee
 }
 
 func stillCommittingError(action, name string) error {
-	return api.Errorf(api.CodeFailed, "%s: %s is still committing changes that no other node has stored", action, name).
-		WithHint("run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
+	return reason.Errorf(reason.StillCommitting, "%s: %s is still committing changes that no other node has stored", action, name)
 }
 
 // proposals returns the number of a member's folder proposals that the cluster has committed.

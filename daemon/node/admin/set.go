@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -23,7 +24,7 @@ func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.N
 		roles := []meta.Role{meta.RoleVoter, meta.RoleAuto, meta.RoleLearner}
 		i := slices.IndexFunc(roles, func(role meta.Role) bool { return role.Vote() == r.Vote })
 		if i < 0 {
-			return none, api.Errorf(api.CodeUsage, "invalid vote %q: use always, auto or never", r.Vote)
+			return none, reason.Errorf(reason.InvalidRequest, "invalid vote %q: use always, auto or never", r.Vote)
 		}
 		role = roles[i]
 	}
@@ -110,8 +111,7 @@ func (s *Service) hasSuccessor(node id.Node) bool {
 }
 
 func (s *Service) noSuccessorError(action, name string) error {
-	return api.Errorf(api.CodeFailed, "%s: no online node can replace %s as a voter", action, name).
-		WithHint("start another node, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`")
+	return reason.Errorf(reason.NoReplacementVoter, "%s: no online node can replace %s as a voter", action, name)
 }
 
 // voterNames returns the sorted names of the voters.
