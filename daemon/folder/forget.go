@@ -3,12 +3,13 @@ package folder
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -16,11 +17,15 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// NotForgettableError says why a path cannot be forgotten, and what to do about it.
-type NotForgettableError struct{ Why, Hint string }
+// NotForgettableError says why a path cannot be forgotten.
+type NotForgettableError struct {
+	Code    reason.Code // selects the advice
+	Why     error
+	Pattern string // for reason.ForgetNotIgnored, a rule that would ignore the path
+}
 
 // Error implements error.
-func (e *NotForgettableError) Error() string { return e.Why }
+func (e *NotForgettableError) Error() string { return e.Why.Error() }
 
 // QueuedError means that a command is queued, and says why its outcome is not known.
 type QueuedError struct{ Err error }
@@ -60,7 +65,10 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revis
 	v := e.ws.Machine.View()
 	defer v.Close()
 	if remote, top := v.Entries(e.ws.ID), changes[len(changes)-1].ID; remote.Head(top).IsLive() {
-		return 0, 0, &NotForgettableError{fmt.Sprintf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))), "try again with that path"}
+		return 0, 0, &NotForgettableError{
+			Code: reason.ForgetChanged,
+			Why:  fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
+		}
 	}
 	// Until the files are untracked here, editing one would track it again.
 	return out.Revision, len(changes), e.WaitFor(ctx, out.Revision)
@@ -75,9 +83,9 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 	top := synced.Lookup(p)
 	switch {
 	case !top.Exists() && !e.opts.Only.Includes(p, true):
-		return nil, &NotForgettableError{render.Message(e.excluded()), "run the command on a node that syncs it"}
+		return nil, &NotForgettableError{Code: reason.ForgetExcluded, Why: reason.Because(reason.Failed, e.excluded())}
 	case !top.Exists():
-		return nil, &NotForgettableError{"it is not tracked in the folder's current revision", ""}
+		return nil, &NotForgettableError{Code: reason.Failed, Why: errors.New("it is not tracked in the folder's current revision")}
 	}
 	f, err := e.ws.Open()
 	if err != nil {
@@ -87,19 +95,24 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 	e.watch.Refresh(f, p)
 	match := e.watch.Rule(p, top.Kind == entry.Dir)
 	if !match.Ignored() || match.Rule.Unusable() {
-		return nil, &NotForgettableError{"no ignore rule matches it, so it would be committed again as a new file",
-			fmt.Sprintf("add the line %s to %s at the folder's root first", patternFor(p, top.Kind), ignore.Name)}
+		return nil, &NotForgettableError{
+			Code:    reason.ForgetNotIgnored,
+			Why:     errors.New("no ignore rule matches it, so it would be committed again as a new file"),
+			Pattern: patternFor(p, top.Kind),
+		}
 	}
 	ruleFile := match.Dir.Join(ignore.Name)
 	if row := synced.Lookup(ruleFile); !match.Rule.BuiltIn() && (!row.Exists() || row.Content != remote.Head(row.ID).Content) {
-		return nil, &NotForgettableError{fmt.Sprintf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(ruleFile)),
-			"wait for that file to sync, then try again"}
+		return nil, &NotForgettableError{
+			Code: reason.ForgetRuleNotCommitted,
+			Why:  fmt.Errorf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(ruleFile)),
+		}
 	}
 	newID, now := workspace.NewIDs(), entry.TimeOf(time.Now())
 	for queue := []entry.ID{top.ID}; len(queue) > 0; queue = queue[1:] {
 		row := synced.Get(queue[0])
 		if !row.Exists() {
-			return nil, &NotForgettableError{"this node syncs only part of it", "run the command on a node that syncs all of it"}
+			return nil, &NotForgettableError{Code: reason.ForgetPartlyExcluded, Why: errors.New("this node syncs only part of it")}
 		}
 		changes = append(changes, entry.Change{ID: row.ID, Version: newID(), Base: row.Version, Old: row.Entry, Saved: now})
 		queue = slices.AppendSeq(queue, remote.Children(row.ID))

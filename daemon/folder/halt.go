@@ -9,7 +9,6 @@ import (
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -23,10 +22,12 @@ type HaltError struct {
 }
 
 // Error implements error.
-func (e *HaltError) Error() string { return render.Text(e.Reason) }
+func (e *HaltError) Error() string { return e.Reason.String() }
 
-// Unwrap returns the underlying error.
-func (e *HaltError) Unwrap() error { return e.cause }
+// Unwrap returns the explanation for users, and the underlying error.
+func (e *HaltError) Unwrap() []error {
+	return []error{reason.Because(reason.Explained, e.Reason), e.cause}
+}
 
 // explain converts err to a *HaltError if it can, by examining the root.
 func explain(root string, f id.Folder, err error) error {

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
@@ -26,7 +25,10 @@ var ErrNothingHeld = errors.New("no changes are held for approval")
 type HeldError struct{ Held local.Held }
 
 // Error implements error.
-func (e *HeldError) Error() string { return render.Message(HeldReason(e.Held)) }
+func (e *HeldError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the explanation for users.
+func (e *HeldError) Unwrap() error { return reason.Because(reason.Failed, HeldReason(e.Held)) }
 
 // HeldReason describes deletions that are held by the mass-delete guard.
 func HeldReason(h local.Held) *reason.Reason {

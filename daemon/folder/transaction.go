@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
@@ -168,7 +167,7 @@ func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (c
 	if x, _, _, err := e.Why(p); err != nil {
 		return "", err
 	} else if x.Step == Ignored {
-		return "", fmt.Errorf("it is not synced: %s", render.Message(x.Reason))
+		return "", fmt.Errorf("it is not synced: %w", reason.Because(reason.Failed, x.Reason))
 	}
 	var tx *transaction
 	err = ts.whenInstalled(ctx, p, func() (err error) {
@@ -285,7 +284,7 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func() 
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return fmt.Errorf("%q is not ready: %s: %w", cmp.Or(string(awaited.Path), "."), render.Message(awaited.Reason), context.Cause(ctx))
+			return fmt.Errorf("%q is not ready: %w: %w", cmp.Or(string(awaited.Path), "."), reason.Because(reason.Failed, awaited.Reason), context.Cause(ctx))
 		}
 	}
 	return err

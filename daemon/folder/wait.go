@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -26,12 +25,15 @@ type BlockedError struct{ Paths []Blocked }
 
 // Error implements error.
 func (e *BlockedError) Error() string {
-	path, cause := string(e.Paths[0].Path), render.Message(e.Paths[0].Reason)
+	path, cause := string(e.Paths[0].Path), e.Unwrap()
 	if len(e.Paths) == 1 {
 		return fmt.Sprintf("%q is blocked: %s", path, cause)
 	}
 	return fmt.Sprintf("%d paths are blocked, including %q: %s", len(e.Paths), path, cause)
 }
+
+// Unwrap returns the reason why the first path is blocked.
+func (e *BlockedError) Unwrap() error { return reason.Because(reason.Failed, e.Paths[0].Reason) }
 
 // request is a function for the loop to run.
 type request struct {

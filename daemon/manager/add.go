@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
@@ -40,22 +41,22 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	switch r.Prefer {
 	case "", "cluster", "mine", "both":
 	default:
-		return res, api.Errorf(api.CodeUsage, "add folder: invalid --prefer %q: use cluster, mine or both", r.Prefer)
+		return res, fmt.Errorf("add folder: %w", reason.Because(reason.InvalidRequest, &reason.Reason{Code: reason.InvalidPreference, Detail: r.Prefer}))
 	}
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, api.Errorf(api.CodeFailed, "add folder: %w", err).WithHint("create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
+		return res, reason.Errorf(reason.DirectoryMissing, "add folder: %w", err)
 	}
 	name := r.Name
 	if name == "" {
 		name = id.MakeName(filepath.Base(root), "folder")
 	}
 	if err := id.CheckName(name); err != nil {
-		return res, api.Errorf(api.CodeUsage, "add folder: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest, "add folder: %w", err)
 	}
 	release, err := s.manager.claimRoot(ctx, root)
 	if err != nil {
-		return res, api.Errorf(api.CodeFailed, "add folder: %w", err)
+		return res, fmt.Errorf("add folder: %w", err)
 	}
 	defer release()
 	f, joined, err := s.findOrCreate(ctx, name, root, previous, r.DryRun)
@@ -96,8 +97,7 @@ func parseOnly(patterns string) (string, error) {
 }
 
 func alreadyAddedError(name, root string) error {
-	return api.Errorf(api.CodeFailed, "add folder: %q is already on this node, at %s", name, root).
-		WithHint("see `lockstep folder ls`; choose another name with --name")
+	return reason.Errorf(reason.FolderNameTaken, "add folder: %q is already on this node, at %s", name, root)
 }
 
 // findOrCreate returns the folder with the given name, creating it unless this is a dry run or
@@ -125,7 +125,7 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, previous 
 	}
 	// A dry run leaves the marker that a pending folder had before the join.
 	if err := checkMarker(root, f); err != nil && (!dryRun || checkMarker(root, previous) != nil) {
-		return f, false, api.Errorf(api.CodeFailed, "add folder: %w", err)
+		return f, false, fmt.Errorf("add folder: %w", err)
 	}
 	if joined || dryRun {
 		return f, joined, nil
@@ -165,7 +165,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
 	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, KeepDeleted: unrelated, DryRun: res.DryRun})
 	if err != nil {
-		return res, api.Errorf(api.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
+		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	defer func() {
 		if err != nil && !res.DryRun && !s.manager.mapped(f) {
@@ -176,7 +176,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	// This reads every file, so the commit timeout does not apply.
 	plan, err := a.Compare(ctx)
 	if err != nil {
-		return res, api.Errorf(api.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
+		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	v := s.machine.View()
 	pruned, err := v.PrunedRanges(f)
@@ -242,14 +242,14 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) meta.Command {
-		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: "local files saved before joining with --prefer cluster", Changes: parts[i]}
+		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)), Changes: parts[i]}
 	})
 	if err != nil {
 		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")
 	}
 	for _, o := range outs {
 		if o.Kind == meta.Refused {
-			return nil, api.Errorf(api.CodeFailed, "add folder: the cluster refused to save the differing files in history: %s", o.Reason)
+			return nil, fmt.Errorf("add folder: the cluster refused to save the differing files in history: %s", o.Reason)
 		}
 	}
 	return &api.SavedFiles{Path: dir, Revision: uint64(outs[complete].Revision), Files: files}, nil
@@ -281,10 +281,10 @@ func planPaths(paths adopt.Paths) api.PlanPaths {
 // needsPreferenceError explains why a join requires --prefer.
 func needsPreferenceError(res api.FolderAddResult) error {
 	p := res.Plan
-	var paths []api.BlockedPath
+	var paths []reason.Item
 	add := func(of api.PlanPaths, what string) {
 		for _, f := range of.Sample {
-			paths = append(paths, api.BlockedPath{Path: f.Path, PathB64: f.PathB64, Reason: what})
+			paths = append(paths, reason.Item{Path: f.Path, PathB64: f.PathB64, Note: what})
 		}
 	}
 	add(p.Different, "differs from every version in history")
@@ -293,15 +293,13 @@ func needsPreferenceError(res api.FolderAddResult) error {
 	add(p.DeletedRemotely, "deleted in the cluster")
 	add(p.Outdated, "an older version")
 	if p.MayBeOutdated && p.Different.Count <= PlanLimit {
-		return api.Errorf(api.CodeFailed,
+		return reason.Errorf(reason.FilesMayBeOld,
 			"add folder: %d paths in %s are not in the history of folder %q; the history has been pruned, so they may be old versions or deleted files; nothing was changed",
 			p.Different.Count+p.LocalOnly.Count, res.Path, res.Name).
-			WithHint("move outdated files away, then choose --prefer cluster (your versions go to history), mine (yours win) or both (create conflict copies); files that exist only here are synced in each case").
-			WithPaths(paths)
+			WithItems(paths)
 	}
-	return api.Errorf(api.CodeFailed,
+	return reason.Errorf(reason.FilesDiffer,
 		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted in the cluster, %d only in the cluster, %d only here); nothing was changed",
 		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Outdated.Count, p.DeletedRemotely.Count, p.RemoteOnly.Count, p.LocalOnly.Count).
-		WithHint("if this is the right directory, choose --prefer cluster (your versions go to history), mine (the cluster's stay in history) or both (create conflict copies)").
-		WithPaths(paths)
+		WithItems(paths)
 }

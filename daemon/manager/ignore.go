@@ -9,14 +9,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-var errIgnoreChanged = api.Errorf(api.CodeFailed, "%s has changed since you opened it", ignore.Name).
-	WithHint("load it again and repeat your edit")
+var errIgnoreChanged = reason.Errorf(reason.IgnoreFileChanged, "%s has changed since you opened it", ignore.Name)
 
 // IgnoreRules reads the ignore file in a folder's root.
 func (s *Service) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.IgnoreRules, error) {
@@ -33,7 +33,7 @@ func (s *Service) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.
 // engine then treats it like any other local change.
 func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest) (res api.IgnoreRules, err error) {
 	if err := ignore.Check([]byte(r.Text)); err != nil {
-		return res, api.Errorf(api.CodeUsage, "invalid ignore rules: %w", err).WithHint("correct the rules and save them again")
+		return res, reason.Errorf(reason.InvalidIgnoreRules, "invalid ignore rules: %w", err)
 	}
 	root, err := s.openRoot("save ignore rules", r.Folder)
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *Service) openRoot(action, name string) (vfs.FS, error) {
 		}
 		_ = root.Close()
 	}
-	return nil, api.Errorf(api.CodeFailed, "%s of folder %q: %w", action, name, err).WithHint("check that %s is available", e.Root())
+	return nil, reason.Errorf(reason.RootUnavailable, "%s of folder %q: %w", action, name, err).WithPath(e.Root())
 }
 
 func newIgnoreRules(text []byte) api.IgnoreRules {
@@ -89,7 +89,7 @@ func readIgnoreFile(root vfs.FS) (api.IgnoreRules, vfs.Stat, error) {
 		return none, st, err
 	}
 	if st.Kind != vfs.File {
-		return none, st, api.Errorf(api.CodeFailed, "%s is a %s", ignore.Name, st.Kind).WithHint("remove it, or replace it with a regular file")
+		return none, st, reason.Errorf(reason.IgnoreFileNotRegular, "%s is a %s", ignore.Name, st.Kind)
 	}
 	h, err := root.Open(ignore.Name)
 	if err != nil {
@@ -101,9 +101,9 @@ func readIgnoreFile(root vfs.FS) (api.IgnoreRules, vfs.Stat, error) {
 	case err != nil:
 		return none, st, err
 	case len(text) > ignore.MaxBytes:
-		return none, st, api.Errorf(api.CodeFailed, "%s is larger than %d bytes", ignore.Name, ignore.MaxBytes).WithHint("shorten it in a text editor")
+		return none, st, reason.Errorf(reason.IgnoreFileTooLarge, "%s is larger than %d bytes", ignore.Name, ignore.MaxBytes)
 	case !utf8.Valid(text): // JSON would replace the invalid bytes
-		return none, st, api.Errorf(api.CodeFailed, "%s is not valid UTF-8", ignore.Name).WithHint("change it in a text editor")
+		return none, st, reason.Errorf(reason.IgnoreFileNotText, "%s is not valid UTF-8", ignore.Name)
 	}
 	return newIgnoreRules(text), st, nil
 }

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
@@ -432,10 +431,10 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 		return alreadyAddedError(name, e.Root())
 	}
 	if err := m.checkRoot(root); err != nil { // it may have moved since it was claimed
-		return api.Errorf(api.CodeFailed, "add folder: %w", err)
+		return fmt.Errorf("add folder: %w", err)
 	}
 	if err := writeMarker(root, f); err != nil {
-		return api.Errorf(api.CodeFailed, "add folder: %w", err)
+		return fmt.Errorf("add folder: %w", err)
 	}
 	b := m.opts.Local.NewBatch()
 	b.SetFolder(local.Folder{ID: f, Root: root})

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -70,9 +71,9 @@ func (s *Service) AddPending(ctx context.Context) error {
 				switch {
 				case err == nil || ctx.Err() != nil:
 				case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
-					p.Error = fmt.Sprintf("%v; if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; otherwise give it another --name", err)
+					p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer, "%w", err))
 				default:
-					p.Error = err.Error()
+					p.Error = api.ErrorText(err)
 					retry = append(retry, next)
 				}
 				return err == nil, nil
@@ -141,8 +142,8 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 // merge merges p into the cluster's folder of the same name, or creates that.
 func (s *Service) merge(ctx context.Context, p mappings.Pending, dryRun bool) (none api.FolderAddResult, _ error) {
 	if _, err := s.manager.ByName(p.Name); err != nil && folder.Mode(p.Settings.Mode) == folder.ModeReceive {
-		return none, api.Errorf(api.CodeFailed,
-			"%s is receive-only, but the cluster has no folder %q; to send its files, run `lockstep folder rm %[2]s` and add it again", p.Root, p.Name)
+		return none, reason.Errorf(reason.PendingReceiveOnly, "%s is receive-only, but the cluster has no folder %q", p.Root, p.Name).
+			WithFolder(p.Name)
 	}
 	if !dryRun {
 		if err := removePreviousMarker(p); err != nil {

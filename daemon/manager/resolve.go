@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -17,7 +18,7 @@ import (
 func (m *Manager) ByName(name string) (meta.Folder, error) {
 	rec, ok, err := m.lookup(name)
 	if err == nil && !ok {
-		err = api.Errorf(api.CodeFailed, "there is no folder %q", name).WithHint("see `lockstep folder ls`")
+		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q", name)
 	}
 	return rec, err
 }
@@ -74,14 +75,13 @@ func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, e
 			return rec, m.Engine(rec.ID), p, err
 		}
 		if t.Local == "" {
-			return rec, nil, "", api.Errorf(api.CodeFailed, "there is no folder %q", t.Folder).
-				WithHint("see `lockstep folder ls`; for a file of that name, write ./%s:%s", t.Folder, string(t.Rel))
+			return rec, nil, "", reason.Errorf(reason.FolderOrFileName, "there is no folder %q", t.Folder).
+				WithFolder(t.Folder).WithPath(string(t.Rel))
 		}
 	}
 	f, e, p, err := m.localTarget(string(t.Local))
 	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
-		err = api.Errorf(api.CodeFailed, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local)).
-			WithHint("see `lockstep folder ls`")
+		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local))
 	}
 	return f, e, p, err
 }
@@ -111,7 +111,7 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			return rec, e, q, err
 		}
 	}
-	return meta.Folder{}, nil, "", api.Errorf(api.CodeFailed, "%s %w", path, errNotInFolder).WithHint("see `lockstep folder ls`")
+	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
 }
 
 // resolveParent resolves symlinks in the parent of path. The last element may be deleted, or be
@@ -132,7 +132,7 @@ func ParseRelative(rel string) (id.Path, error) {
 	}
 	p, err := id.ParsePath(rel)
 	if err != nil {
-		return "", api.Errorf(api.CodeUsage, "%w", err)
+		return "", reason.Errorf(reason.InvalidRequest, "%w", err)
 	}
 	return p, nil
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -69,7 +68,7 @@ func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) 
 		return nil, alreadyAddedError(name, e.Root())
 	}
 	if _, busy := m.joining[f]; busy {
-		return nil, api.Errorf(api.CodeFailed, "add folder: %q is being added by another command", name)
+		return nil, fmt.Errorf("add folder: %q is being added by another command", name)
 	}
 	m.joining[f] = struct{}{}
 	return func() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -131,8 +132,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		return res, s.manager.forgetRemoved(rec.ID, "")
 	}
 	if e == nil && !r.Everywhere {
-		return res, api.Errorf(api.CodeFailed, "remove folder: %q is not on this node", r.Name).
-			WithHint("use --everywhere to remove it from all nodes")
+		return res, reason.Errorf(reason.RemoveNotLocal, "remove folder: %q is not on this node", r.Name)
 	}
 	if e != nil {
 		res.Path = e.Root()
@@ -159,10 +159,9 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		durable := !r.Everywhere && s.opts.Detach(ctx, rec.ID)
 		res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere, durable)
 		if errors.Is(err, errOnlyHistory) {
-			return res, api.Errorf(api.CodeFailed, "remove folder: %w", err).
-				WithHint("free space there, wait until another node or a bucket has the history, or use --everywhere if no node needs the folder")
+			return res, reason.Errorf(reason.HistoryNotMoved, "remove folder: %w", err)
 		} else if err != nil {
-			return res, api.Errorf(api.CodeFailed, "remove folder: %w", err)
+			return res, fmt.Errorf("remove folder: %w", err)
 		}
 	}
 	res.HistoryDir = s.manager.HistoryLeft(rec.ID)
@@ -177,8 +176,7 @@ func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine,
 	}
 	e := s.manager.Engine(rec.ID)
 	if e == nil {
-		return rec, nil, api.Errorf(api.CodeFailed, "%s: %q is not on this node", action, name).
-			WithHint("see `lockstep folder ls`")
+		return rec, nil, reason.Errorf(reason.UnknownFolder, "%s: %q is not on this node", action, name)
 	}
 	return rec, e, nil
 }
@@ -210,7 +208,7 @@ func (s *Service) FolderPause(ctx context.Context, r api.FolderPauseRequest) (ap
 		}
 	})
 	if err != nil {
-		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err)
+		return res, fmt.Errorf("%s: %w", action, err)
 	}
 	return res, nil
 }
@@ -227,19 +225,17 @@ func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.
 	res.Previous = e.Root()
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err).
-			WithHint("move the directory first; this command only records its new location")
+		return res, reason.Errorf(reason.DirectoryNotMoved, "%s: %w", action, err)
 	}
 	res.Path = root
 	if root == res.Previous {
-		return res, api.Errorf(api.CodeFailed, "%s: %q is already at %s", action, r.Name, root)
+		return res, fmt.Errorf("%s: %q is already at %s", action, r.Name, root)
 	}
 	if err := s.manager.move(ctx, rec.ID, root); err != nil {
 		if errors.Is(err, errNoMarker) {
-			return res, api.Errorf(api.CodeFailed, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err).
-				WithHint("move the hidden .lockstep directory too; to sync a different directory, use `lockstep folder rm` and `lockstep folder add`")
+			return res, reason.Errorf(reason.WrongDirectory, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err)
 		}
-		return res, api.Errorf(api.CodeFailed, "%s: %w", action, err)
+		return res, fmt.Errorf("%s: %w", action, err)
 	}
 	res.PreviousExists = folder.CheckRoot(res.Previous, rec.ID) == nil
 	return res, nil
@@ -285,24 +281,22 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 	return res, heldError(action, r.Name, err)
 }
 
-// heldError converts an error from Allow or Revert to an API error.
+// heldError adds the action and a reason code to an error from Allow or Revert.
 func heldError(action, name string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, folder.ErrNothingHeld):
-		return api.Errorf(api.CodeFailed, "%s: nothing is held in folder %q", action, name).
-			WithHint("see `lockstep status`")
+		return reason.Errorf(reason.NothingHeld, "%s: nothing is held in folder %q", action, name)
 	case errors.Is(err, folder.ErrPaused):
 		return PausedError(action, name)
 	}
-	return api.Errorf(api.CodeFailed, "%s: folder %q: %w", action, name, err)
+	return fmt.Errorf("%s: folder %q: %w", action, name, err)
 }
 
-// PausedError returns the API error for an action attempted on a paused folder.
-func PausedError(action, name string) *api.Error {
-	return api.Errorf(api.CodeFailed, "%s: folder %q is paused on this node", action, name).
-		WithHint("resume it with `lockstep folder resume %s`", name)
+// PausedError returns the error for an action attempted on a paused folder.
+func PausedError(action, name string) error {
+	return reason.Errorf(reason.FolderPaused, "%s: folder %q is paused on this node", action, name).WithFolder(name)
 }
 
 // forgetTimeout is long because FolderForget first packs the file contents that history needs.
@@ -316,9 +310,10 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	case err != nil:
 		return res, err
 	case e == nil:
-		return res, api.Errorf(api.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
+		return res, fmt.Errorf("folder %q is not on this node; run this command on a node that syncs it", f.Name)
 	case p == "":
-		return res, api.Errorf(api.CodeFailed, "forget %s: cannot forget the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
+		return res, reason.Errorf(reason.ForgetWholeFolder, "forget %s: cannot forget the whole folder", f.Name).
+			WithFolder(f.Name)
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))
@@ -341,11 +336,7 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	var queued *folder.QueuedError
 	switch {
 	case errors.As(err, &refused):
-		out := api.Errorf(api.CodeFailed, "forget %s: %s", r.Target, refused.Why)
-		if refused.Hint != "" {
-			out = out.WithHint("%s", refused.Hint)
-		}
-		return res, out
+		return res, reason.Errorf(refused.Code, "forget %s: %w", r.Target, refused.Why).WithDetail(refused.Pattern)
 	case errors.As(err, &blocked):
 		return res, s.opts.WaitError(f.ID, e, err)
 	case errors.As(err, &queued):
@@ -376,7 +367,7 @@ func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(a
 		}
 	}
 	if !found {
-		return api.Errorf(api.CodeFailed, "folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
+		return reason.Errorf(reason.UnknownFolder, "folder %q is not on this node", r.Folder)
 	}
 	return nil
 }
@@ -396,7 +387,7 @@ func (s *Service) Trace(ctx context.Context, r api.TraceRequest) ([]api.Step, er
 		return nil, err
 	}
 	if e == nil {
-		return nil, api.Errorf(api.CodeFailed, "folder %q is not on this node", r.Target.Folder)
+		return nil, fmt.Errorf("folder %q is not on this node", r.Target.Folder)
 	}
 	var out []api.Step
 	for _, st := range e.Trace(p) {

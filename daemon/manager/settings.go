@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -101,7 +103,7 @@ const keyOnly = "only"
 func normalizeOnly(v string) (string, error) {
 	o, err := ignore.ParseOnly(v)
 	if bad, ok := errors.AsType[*ignore.OnlyError](err); ok {
-		return "", api.Errorf(api.CodeUsage, "only=%q: %w", v, err).WithHint("%s", bad.Hint)
+		return "", reason.Errorf(reason.InvalidSetting, "only=%q: %w", v, err).WithDetail(bad.Hint)
 	}
 	if o == nil {
 		return "*", err
@@ -142,8 +144,8 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 			for _, s := range settings {
 				known = append(known, s.key)
 			}
-			return nil, nil, api.Errorf(api.CodeUsage, "set folder: unknown setting %q", key).
-				WithHint("valid settings are %s", strings.Join(known, ", "))
+			return nil, nil, reason.Errorf(reason.UnknownSetting, "set folder: unknown setting %q", key).
+				WithDetail(strings.Join(known, ", "))
 		}
 		s := settings[i]
 		value := set[key]
@@ -152,7 +154,7 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 				return nil, nil, err
 			}
 		} else if !s.check(value) {
-			return nil, nil, api.Errorf(api.CodeUsage, "set folder: invalid value %s=%q: use %s", key, value, s.values)
+			return nil, nil, reason.Errorf(reason.InvalidRequest, "set folder: invalid value %s=%q: use %s", key, value, s.values)
 		}
 		if s.isLocal() {
 			own[key] = value
@@ -194,13 +196,12 @@ func showSettings(options map[string]string, own *local.Settings) (out []api.Fol
 	return out
 }
 
-// badPolicy converts a retention syntax error to an API error.
+// badPolicy converts a retention syntax error to a usage error.
 func badPolicy(text string, err error) error {
-	out := api.Errorf(api.CodeUsage, "retention=%q: %w", text, err)
 	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
-		out = out.WithHint("%s", bad.Hint)
+		return reason.Errorf(reason.InvalidSetting, "retention=%q: %w", text, err).WithDetail(bad.Hint)
 	}
-	return out
+	return reason.Errorf(reason.InvalidRequest, "retention=%q: %w", text, err)
 }
 
 // FolderSet changes settings. It validates all of them first, and commits the replicated ones
@@ -216,12 +217,11 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 		return res, err
 	}
 	if len(own) > 0 && s.manager.Engine(rec.ID) == nil {
-		return res, api.Errorf(api.CodeFailed, "set folder: %q is not on this node, so it has no local settings", r.Name).
-			WithHint("add it with `lockstep folder add PATH --name %s`", r.Name)
+		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this node, so it has no local settings", r.Name).
+			WithFolder(r.Name)
 	}
 	if own[keyPrivileged] == "true" && os.Geteuid() != 0 {
-		return res, api.Errorf(api.CodeFailed, "set folder: privileged=true needs a daemon that runs as root").
-			WithHint("run this node as root, or leave the setting off to sync everything except owners and privileged attributes")
+		return res, reason.Errorf(reason.NeedsRoot, "set folder: privileged=true needs a daemon that runs as root")
 	}
 	if len(replicated) > 0 {
 		if err := s.setOptions(ctx, rec, replicated); err != nil {
@@ -235,12 +235,12 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 			if errors.Is(err, folder.ErrPaused) {
 				return res, PausedError("set folder", r.Name)
 			}
-			return res, api.Errorf(api.CodeFailed, "set folder: %w", err)
+			return res, fmt.Errorf("set folder: %w", err)
 		}
 		if only, ok := own[keyOnly]; ok {
 			if err := s.manager.waitReconciled(ctx, rec.ID); err != nil && only != "*" {
-				return res, api.Errorf(api.CodeFailed, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
-					WithHint("do not delete excluded files until `lockstep status` shows that folder %q is syncing again", r.Name)
+				return res, reason.Errorf(reason.ExcludedNotStored, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
+					WithFolder(r.Name)
 			}
 		}
 	}
@@ -260,7 +260,7 @@ func (s *Service) setOptions(ctx context.Context, rec meta.Folder, options map[s
 		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return api.Errorf(api.CodeFailed, "set folder: %s", out.Reason)
+		return fmt.Errorf("set folder: %s", out.Reason)
 	}
 	return s.manager.applyOptions(rec.ID)
 }

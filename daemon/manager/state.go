@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -38,12 +37,12 @@ func State(in folder.Info, quorum bool) api.FolderState {
 func reportProblems(p folder.Problems) peers.Problems {
 	out := peers.Problems{Blocked: p.Blocked, NeverSynced: p.NeverSynced, LocalOnly: p.LocalOnly, Held: p.Held, Skipped: p.Skipped}
 	if halt, ok := errors.AsType[*folder.HaltError](p.Err); ok {
-		out.Error = render.Message(halt.Reason)
+		out.Error = api.Message(halt.Reason)
 	} else if p.Err != nil {
-		out.Error = p.Err.Error()
+		out.Error = api.ErrorText(p.Err)
 	}
 	for i, b := range p.Sample {
-		out.Sample[i] = peers.PathProblem{Path: string(b.Path), Reason: render.Message(b.Reason)}
+		out.Sample[i] = peers.PathProblem{Path: string(b.Path), Reason: api.Message(b.Reason)}
 	}
 	return out
 }

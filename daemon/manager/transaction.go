@@ -3,10 +3,12 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -14,7 +16,6 @@ import (
 
 // BeginTransaction implements api.Service.
 func (s *Service) BeginTransaction(ctx context.Context, r api.TransactionRequest) (api.TransactionResult, error) {
-	const notRun = "the command was not run"
 	s.manager.ResumeRemounted(ctx)
 	res, e, p, err := s.resolveTransaction(r)
 	if err != nil {
@@ -29,10 +30,10 @@ func (s *Service) BeginTransaction(ctx context.Context, r api.TransactionRequest
 	case errors.Is(err, folder.ErrPaused):
 		return res, PausedError("commit", res.Folder)
 	case errors.Is(err, context.DeadlineExceeded):
-		cause := strings.Replace(err.Error(), context.DeadlineExceeded.Error(), "gave up after "+r.Timeout.String(), 1)
-		return res, api.Errorf(api.CodeTimeout, "commit %s: %s", r.Target, cause).WithHint(notRun + "; try a longer --timeout")
+		cause := strings.Replace(api.ErrorText(err), context.DeadlineExceeded.Error(), "gave up after "+r.Timeout.String(), 1)
+		return res, reason.Errorf(reason.TransactionTimedOut, "commit %s: %s", r.Target, cause)
 	case err != nil:
-		return res, api.Errorf(api.CodeFailed, "commit %s: %w", r.Target, err).WithHint(notRun)
+		return res, reason.Errorf(reason.TransactionNotBegun, "commit %s: %w", r.Target, err)
 	}
 	return res, nil
 }
@@ -50,7 +51,7 @@ func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) 
 		out, err = e.Transactions().Result(ctx, string(r.Lock), r.Timeout)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return res, api.Errorf(api.CodeTimeout, "the transaction did not end within %s", r.Timeout)
+		return res, reason.Errorf(reason.TimedOut, "the transaction did not end within %s", r.Timeout)
 	} else if err != nil {
 		return res, err
 	}
@@ -72,11 +73,11 @@ func (s *Service) resolveTransaction(r api.TransactionRequest) (res api.Transact
 	switch isLock, _ := filepath.Match(api.TransactionLockPattern, filepath.Base(string(r.Lock))); {
 	case err != nil:
 	case !isLock:
-		err = api.Errorf(api.CodeUsage, "%q is not the lock file of a transaction", string(r.Lock))
+		err = reason.Errorf(reason.InvalidRequest, "%q is not the lock file of a transaction", string(r.Lock))
 	case len(r.Message) > meta.MaxMessage:
-		err = api.Errorf(api.CodeUsage, "the message is longer than %d bytes", meta.MaxMessage)
+		err = reason.Errorf(reason.InvalidRequest, "the message is longer than %d bytes", meta.MaxMessage)
 	case e == nil:
-		err = api.Errorf(api.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
+		err = fmt.Errorf("folder %q is not on this node; run this command on a node that syncs it", f.Name)
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))

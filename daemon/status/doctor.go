@@ -131,7 +131,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 		Name: rec.Name, Root: info.Root, Dirs: totals.Dirs, Unwatched: w.Unwatched, WatchError: w.Why, PendingBytes: info.PendingBytes,
 	}
 	if info.Phase == folder.StateHalted && info.Err != nil {
-		facts.Halted = info.Err.Error()
+		facts.Halted = api.ErrorText(info.Err)
 	}
 	if facts.Err = folder.CheckRoot(info.Root, f); facts.Err == nil { // never write to a directory that has no folder marker
 		facts.Disk = doctor.InspectDisk(info.Root)

@@ -208,7 +208,7 @@ func haltCause(err error) *reason.Reason {
 	if halt, ok := errors.AsType[*folder.HaltError](err); ok {
 		return halt.Reason
 	}
-	return &reason.Reason{Code: reason.Other, Detail: err.Error()}
+	return &reason.Reason{Code: reason.Other, Detail: api.ErrorText(err)}
 }
 
 func blockedPaths(folderName string, list []folder.Blocked) (out []api.BlockedPath) {

@@ -64,7 +64,7 @@ func (r *RunRecord) Stop(err error) {
 	}
 	var run api.LastRun
 	if err != nil {
-		run = api.LastRun{Started: r.started, Ended: err.Error()}
+		run = api.LastRun{Started: r.started, Ended: api.ErrorText(err)}
 		run.Ended = run.Ended[:min(len(run.Ended), recordSize/8)] // JSON escaping can expand it sixfold
 	}
 	done := make(chan struct{})

@@ -274,10 +274,23 @@ func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return w.timeoutError(name, f, e)
 	}
-	if _, ok := errors.AsType[*api.Error](err); ok || errors.Is(err, context.Canceled) {
+	if errors.Is(err, context.Canceled) || isExplained(err) {
 		return err
 	}
 	return waitFailed(name, haltCause(err))
+}
+
+// isExplained reports whether err is already a complete answer to a request,
+// rather than the cause of a folder's halt.
+func isExplained(err error) bool {
+	if _, halted := errors.AsType[*folder.HaltError](err); halted {
+		return false
+	}
+	if _, ok := errors.AsType[*api.Error](err); ok {
+		return true
+	}
+	failure, ok := errors.AsType[*reason.Error](err)
+	return ok && failure.Reason.Code != reason.Failed
 }
 
 // timeoutError reports what the folder was doing when the wait timed out.

@@ -323,9 +323,10 @@ const (
 
 // Notices in the results of commands.
 const (
-	RollbackHeld     Code = "rollback_held" // Folder
-	ClockAhead       Code = "clock_ahead"   // Count (days), Seconds (until the clock is trusted), Time (the last trusted one)
-	RecoverRequested Code = "recover_requested"
+	RollbackHeld       Code = "rollback_held" // Folder
+	ClockAhead         Code = "clock_ahead"   // Count (days), Seconds (until the clock is trusted), Time (the last trusted one)
+	SavedBeforeJoining Code = "saved_before_joining"
+	RecoverRequested   Code = "recover_requested"
 )
 
 // Notes on the problems that "verify" finds.

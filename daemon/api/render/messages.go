@@ -517,7 +517,8 @@ var states = table{
 		text: "the system clock is {count:plain} days ahead of the last trusted time and no other member is online to confirm it; " +
 			"for the next {seconds} of uptime, revision ages are computed as of {time:day}; correct the clock if it is wrong",
 	},
-	reason.RecoverRequested: {text: "`lockstep recover` was run"},
+	reason.SavedBeforeJoining: {text: "local files saved before joining with --prefer cluster"},
+	reason.RecoverRequested:   {text: "`lockstep recover` was run"},
 
 	reason.CorruptOrEdited: {
 		text: "it is corrupt, or was edited without changing its size and time; touch it to sync it, or replace it with `lockstep restore --force`",

@@ -33,7 +33,7 @@ type event struct {
 }
 
 func exitEvent(err error) event {
-	return event{Message: "the daemon has stopped: " + err.Error(), Cause: &reason.Reason{Code: reason.Other, Detail: err.Error()}}
+	return event{Message: "the daemon has stopped: " + api.ErrorText(err), Cause: &reason.Reason{Code: reason.Other, Detail: api.ErrorText(err)}}
 }
 
 // conflictMark separates the conflicts of a folder that were reported from newer ones. Numbers

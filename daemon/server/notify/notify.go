@@ -89,13 +89,13 @@ func (n *Notifier) Run(ctx context.Context) {
 
 // ReportExit reports the error that stops the daemon. Call it after Run has returned.
 func (n *Notifier) ReportExit(ctx context.Context, err error) {
-	if n.saved.ExitError == err.Error() {
+	if n.saved.ExitError == api.ErrorText(err) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, exitTimeout)
 	defer cancel()
 	n.send(ctx, kindError, []event{exitEvent(err)})
-	n.saved.ExitError = err.Error()
+	n.saved.ExitError = api.ErrorText(err)
 	n.save()
 }
 

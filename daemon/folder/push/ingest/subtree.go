@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -297,7 +297,7 @@ func (s Subtree) read(ctx context.Context, files []watcher.Dirty) error {
 	round := &Round{packAll: true}
 	for _, d := range files {
 		if cause := s.in.hold(&item{Dirty: d}); cause != nil {
-			return fmt.Errorf("read %q: %s", string(d.Path), render.Message(cause))
+			return fmt.Errorf("read %q: %w", string(d.Path), reason.Because(reason.Failed, cause))
 		}
 		r := &reading{Dirty: d, round: round}
 		s.in.items[d.Path] = &item{Dirty: d, state: delayed, reading: r}

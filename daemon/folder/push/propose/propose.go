@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -149,7 +150,7 @@ func (p *Proposer) startSession(ctx context.Context) error {
 		p.log.Debug("failed to start a session", "error", err)
 		if !warned && time.Since(start) > warnAfter && ctx.Err() == nil {
 			warned = true
-			p.log.Warn("local changes have been queued since startup because too few voters are reachable or this node was removed; check `lockstep status`", "error", err)
+			p.log.Warn("local changes have been queued since startup because too few voters are reachable or this node was removed", "error", err)
 		}
 		p.checkMembership(out)
 		if !sleep(ctx, pause) {
@@ -168,7 +169,7 @@ func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body meta.Bod
 // retrying, because that is the only way to learn that the node has been admitted.
 func (p *Proposer) checkMembership(out meta.Outcome) {
 	if out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember && !p.notMember.Swap(true) {
-		p.log.Error("changes are not being synced because this node is not a member of the cluster; its files are untouched; to sync again, run `lockstep join TOKEN` with a new invite")
+		p.log.Error("changes are not being synced because this node is not a member of the cluster", "reason", reason.New(reason.NodeRemoved))
 	}
 }
 
