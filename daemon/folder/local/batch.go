@@ -1,7 +1,6 @@
 package local
 
 import (
-	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -78,7 +77,9 @@ func (b *Batch) SetFilePath(f id.Folder, p id.Path, file uint64) { b.setFile(f, 
 // It never lowers the index, because other rows may depend on the stored one. Only one open batch per
 // folder may call it, and only once.
 func (b *Batch) SetCommitted(f id.Folder, n uint64) {
-	b.err = cmp.Or(b.err, b.d.raiseIndex(b.b, committedKey(f), n))
+	if b.err == nil {
+		b.err = b.d.raiseIndex(b.b, committedKey(f), n)
+	}
 }
 
 // Enqueue adds a proposal to the queue. Its sequence number is never used again.

@@ -37,7 +37,8 @@ func (d *DB) CorruptFiles(f id.Folder) (_ map[entry.ID]CorruptFile, err error) {
 		r := fields.NewReader(it.Value())
 		r.Copy(c.Want[:])
 		r.Copy(c.Found[:])
-		if c.Repair = r.Byte() != 0; !r.Done() {
+		c.Repair = r.Byte() != 0
+		if !r.Done() {
 			return nil, fmt.Errorf("%w: record of corrupt file %s", errRow, c.ID)
 		}
 		files[c.ID] = c

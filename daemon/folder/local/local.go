@@ -259,8 +259,11 @@ func (d *DB) SetCommitted(n uint64) error {
 // raiseIndex makes b store the log index n under key, unless the stored one is at least as high.
 func (d *DB) raiseIndex(b *kv.Batch, key []byte, n uint64) error {
 	stored, _, err := d.kv.Get(key)
-	if err == nil && (len(stored) != 8 || binary.BigEndian.Uint64(stored) < n) {
+	if err != nil {
+		return err
+	}
+	if len(stored) != 8 || binary.BigEndian.Uint64(stored) < n {
 		b.Set(key, binary.BigEndian.AppendUint64(nil, n))
 	}
-	return err
+	return nil
 }

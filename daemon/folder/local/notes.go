@@ -33,7 +33,7 @@ func (d *DB) SetNote(name string, data []byte, sync bool) error {
 // index n. It sets Diverged on every folder.
 func (d *DB) NewHistory(n uint64) error { return d.newHistory(n, false) }
 
-// ShorterHistory is like NewHistory for a history that has only lost its end. See Folder.Ahead.
+// ShorterHistory is like NewHistory for a history that only lacks its end. See Folder.Ahead.
 func (d *DB) ShorterHistory(n uint64) error { return d.newHistory(n, true) }
 
 func (d *DB) newHistory(n uint64, prefix bool) (err error) {
@@ -59,7 +59,8 @@ func (d *DB) newHistory(n uint64, prefix bool) (err error) {
 		return err
 	}
 	for _, f := range all {
-		f.Ahead = prefix && (f.Ahead || !f.Diverged)
+		followsOldHistory := f.Ahead || !f.Diverged
+		f.Ahead = prefix && followsOldHistory
 		f.Diverged = true
 		setFolder(b, f)
 	}

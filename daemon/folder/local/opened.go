@@ -39,7 +39,9 @@ func (d *DB) countOpen(fs vfs.FS, dir string) error {
 		}
 	}
 	last, before := max(rows[0], rows[1]), min(rows[0], rows[1])
-	if last < count || last > 0 && before != last-1 {
+	lacksNewer := last < count
+	lacksOlder := last > 0 && before != last-1
+	if lacksNewer || lacksOlder {
 		return fmt.Errorf("%w: the index was opened %d times, but has records of opens %d and %d", kv.ErrCorrupt, count, before, last)
 	}
 	b := d.kv.NewBatch()

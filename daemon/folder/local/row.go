@@ -38,11 +38,14 @@ func AppendRow(b []byte, r Row) []byte {
 		}
 	}
 	b = append(b, rowVersion, flags, byte(r.Kind), byte(r.Stat.Kind))
-	b = append(append(append(b, r.ID[:]...), r.Version[:]...), r.Hash[:]...)
+	b = append(b, r.ID[:]...)
+	b = append(b, r.Version[:]...)
+	b = append(b, r.Hash[:]...)
 	if flags&rowManifest != 0 {
 		b = append(b, r.Manifest[:]...)
 	}
-	b = fields.AppendTime(fields.AppendTime(b, r.ModTime), r.Stat.MTime)
+	b = fields.AppendTime(b, r.ModTime)
+	b = fields.AppendTime(b, r.Stat.MTime)
 	for _, n := range []int64{r.Size, r.Stat.Size, r.Stat.CTime} {
 		b = binary.AppendVarint(b, n)
 	}
@@ -53,10 +56,12 @@ func AppendRow(b []byte, r Row) []byte {
 		b = fields.AppendText(b, s)
 	}
 	if r.HasOverlay() {
-		b = fields.AppendTime(binary.AppendVarint(b, r.Overlay.Size), r.Overlay.MTime)
+		b = binary.AppendVarint(b, r.Overlay.Size)
+		b = fields.AppendTime(b, r.Overlay.MTime)
 	}
 	if flags&rowAside != 0 {
-		b = binary.AppendUvarint(fields.AppendText(b, string(r.Aside.Path)), uint64(r.Aside.Mode))
+		b = fields.AppendText(b, string(r.Aside.Path))
+		b = binary.AppendUvarint(b, uint64(r.Aside.Mode))
 	}
 	return b
 }
@@ -71,7 +76,8 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	r.Location = l
 	r.Fsynced = flags&rowFsynced != 0
 	r.Unpacked = flags&rowUnpacked != 0
-	r.Kind, r.Stat.Kind = entry.Kind(d.Byte()), vfs.Kind(d.Byte())
+	r.Kind = entry.Kind(d.Byte())
+	r.Stat.Kind = vfs.Kind(d.Byte())
 	d.Copy(r.ID[:])
 	d.Copy(r.Version[:])
 	d.Copy(r.Hash[:])
@@ -80,8 +86,11 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	}
 	r.ModTime = d.Time()
 	r.Stat.MTime = d.Time()
-	r.Size, r.Stat.Size, r.Stat.CTime = d.Varint(), d.Varint(), d.Varint()
-	r.Mode, r.Stat.Mode = uint32(d.Uvarint()), uint32(d.Uvarint())
+	r.Size = d.Varint()
+	r.Stat.Size = d.Varint()
+	r.Stat.CTime = d.Varint()
+	r.Mode = uint32(d.Uvarint())
+	r.Stat.Mode = uint32(d.Uvarint())
 	r.Stat.Ino = d.Uvarint()
 	r.Stat.Dev = d.Uvarint()
 	r.File = d.Uvarint()

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"cmp"
 	"encoding/binary"
 	"iter"
 	"slices"
@@ -26,7 +25,12 @@ func (d *DB) Tree(f id.Folder) *Tree { return &Tree{store: &d.rows, folder: f} }
 // Err returns the first error of any read.
 func (t *Tree) Err() error { return t.err }
 
-func (t *Tree) fail(err error) { t.err = cmp.Or(t.err, err) }
+// fail remembers err, which may be nil, unless there was an earlier error.
+func (t *Tree) fail(err error) {
+	if t.err == nil {
+		t.err = err
+	}
+}
 
 func (t *Tree) read(key []byte) []byte {
 	v, _, err := t.store.Get(key)
@@ -105,13 +109,18 @@ func (t *Tree) All(after entry.Location) iter.Seq[Row] {
 func (t *Tree) rows(after entry.Location, end []byte) iter.Seq[Row] {
 	return func(yield func(Row) bool) {
 		it, err := t.store.Iter(append(rowKey(t.folder, after), 0), end)
-		if t.fail(err); err != nil {
+		if err != nil {
+			t.fail(err)
 			return
 		}
 		defer func() { t.fail(it.Close()) }()
 		for it.Next() {
 			r, err := DecodeRow(rowLocation(it.Key()), it.Value())
-			if t.fail(err); err != nil || !yield(r) {
+			if err != nil {
+				t.fail(err)
+				return
+			}
+			if !yield(r) {
 				return
 			}
 		}
@@ -131,8 +140,10 @@ func (d *DB) Below(f id.Folder, dir id.Path, fn func(id.Path, Row) error) error 
 
 func (t *Tree) walk(dir entry.ID, p id.Path, fn func(id.Path, Row) error) {
 	for r := range t.Children(dir) {
-		if t.fail(fn(p.Join(r.Name), r)); t.err == nil && r.Kind == entry.Dir {
-			t.walk(r.ID, p.Join(r.Name), fn)
+		child := p.Join(r.Name)
+		t.fail(fn(child, r))
+		if t.err == nil && r.Kind == entry.Dir {
+			t.walk(r.ID, child, fn)
 		}
 		if t.err != nil {
 			return
@@ -191,7 +202,8 @@ func (d *DB) FilePath(n uint64) (f id.Folder, p id.Path, ok bool, err error) {
 		if !ok || len(p) > id.MaxPath {
 			return f, "", false, t.err
 		}
-		dir, p = l.Parent, id.Path(l.Name)+"/"+p
+		dir = l.Parent
+		p = id.Path(l.Name) + "/" + p
 	}
 	return t.folder, p, true, nil
 }
@@ -222,7 +234,8 @@ func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 	if newInode && r.Stat.Ino != 0 {
 		b.inodes = append(b.inodes, pair{inodeKey(f, r.Stat.Ino), slices.Concat(r.ID[:])})
 	}
-	if r.File != 0 && (moved || r.File != old.File) {
+	newFilePath := moved || r.File != old.File
+	if r.File != 0 && newFilePath {
 		b.setFile(f, r.Parent, id.Path(r.Name), r.File)
 	}
 }
@@ -236,7 +249,8 @@ func (b *Batch) setFile(f id.Folder, dir entry.ID, p id.Path, file uint64) {
 func (d *DB) Rebind(f id.Folder, rebind reconcile.Rebind) error {
 	t, b := d.Tree(f), d.NewBatch()
 	old := t.Get(rebind.From)
-	path, r := reconcile.SyncedPaths(t).Of(old.Location), old
+	path := reconcile.SyncedPaths(t).Of(old.Location)
+	r := old
 	r.ID = rebind.To
 	b.Update(f, reconcile.Update{Path: path, Old: old, New: r})
 	for old := range t.Children(rebind.From) {

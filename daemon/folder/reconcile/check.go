@@ -6,11 +6,13 @@ import "github.com/lockstep-sync/lockstep/meta/entry"
 // that fit succeed. Call it just before running them, because downloads take time. It does not
 // consult the head: installing a superseded version is still progress.
 func Check(synced Synced, queued func(entry.ID) Queued, ops []Op) []bool {
-	c := checker{synced, SyncedPaths(synced), map[entry.ID]bool{entry.Root: true}, map[entry.ID]bool{}, map[entry.ID]bool{}}
+	c := checker{
+		synced: synced, paths: SyncedPaths(synced),
+		existing: map[entry.ID]bool{entry.Root: true}, created: map[entry.ID]bool{}, removed: map[entry.ID]bool{},
+	}
 	fits := make([]bool, len(ops))
 	for i, op := range ops {
-		q := queued(op.ID())
-		fits[i] = (q == QueuedNothing || q == QueuedUpdate && op.Kind == Move) && c.sourceFits(op) && c.destinationFits(op)
+		fits[i] = queued(op.ID()).allows(op.Kind) && c.sourceFits(op) && c.destinationFits(op)
 		switch {
 		case !fits[i]:
 		case !op.New.Exists():
@@ -21,6 +23,14 @@ func Check(synced Synced, queued func(entry.ID) Queued, ops []Op) []bool {
 		}
 	}
 	return fits
+}
+
+// allows reports whether an operation may run despite q. Only a move leaves a queued update intact.
+func (q Queued) allows(kind OpKind) bool {
+	if q == QueuedUpdate {
+		return kind == Move
+	}
+	return q == QueuedNothing
 }
 
 type checker struct {
@@ -51,10 +61,14 @@ func (c checker) destinationFits(op Op) bool {
 	if !op.New.Exists() || to == op.Old.Location || c.created[to.Parent] {
 		return true
 	}
-	if c.removed[to.Parent] || !c.existing[to.Parent] && !c.synced.Get(to.Parent).Exists() {
+	if c.removed[to.Parent] {
+		return false
+	}
+	if !c.existing[to.Parent] && !c.synced.Get(to.Parent).Exists() {
 		return false
 	}
 	c.existing[to.Parent] = true
 	occupant := c.synced.At(to)
-	return c.paths.Of(to) == op.Path && (!occupant.Exists() || c.removed[occupant.ID])
+	vacant := !occupant.Exists() || c.removed[occupant.ID]
+	return c.paths.Of(to) == op.Path && vacant
 }

@@ -27,7 +27,10 @@ type matcher struct {
 }
 
 func newMatcher(synced Synced, local Local, paths []id.Path) *matcher {
-	m := &matcher{synced, local, make(map[uint64]id.Path, len(paths)), map[entry.ID]id.Path{entry.Root: ""}, map[entry.ID]bool{}, nil}
+	m := &matcher{
+		synced: synced, local: local, seen: make(map[uint64]id.Path, len(paths)),
+		homes: map[entry.ID]id.Path{entry.Root: ""}, swapped: map[entry.ID]bool{},
+	}
 	for _, p := range paths {
 		for ; p != ""; p = p.Dir() {
 			if ino := local.Stat(p).Ino; ino != 0 {
@@ -97,7 +100,7 @@ func appearanceOf(st vfs.Stat) appearance {
 func (m *matcher) findMissing(paths []id.Path) {
 	m.missing = map[appearance][]Record{}
 	for _, p := range paths {
-		if m.local.Stat(p).Kind != vfs.Absent || p.Dir() != "" && m.local.Stat(p.Dir()).Kind != vfs.Dir {
+		if !m.isMissingRoot(p) {
 			continue
 		}
 		var r Record
@@ -110,6 +113,14 @@ func (m *matcher) findMissing(paths []id.Path) {
 			m.missing[a] = append(m.missing[a], r)
 		}
 	}
+}
+
+// isMissingRoot reports whether p is absent from a directory that exists.
+func (m *matcher) isMissingRoot(p id.Path) bool {
+	if m.local.Stat(p).Kind != vfs.Absent {
+		return false
+	}
+	return p.Dir() == "" || m.local.Stat(p.Dir()).Kind == vfs.Dir
 }
 
 // byAppearance returns the missing record that the new path p resembles, unless that is ambiguous.
@@ -134,7 +145,8 @@ func (m *matcher) hasChildrenOf(dir Record, p id.Path) bool {
 		if !child.Lost() && appearanceOf(m.local.Stat(p.Join(child.Name))) == appearanceOf(child.Stat) {
 			found++
 		}
-		if count++; count == maxEvidence {
+		count++
+		if count == maxEvidence {
 			break
 		}
 	}
@@ -178,8 +190,10 @@ func unmodified(r Record, st vfs.Stat) bool {
 }
 
 func (m *matcher) isSameFile(r Record, p id.Path, st vfs.Stat) bool {
-	reused, known := m.reused(r, p)
-	return !reused && (known || unmodified(r, st))
+	if reused, known := m.reused(r, p); known {
+		return !reused
+	}
+	return unmodified(r, st)
 }
 
 // maxEvidence is the number of children that isSameDir looks for.
@@ -188,15 +202,20 @@ const maxEvidence = 16
 // isSameDir reports whether the directory at p, which has r's inode number, is r. To override a
 // match by path, it must still have one of its children, because some filesystems renumber inodes.
 func (m *matcher) isSameDir(r Record, p id.Path, overridesPath bool) bool {
-	if reused, known := m.reused(r, p); reused || known && !overridesPath {
-		return !reused
+	reused, known := m.reused(r, p)
+	if reused {
+		return false
+	}
+	if known && !overridesPath {
+		return true
 	}
 	count := 0
 	for child := range m.synced.Children(r.ID) {
 		if st := m.local.Stat(p.Join(child.Name)); st.Kind != vfs.Absent && st.Ino == child.Stat.Ino {
 			return true
 		}
-		if count++; count == maxEvidence {
+		count++
+		if count == maxEvidence {
 			break
 		}
 	}
@@ -213,7 +232,8 @@ func (m *matcher) isSwapped(r Record) bool {
 		m.swapped[r.ID] = false
 		chain = append(chain, r.ID)
 		st, home := m.atHome(r), m.home(r)
-		if r = m.byInode(st); m.seen[st.Ino] != home || st.Kind == vfs.Dir || !unmodified(r, st) {
+		r = m.byInode(st)
+		if m.seen[st.Ino] != home || st.Kind == vfs.Dir || !unmodified(r, st) {
 			return false
 		}
 	}
@@ -240,6 +260,9 @@ func (m *matcher) isBeingSaved(r Record, now int64) bool {
 		backup = home + "~" // This name is often ignored, and then it is not reported.
 	}
 	st := m.local.Stat(backup)
-	return st.Ino == r.Stat.Ino && max(now-st.CTime, st.CTime-now) < saveWindow && m.atHome(r).Kind == vfs.Absent &&
-		backup.Dir() == home.Dir() && strings.HasPrefix(backup.Base(), home.Base())
+	justRenamed := st.Ino == r.Stat.Ino && max(now-st.CTime, st.CTime-now) < saveWindow
+	if !justRenamed || m.atHome(r).Kind != vfs.Absent {
+		return false
+	}
+	return backup.Dir() == home.Dir() && strings.HasPrefix(backup.Base(), home.Base())
 }

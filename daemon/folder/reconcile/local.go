@@ -145,8 +145,10 @@ func (p *localPlanner) examine(path id.Path) *site {
 		return at
 	}
 	if !at.occupant.Exists() && p.local.Ignored(path) {
+		committed := p.committedAt(at, location)
 		// An ignored directory must not get a conflict name, which would expose its contents.
-		if v := p.committedAt(at, location); !v.Exists() || st.Kind == vfs.Dir && v.Kind != entry.Dir {
+		dirWouldConflict := st.Kind == vfs.Dir && committed.Kind != entry.Dir
+		if !committed.Exists() || dirWouldConflict {
 			return at
 		}
 	}
@@ -190,7 +192,8 @@ func (p *localPlanner) identify(at *site, st vfs.Stat) {
 	case !stable:
 		at.wait = Unstable
 	case old.Kind == KindOf(st) && p.byID[old.ID] == nil:
-		at.old, p.byID[old.ID] = old, at
+		at.old = old
+		p.byID[old.ID] = at
 		if old.ID != at.occupant.ID && p.matcher.isBeingSaved(old, p.Now) {
 			at.wait = Saving
 		}
@@ -219,10 +222,11 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 		case !ok && !st.Same(r.Stat):
 			p.plan.Waiting[at.path] = Unread // A move need not wait for the content.
 			return
-		case ok && (content != r.Content || r.File == 0):
+		case !ok: // It is unchanged.
+		case content != r.Content || r.File == 0:
 			r.Content = content
 			r.Storage = storage
-		case ok:
+		default:
 			r.Overlay = storage.Overlay
 		}
 	}
@@ -237,7 +241,8 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 		r.Fsynced = false
 	}
 	// A write to an overlay modifies the file, and merging an overlay into the file does not.
-	if r.Content == at.old.Content && (r.HasOverlay() || at.old.HasOverlay()) {
+	involvesOverlay := r.HasOverlay() || at.old.HasOverlay()
+	if r.Content == at.old.Content && involvesOverlay {
 		r.ModTime = at.old.ModTime
 	} else if r.HasOverlay() {
 		r.ModTime = r.Overlay.MTime
@@ -251,7 +256,10 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 
 // observe adds the attributes that a stat does not have, if they may have changed.
 func (p *localPlanner) observe(at *site, st vfs.Stat) {
-	if p.Observe != nil && at.wait == 0 && !at.silent && st.Same(at.new.Stat) && (st.CTime != at.old.Stat.CTime || !st.Same(at.old.Stat)) {
+	if p.Observe == nil || at.wait != 0 || at.silent || !st.Same(at.new.Stat) {
+		return
+	}
+	if st.CTime != at.old.Stat.CTime || !st.Same(at.old.Stat) {
 		at.new.Stat.CTime = st.CTime
 		at.new.Attributes = p.Observe(at.path, at.new, !at.old.Exists())
 	}
@@ -306,7 +314,8 @@ func (p *localPlanner) fits(values ...entry.Entry) bool { return p.size+weight(v
 
 func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	gone := at.occupant
-	if gone.Lost() && !at.new.Exists() || at.wait == Unstable {
+	awaitsReinstall := gone.Lost() && !at.new.Exists()
+	if awaitsReinstall || at.wait == Unstable {
 		return
 	}
 	at.removal = &removal{}
@@ -332,7 +341,10 @@ func (p *localPlanner) collect(rm *removal, path id.Path, r Record) {
 		for child := range p.Synced.Children(r.ID) {
 			if found := p.byID[child.ID]; found != nil {
 				rm.movedOut = append(rm.movedOut, found)
-			} else if p.collect(rm, path.Join(child.Name), child); rm.wait != 0 {
+				continue
+			}
+			p.collect(rm, path.Join(child.Name), child)
+			if rm.wait != 0 {
 				return
 			}
 		}
@@ -365,7 +377,9 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 	due := map[*site]bool{}
 	for _, at := range p.sites {
 		if at.wait == 0 && at.new != at.old && !at.silent {
-			due[at.parent], due[p.byID[at.old.Parent]], due[p.byID[at.old.ID]] = true, true, true
+			due[at.parent] = true
+			due[p.byID[at.old.Parent]] = true
+			due[p.byID[at.old.ID]] = true
 		} else if at.removal != nil && len(at.removal.records) > 0 && !p.ReceiveOnly {
 			due[at.parent] = true
 		}
@@ -396,8 +410,9 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 
 func (p *localPlanner) userSetTime(at *site) bool {
 	st := p.local.Stat(at.path)
-	disturbed := p.Disturbed != nil && p.Disturbed(at.old.ID) || st.CTime < p.Started && st.TimesAreClose()
-	return !disturbed && at.old.Stat.TimeWasSet(st)
+	disturbed := p.Disturbed != nil && p.Disturbed(at.old.ID)
+	disturbedBeforeStart := st.CTime < p.Started && st.TimesAreClose()
+	return !disturbed && !disturbedBeforeStart && at.old.Stat.TimeWasSet(st)
 }
 
 func ancestorWait(at *site) Reason {

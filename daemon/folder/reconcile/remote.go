@@ -119,7 +119,7 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.wait(e, PlanFull)
 	}
 	have, want, queued := p.Synced.Get(e), p.Remote.Head(e), p.Queued(e)
-	wanted := want.IsLive() && (p.Includes == nil || p.includes(p.remotePaths.Of(want.Location), want.Kind))
+	wanted := p.Wants(want, p.remotePaths)
 	misplaced := wanted && have.Exists() && have.Location != want.Location
 	if wanted && want.Kind == entry.Dir && want.ModTime != have.ModTime {
 		p.plan.DirTimes = append(p.plan.DirTimes, e)
@@ -127,12 +127,13 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	} else if want.Kind == entry.Symlink && want.ModTime.IsZero() { // It was not recorded.
 		want.ModTime = have.ModTime
 	}
+	needsMove := misplaced && !have.Lost()
 	switch {
-	case queued == QueuedAll, queued == QueuedUpdate && (!misplaced || have.Lost()):
+	case queued == QueuedAll, queued == QueuedUpdate && !needsMove:
 		return p.wait(e, Undecided)
 	case !have.Exists() && !wanted:
 		return done
-	case have.Lost() && (!wanted || misplaced || p.inObsoleteDir(have)):
+	case have.Lost() && !wanted, have.Lost() && misplaced, have.Lost() && p.inObsoleteDir(have):
 		return p.remove(Untrack, have)
 	case want.State == 0:
 		return p.recreate(have)
@@ -276,8 +277,11 @@ func (p *remotePlanner) move(have Record, to entry.Location) outcome {
 
 // makeRoom plans what must happen before e can be at l. It returns the entry that takes longest.
 func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o outcome) {
-	if parent := p.dir(l.Parent); l.Parent != entry.Root && (!parent.Exists() || parent.Lost()) {
-		if on, o = l.Parent, p.visit(l.Parent); o != planned {
+	parent := p.dir(l.Parent)
+	parentOnDisk := parent.Exists() && !parent.Lost()
+	if l.Parent != entry.Root && !parentOnDisk {
+		on = l.Parent
+		if o = p.visit(on); o != planned {
 			return on, max(o, waiting)
 		}
 		if !parent.Exists() {
@@ -322,7 +326,8 @@ func (p *remotePlanner) movingAncestor(locations ...entry.Location) (entry.ID, b
 
 // add appends op, unless one of its paths is reserved or is changed by an earlier move.
 func (p *remotePlanner) add(op Op) outcome {
-	if p.Reserved.Contains(op.Path) || op.Kind == Move && p.Reserved.Overlaps(op.From) {
+	movesReserved := op.Kind == Move && p.Reserved.Overlaps(op.From)
+	if p.Reserved.Contains(op.Path) || movesReserved {
 		return p.wait(op.ID(), Reserved)
 	}
 	if dir, ok := p.movingAncestor(op.Old.Location, op.New.Location); ok {

@@ -91,7 +91,8 @@ func (w *Workspace) Observer(f vfs.FS) func(id.Path, local.Row, bool) entry.Attr
 
 // ResetAttrs gives the file or directory that has the stat st the time and the optional attributes of its row.
 func (w *Workspace) ResetAttrs(f vfs.FS, p id.Path, st vfs.Stat, r local.Row) (err error) {
-	if have := r; w.AppliedAttrs() != 0 && st.CTime != r.Stat.CTime {
+	if w.AppliedAttrs() != 0 && st.CTime != r.Stat.CTime {
+		have := r
 		have.Stat = st
 		have.Attributes = w.ObserveAttrs(f, p, have, false)
 		err = attrs.WithSame(f, p, st, func(n vfs.Inode) error {

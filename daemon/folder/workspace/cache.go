@@ -89,7 +89,8 @@ func (w *Workspace) PackBudget() int64 {
 	w.WithCoverage(func(c Coverage) {
 		ready := 0
 		for _, k := range c.replication.Keepers {
-			if k.Active && k.Willing() && !k.NoRoom && !k.Gone && (k.Writer == w.Self || w.Online(k.Writer)) {
+			takesContent := k.Active && k.Willing() && !k.NoRoom && !k.Gone
+			if takesContent && w.isReachable(k.Writer) {
 				ready++
 			}
 		}
@@ -99,3 +100,5 @@ func (w *Workspace) PackBudget() int64 {
 	})
 	return budget
 }
+
+func (w *Workspace) isReachable(n id.Node) bool { return n == w.Self || w.Online(n) }

@@ -46,7 +46,8 @@ func (w *Workspace) OpenDatabases(f vfs.FS, root id.Path) []id.Path {
 	add(root, tree.Lookup(root))
 	for rows := 0; len(dirs) > 0 && rows < searchRows; dirs = dirs[1:] {
 		for child := range tree.Children(dirs[0].id) {
-			if rows++; rows > searchRows {
+			rows++
+			if rows > searchRows {
 				break
 			}
 			add(dirs[0].path.Join(child.Name), child)

@@ -1,8 +1,6 @@
 package workspace
 
 import (
-	"cmp"
-
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -13,7 +11,9 @@ import (
 // to the synced tree. Children go first, so an interruption leaves a valid tree.
 func (w *Workspace) Untrack(roots []id.Path) error {
 	const batchRows = 5000
-	tree, b, rows := w.Local.Tree(w.ID), w.Local.NewBatch(), 0
+	tree := w.Local.Tree(w.ID)
+	b := w.Local.NewBatch()
+	rows := 0
 	var drop func(id.Path, local.Row) error
 	drop = func(p id.Path, r local.Row) (err error) {
 		if r.Kind == entry.Dir {
@@ -28,8 +28,10 @@ func (w *Workspace) Untrack(roots []id.Path) error {
 		}
 		b.Update(w.ID, reconcile.Update{Path: p, Old: r})
 		w.DropFile(b, r.File)
-		if rows++; rows%batchRows == 0 {
-			err, b = b.Commit(false), w.Local.NewBatch()
+		rows++
+		if rows%batchRows == 0 {
+			err = b.Commit(false)
+			b = w.Local.NewBatch()
 		}
 		return err
 	}
@@ -39,5 +41,8 @@ func (w *Workspace) Untrack(roots []id.Path) error {
 			return err
 		}
 	}
-	return cmp.Or(b.Commit(false), w.Local.Sync())
+	if err := b.Commit(false); err != nil {
+		return err
+	}
+	return w.Local.Sync()
 }

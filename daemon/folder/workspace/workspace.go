@@ -128,9 +128,12 @@ const coarseTick = 24 * time.Millisecond
 
 // AwaitTimestamp waits until another write to a file would change its ctime. Call it before hashing.
 func (w *Workspace) AwaitTimestamp(st vfs.Stat) {
-	c, age := w.Capabilities(), time.Since(time.Unix(0, st.CTime))
+	c := w.Capabilities()
+	age := time.Since(time.Unix(0, st.CTime))
+	tick := coarseTick + c.Precision
 	// Without a real ctime, a time in the future was set by a program, and the next write replaces it.
-	if tick := coarseTick + c.Precision; !c.FineClock && age < tick && (!c.NoCTime || age > -tick) {
+	setByProgram := c.NoCTime && age <= -tick
+	if !c.FineClock && age < tick && !setByProgram {
 		time.Sleep(tick - max(age, 0))
 	}
 }

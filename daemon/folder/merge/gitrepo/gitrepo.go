@@ -37,7 +37,8 @@ func Classify(p id.Path) (repository id.Path, isObject bool) {
 		}
 	}
 	dir := p.Dir()
-	return repository, dir.Dir().Base() == "objects" && (len(dir.Base()) == 2 || dir.Base() == "pack")
+	hasObjectDirName := len(dir.Base()) == 2 || dir.Base() == "pack"
+	return repository, dir.Dir().Base() == "objects" && hasObjectDirName
 }
 
 // isGitDir applies Git's own test for a repository.

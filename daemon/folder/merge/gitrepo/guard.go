@@ -2,7 +2,6 @@ package gitrepo
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -96,17 +95,23 @@ func decodeNote(data []byte) (n note) {
 // It is safe for concurrent use.
 func WithSavedRefs(db *local.DB, f id.Folder) (dirs []id.Path, err error) {
 	n, err := loadNote(db, f)
+	if err != nil {
+		return nil, err
+	}
 	for _, dir := range slices.Sorted(maps.Keys(n.Saved)) {
 		found := false
-		err = cmp.Or(err, db.Below(f, dir.Join(savedRefs), func(_ id.Path, r local.Row) error {
+		err := db.Below(f, dir.Join(savedRefs), func(_ id.Path, r local.Row) error {
 			found = found || r.Kind == entry.File
 			return nil
-		}))
+		})
+		if err != nil {
+			return dirs, err
+		}
 		if found {
 			dirs = append(dirs, dir)
 		}
 	}
-	return dirs, err
+	return dirs, nil
 }
 
 // NewGuard returns a Guard. Call Load before using it.
@@ -200,7 +205,9 @@ const (
 
 // Run checks held repositories until ctx is canceled, and then returns nil. Failures are retried.
 func (g *Guard) Run(ctx context.Context) error {
-	wake, retry, delay := g.wake, (<-chan time.Time)(nil), minRetry
+	wake := g.wake // nil while a retry is pending
+	var retry <-chan time.Time
+	delay := minRetry
 	flushed := map[id.Path]repository{}
 	for {
 		select {
@@ -211,9 +218,13 @@ func (g *Guard) Run(ctx context.Context) error {
 		}
 		if err := g.checkHeld(ctx, flushed); err != nil {
 			g.opts.Workspace.Log.Debug("Git repositories cannot be checked yet", "error", err)
-			wake, retry, delay = nil, time.After(delay), min(2*delay, maxRetry)
+			wake = nil
+			retry = time.After(delay)
+			delay = min(2*delay, maxRetry)
 		} else {
-			wake, retry, delay = g.wake, nil, minRetry
+			wake = g.wake
+			retry = nil
+			delay = minRetry
 		}
 	}
 }
@@ -277,8 +288,15 @@ func (g *Guard) check(ctx context.Context, dir id.Path, r repository) error {
 	}
 	if len(cmd.Changes) > 0 {
 		var stale bool
-		if err := g.opts.Do(ctx, func() error { stale = *g.note.Behind[dir] != r; return nil }); err != nil || stale {
+		err := g.opts.Do(ctx, func() error {
+			stale = *g.note.Behind[dir] != r
+			return nil
+		})
+		if err != nil {
 			return err
+		}
+		if stale {
+			return nil
 		}
 		for cmd.Changes = range slices.Chunk(cmd.Changes, meta.MaxChanges) {
 			outcome, err := g.opts.Submit(ctx, cmd)
@@ -291,7 +309,11 @@ func (g *Guard) check(ctx context.Context, dir id.Path, r repository) error {
 		}
 		ws.Log.Info("merged concurrent changes to a Git repository", "path", string(dir))
 	}
-	return g.opts.Do(ctx, func() error { g.note.Behind[dir].checked = *g.note.Behind[dir] == r; return nil })
+	return g.opts.Do(ctx, func() error {
+		current := g.note.Behind[dir]
+		current.checked = *current == r
+		return nil
+	})
 }
 
 // plan returns the commit that repairs a repository. It has no changes if none are needed.
@@ -314,6 +336,7 @@ func (g *Guard) plan(ctx context.Context, r repository) (meta.CommitCmd, error) 
 		file, err := ws.Store(ctx, bytes.NewReader(data), int64(len(data)))
 		return workspace.ContentOf(file), err
 	}
-	cmd.Changes, err = (&repair{sides: s, read: read, store: store, newID: workspace.NewIDs(), now: entry.TimeOf(time.Now())}).run()
+	planner := &repair{sides: s, read: read, store: store, newID: workspace.NewIDs(), now: entry.TimeOf(time.Now())}
+	cmd.Changes, err = planner.run()
 	return cmd, err
 }

@@ -9,7 +9,10 @@ import (
 // refreshes. It returns nil unless data has version 2 or 3 of gitformat-index(5). hashSize is in bytes.
 func withoutStats(data []byte, hashSize int) []byte {
 	const header, modeStart, modeEnd, statEnd, extendedFlag = 12, 24, 28, 40, 0x40
-	if hashSize == 0 || len(data) < header+hashSize || string(data[:7]) != "DIRC\x00\x00\x00" || data[7] != 2 && data[7] != 3 {
+	if hashSize == 0 || len(data) < header+hashSize || string(data[:7]) != "DIRC\x00\x00\x00" {
+		return nil
+	}
+	if version := data[7]; version != 2 && version != 3 {
 		return nil
 	}
 	out := bytes.Clone(data[:len(data)-hashSize])

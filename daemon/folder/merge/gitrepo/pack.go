@@ -55,10 +55,12 @@ func isPacked(indexes []packIndex, name []byte) bool {
 
 // objectName decodes a SHA-1 or SHA-256 name. It returns nil for anything else.
 func objectName(text string) []byte {
-	if name, err := hex.DecodeString(text); err == nil && (len(name) == 20 || len(name) == 32) {
-		return name
+	name, err := hex.DecodeString(text)
+	isHash := len(name) == 20 || len(name) == 32
+	if err != nil || !isHash {
+		return nil
 	}
-	return nil
+	return name
 }
 
 // Packs recognizes loose objects that are also in a pack. "git gc" removes those, and they can be

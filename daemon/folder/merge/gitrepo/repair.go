@@ -30,12 +30,16 @@ func (r *repair) run() ([]entry.Change, error) {
 		if r.head[dir].Kind != entry.Dir || !isGitDir(dir, func(p id.Path) entry.Kind { return r.head[p].Kind }) {
 			continue
 		}
-		if err := cmp.Or(r.restoreObjects(dir.Join("objects")), r.mergeRefs(dir)); err != nil {
+		if err := r.restoreObjects(dir.Join("objects")); err != nil {
+			return nil, err
+		}
+		if err := r.mergeRefs(dir); err != nil {
 			return nil, err
 		}
 		// Directories and moved files get conflict names despite HideCopy, and Git rejects those.
 		for p := range r.head {
-			if name := string(p); (p.Below(dir.Join("refs")) || p.Below(dir.Join("logs"))) && isCopy(name[len(dir):]) {
+			namesRef := p.Below(dir.Join("refs")) || p.Below(dir.Join("logs"))
+			if namesRef && isCopy(string(p[len(dir):])) {
 				r.remove(p)
 			}
 		}
@@ -76,11 +80,11 @@ func (r *repair) restoreObjects(objects id.Path) error {
 		}
 		r.remove(objects.Join("pack/multi-pack-index"))          // This cache may name the pack.
 		data, _ := r.read(missing[id.Path(stem+".idx")].Content) // Without its index, the pack counts as needed.
-		index, name := openIndex(bytes.NewReader(data)), objectName(stem[strings.LastIndex(stem, "-")+1:])
+		index := openIndex(bytes.NewReader(data))
+		name := objectName(stem[strings.LastIndex(stem, "-")+1:])
 		redundant := index.objects > 0 && name != nil
 		for i := 0; i < index.objects && redundant; i++ {
-			redundant = index.read(i, name) &&
-				(isPacked(indexes, name) || r.head[objects.Join(fmt.Sprintf("%x/%x", name[:1], name[1:]))].Exists())
+			redundant = index.read(i, name) && r.headHasObject(objects, indexes, name)
 		}
 		for _, ext := range []string{".pack", ".idx", ".mtimes", ".promisor"} {
 			if x, ok := missing[id.Path(stem+ext)]; ok && !redundant {
@@ -91,11 +95,19 @@ func (r *repair) restoreObjects(objects id.Path) error {
 	return nil
 }
 
-// mergeRefs restores the refs that were only lost with a packed-refs file, and saves those in conflict.
+// headHasObject reports whether the head has an object, either loose or in one of the given packs.
+func (r *repair) headHasObject(objects id.Path, indexes []packIndex, name []byte) bool {
+	return isPacked(indexes, name) || r.head[objects.Join(fmt.Sprintf("%x/%x", name[:1], name[1:]))].Exists()
+}
+
+// mergeRefs restores the refs that were only dropped with a packed-refs file, and saves those in conflict.
 func (r *repair) mergeRefs(dir id.Path) error {
-	head, headErr := readRefs(r.head, dir, r.read)
+	head, err := readRefs(r.head, dir, r.read)
+	if err != nil {
+		return err
+	}
 	ours, err := readRefs(r.ours.tree, dir, r.read)
-	if err := cmp.Or(headErr, err); err != nil {
+	if err != nil {
 		return err
 	}
 	// Old versions may be gone for good. Without a base, every difference is a conflict.
@@ -117,16 +129,20 @@ func (r *repair) mergeRefs(dir id.Path) error {
 		}
 	}
 	canRestore := func(name id.Path) bool {
-		return name.Below("refs") && !r.head[dir.Join(string(name))].Exists() && !head.clashes(name) &&
-			(len(base) > 0 || head[name] == "")
+		if !name.Below("refs") || r.head[dir.Join(string(name))].Exists() || head.clashes(name) {
+			return false
+		}
+		return len(base) > 0 || head[name] == ""
 	}
 	for i, own := range []refs{ours, theirs} {
 		label := []side{r.ours, r.theirs}[i].label()
 		for _, name := range slices.Sorted(maps.Keys(own)) {
-			value, copied := own[name], isCopy(string(name))
+			value := own[name]
 			wins := value == merged(base[name], ours[name], theirs[name])
+			superseded := value == base[name] && !wins
+			settled := value == head[name] || superseded
 			switch {
-			case objectName(value) == nil, !copied && (value == head[name] || value == base[name] && !wins):
+			case objectName(value) == nil, settled && !isCopy(string(name)):
 				continue
 			case wins && canRestore(name):
 			case kept[value]:
@@ -141,20 +157,31 @@ func (r *repair) mergeRefs(dir id.Path) error {
 			head[name] = value
 		}
 	}
-
-	// An index must go with its commit, or the next commit would undo that one.
-	for name := range head {
-		index, commit := dir.Join(string(name.Dir().Join("index"))), head.resolve(name)
-		if x, ok := r.ours.tree[index]; ok && name.Base() == "HEAD" && !name.Below("refs") &&
-			commit == ours.resolve(name) && (commit != theirs.resolve(name) || r.lostToRefresh(index, len(objectName(commit)))) {
-			r.put(index, x.Entry)
-		}
-	}
+	r.restoreIndexes(dir, head, ours, theirs)
 	return nil
 }
 
-// lostToRefresh reports whether our side has changed an index that the head has only refreshed.
-func (r *repair) lostToRefresh(index id.Path, hashSize int) bool {
+// restoreIndexes gives our index to each work tree that is at our commit. An index must go with its
+// commit, or the next commit would undo that one.
+func (r *repair) restoreIndexes(dir id.Path, head, ours, theirs refs) {
+	for name := range head {
+		if name.Base() != "HEAD" || name.Below("refs") {
+			continue
+		}
+		index := dir.Join(string(name.Dir().Join("index")))
+		commit := head.resolve(name)
+		x, ok := r.ours.tree[index]
+		if !ok || commit != ours.resolve(name) {
+			continue
+		}
+		if commit != theirs.resolve(name) || r.overriddenByRefresh(index, len(objectName(commit))) {
+			r.put(index, x.Entry)
+		}
+	}
+}
+
+// overriddenByRefresh reports whether our side has changed an index that the head has only refreshed.
+func (r *repair) overriddenByRefresh(index id.Path, hashSize int) bool {
 	if c := r.head[index].Content; c == r.ours.tree[index].Content || c == r.base[index].Content {
 		return false
 	}
@@ -181,7 +208,9 @@ func (r *repair) writeRef(dir, name id.Path, value string) error {
 // put gives p a value, and creates its directories. It does nothing if another kind is in the way.
 func (r *repair) put(p id.Path, value entry.Entry) {
 	old := r.head[p]
-	if old.Exists() && (old.Kind != value.Kind || old.Content == value.Content) || p.Check() != nil {
+	obstructed := old.Exists() && old.Kind != value.Kind
+	unchanged := old.Exists() && old.Content == value.Content
+	if obstructed || unchanged || p.Check() != nil {
 		return
 	}
 	r.put(p.Dir(), entry.Entry{Kind: entry.Dir})
@@ -189,7 +218,8 @@ func (r *repair) put(p id.Path, value entry.Entry) {
 	if parent.Kind != entry.Dir {
 		return
 	}
-	if value.Location = (entry.Location{Parent: parent.ID, Name: p.Base()}); value.Kind == entry.Dir {
+	value.Location = entry.Location{Parent: parent.ID, Name: p.Base()}
+	if value.Kind == entry.Dir {
 		value.Attributes = parent.Attributes
 	}
 	if x := r.deleted[p]; !old.Exists() && x.Kind == value.Kind {

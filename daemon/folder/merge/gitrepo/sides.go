@@ -2,6 +2,7 @@ package gitrepo
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -37,7 +38,11 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 	v := ws.Machine.View()
 	defer v.Close()
 	t, synced := v.Entries(ws.ID), ws.Local.Tree(ws.ID)
-	defer func() { err = cmp.Or(err, t.Err(), synced.Err()) }()
+	defer func() {
+		if err == nil {
+			err = errors.Join(t.Err(), synced.Err())
+		}
+	}()
 	head, err := v.Head(ws.ID)
 	if err != nil || !t.Head(r.ID).IsLive() {
 		return nil, err
@@ -64,7 +69,9 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 	pathOf := func(x entry.Version) id.Path { return t.PathOf(x.Location, head.Revision) }
 	// The sides diverge at the first change by another node, or at an unknown time if ours lost before that.
 	var base id.Revision
-	entries, theirs, foreign := map[entry.ID]bool{}, map[entry.ID]entry.Version{}, map[entry.VersionID]bool{}
+	entries := map[entry.ID]bool{}
+	theirs := map[entry.ID]entry.Version{}
+	foreign := map[entry.VersionID]bool{}
 	for p := range t.Between(r.Base+1, head.Revision) {
 		x, author := t.Get(p).Version, authors[p.Revision]
 		if !pathOf(x).Below(root) {

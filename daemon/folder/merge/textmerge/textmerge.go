@@ -4,7 +4,6 @@ package textmerge
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +97,10 @@ func (m *Merger) mergeAll(ctx context.Context) error {
 		}
 		return ctx.Err()
 	})
-	return cmp.Or(err, failed)
+	if err != nil {
+		return err
+	}
+	return failed
 }
 
 func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c meta.Conflict) error {
@@ -130,7 +132,10 @@ func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c 
 	}
 	defer ws.Chunks.Lease()()
 	file, err := ws.Store(ctx, bytes.NewReader(text), int64(len(text)))
-	if err := cmp.Or(err, failpoint.Hit("folder/merging")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := failpoint.Hit("folder/merging"); err != nil {
 		return err
 	}
 	m.notBefore[c.Number] = head.Revision + 1 // The command stays queued after a timeout.
