@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -56,7 +57,7 @@ var ErrOldFormat = errors.New("home directory is from before Lockstep 0.2.0")
 func (h Dir) LoadConfig() (c Config, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, fmt.Errorf("%w: %s; run `lockstep init` to create a cluster or `lockstep join TOKEN` to join one", ErrNoNode, h)
+		return c, reason.Errorf(reason.HomeHasNoNode, "%w: %s", ErrNoNode, h)
 	}
 	if err != nil {
 		return c, fmt.Errorf("read node configuration: %w", err)
@@ -67,7 +68,7 @@ func (h Dir) LoadConfig() (c Config, err error) {
 		return c, fmt.Errorf("read node configuration %s: %w", h.ConfigFile(), err)
 	}
 	if c.Version < configVersion && c.Version != 0 {
-		return c, fmt.Errorf("%w: %s; convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew", ErrOldFormat, h)
+		return c, reason.Errorf(reason.HomeTooOld, "%w: %s", ErrOldFormat, h)
 	}
 	if c.Version != configVersion {
 		return c, fmt.Errorf("read node configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)
@@ -151,7 +152,7 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	}
 	advertised, err := config.ParseAdvertise(advertise)
 	if err != nil {
-		return c, fmt.Errorf("%w: --advertise: %w", ErrUsage, err)
+		return c, usageError(&reason.Reason{Code: reason.InvalidAdvertise, Detail: err.Error()})
 	}
 	if listen == "" {
 		listen = ":" + defaultPort
@@ -162,11 +163,11 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 		_, err = net.LookupPort("tcp", port)
 	}
 	if err != nil {
-		return c, fmt.Errorf("%w: --listen %q: %w; use HOST:PORT, such as 0.0.0.0:7417", ErrUsage, listen, err)
+		return c, usageError(&reason.Reason{Code: reason.InvalidListen, Path: listen, Detail: err.Error()})
 	}
 	l, bound, err := bind(listen, c.AutoPort)
 	if err != nil {
-		return c, fmt.Errorf("listen on %q: %w; choose another address with --listen", listen, err)
+		return c, reason.Errorf(reason.ListenFailed, "listen on %q: %w", listen, err)
 	}
 	defer l.Close()
 	c.Name = name
@@ -190,4 +191,9 @@ func mergeOption(key, flag, file string) (string, error) {
 		return file, nil
 	}
 	return flag, nil
+}
+
+// usageError returns an ErrUsage with the given cause.
+func usageError(cause *reason.Reason) error {
+	return fmt.Errorf("%w: %w", ErrUsage, reason.Because(reason.InvalidRequest, cause))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/private"
@@ -25,13 +26,13 @@ func (h Dir) Addresses() *addrbook.Book {
 // already contains a node or unrelated files.
 func (h Dir) Create() error {
 	if err := os.MkdirAll(string(h), 0o700); err != nil {
-		return fmt.Errorf("create home directory: %w; choose another one with --home", err)
+		return reason.Errorf(reason.HomeNotCreated, "create home directory: %w", err)
 	}
 	if _, err := os.Lstat(h.ConfigFile()); err == nil {
 		if _, err := h.LoadConfig(); errors.Is(err, ErrOldFormat) {
 			return err
 		}
-		return fmt.Errorf("%s already contains a node; run `lockstep daemon`, or choose another directory with --home", h)
+		return reason.Errorf(reason.HomeHasNode, "%s already contains a node", h)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read home directory: %w", err)
 	}
@@ -64,9 +65,9 @@ func checkUnused(h Dir) error {
 		case slices.Contains(related, path):
 		case atomicfile.IsTemp(entry.Name()): // left by an interrupted attempt
 		case path == h.RestoreDir():
-			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` or `lockstep remote recover` again, or remove the directory", h)
+			return reason.Errorf(reason.HomePartlyRestored, "%s contains a partly restored backup", h)
 		default:
-			return fmt.Errorf("%s is not empty (it contains %q); choose an empty or new directory with --home", h, entry.Name())
+			return reason.Errorf(reason.HomeNotEmpty, "%s is not empty (it contains %q)", h, entry.Name())
 		}
 	}
 	return nil
@@ -85,7 +86,7 @@ func (h Dir) Lock() (release func(), err error) {
 		return nil, fmt.Errorf("lock home directory: %w", err)
 	}
 	if !locked {
-		return nil, fmt.Errorf("%w: %s; stop it first, or choose another directory with --home", ErrLocked, h)
+		return nil, reason.Errorf(reason.HomeLocked, "%w: %s", ErrLocked, h)
 	}
 	return func() { _ = l.Unlock() }, nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
@@ -22,7 +21,7 @@ func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 	r := m.live[f]
 	m.mu.Unlock()
 	if r == nil {
-		return reason.Errorf(reason.Failed, "the folder is no longer on this node")
+		return errors.New("the folder is no longer on this node")
 	}
 	m.Engine(f).End(cause)
 	r.cancel()

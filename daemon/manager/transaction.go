@@ -59,7 +59,7 @@ func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) 
 	res.Revision = uint64(out.Revision)
 	res.Changes = out.Changes
 	if out.Failure != nil {
-		res.Error = out.Failure.Error()
+		res.Error = api.ErrorText(out.Failure)
 		res.Conflict = errors.Is(out.Failure, folder.ErrStale)
 	}
 	if out.Where != "" {

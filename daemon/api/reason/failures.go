@@ -79,6 +79,7 @@ const (
 	TooManyRemotes         Code = "too_many_remotes"
 	UnknownRemote          Code = "unknown_remote"
 	RemoteHasOnlyCopy      Code = "remote_has_only_copy" // Folder
+	BackupTooOld           Code = "backup_too_old"
 	BackupCorrupt          Code = "backup_corrupt"
 	RecoverWrongKey        Code = "recover_wrong_key"
 	RecoverUnreachable     Code = "recover_unreachable"
@@ -170,6 +171,7 @@ const (
 // Failures to set up a home directory, or to reach its daemon.
 const (
 	HomeHasNoNode       Code = "home_has_no_node"
+	HomeTooOld          Code = "home_too_old"
 	HomeNotCreated      Code = "home_not_created"
 	HomeHasNode         Code = "home_has_node"
 	HomePartlyRestored  Code = "home_partly_restored"

@@ -81,6 +81,7 @@ var storageFailures = table{
 	reason.TooManyRemotes:         {hint: "add this one on another node"},
 	reason.UnknownRemote:          {hint: "run the command on the writer that `lockstep remote ls` shows"},
 	reason.RemoteHasOnlyCopy:      {hint: "run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a node with enough space, or use --force"},
+	reason.BackupTooOld:           {hint: "restore this file with the version of Lockstep that wrote it, then run `lockstep migrate` of version 0.2.0"},
 	reason.BackupCorrupt:          {},
 	reason.RecoverWrongKey:        {hint: "use the key that `lockstep remote add` printed for this bucket and prefix"},
 	reason.RecoverUnreachable:     {hint: "check --endpoint and the network, then run the command again"},
@@ -196,6 +197,7 @@ var clusterFailures = table{
 // homeFailures has the advice for failures to set up a home directory, or to reach its daemon.
 var homeFailures = table{
 	reason.HomeHasNoNode:       {hint: "run `lockstep init` to create a cluster or `lockstep join TOKEN` to join one"},
+	reason.HomeTooOld:          {hint: "convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew"},
 	reason.HomeNotCreated:      {hint: "choose another one with --home"},
 	reason.HomeHasNode:         {hint: "run `lockstep daemon`, or choose another directory with --home"},
 	reason.HomePartlyRestored:  {hint: "run `lockstep restore-backup` or `lockstep remote recover` again, or remove the directory"},

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -109,7 +110,7 @@ func restore(h home.Dir, db *local.DB, log *slog.Logger) error {
 	}
 	m, err := read(h)
 	if err != nil && !initialized {
-		return fmt.Errorf("read %s: %w; if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)", h.Path(home.MappingsFile), err)
+		return reason.Errorf(reason.LocationsUnreadable, "read %s: %w", h.Path(home.MappingsFile), err)
 	}
 	if err != nil {
 		log.Warn("cannot read folders.json; rewriting it", "path", h.Path(home.MappingsFile), "error", err)

@@ -59,11 +59,11 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	a := r.probe(ctx, old)
 	switch {
 	case a.running:
-		return reason.Errorf(reason.OriginalStillRunning, "restore backup: the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name)
+		return reason.Errorf(reason.OriginalStillRunning, "the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name)
 	case r.opts.Alone && len(a.answered) > 0:
-		return reason.Errorf(reason.ClusterStillExists, "restore backup: the cluster still exists (reachable: %s)", strings.Join(a.answered, ", "))
+		return reason.Errorf(reason.ClusterStillExists, "the cluster still exists (reachable: %s)", strings.Join(a.answered, ", "))
 	case len(a.answered) > 0 && !a.member:
-		return reason.Errorf(reason.BackupNotMember, "restore backup: %s is no longer a member of the cluster", r.info.Node.Name).
+		return reason.Errorf(reason.BackupNotMember, "%s is no longer a member of the cluster", r.info.Node.Name).
 			WithNodes(a.answered[0])
 	}
 	r.membership = &membership{remedy: cluster.Rejoin, reached: len(a.answered) > 0}

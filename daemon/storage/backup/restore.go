@@ -102,8 +102,7 @@ func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	} else {
 		err = r.build(ctx, r.stageArchive)
 	}
-	// The failures that have a code name the action themselves.
-	if _, coded := errors.AsType[*reason.Error](err); err != nil && !coded {
+	if err != nil {
 		err = fmt.Errorf("restore backup: %w", err)
 	}
 	return r.result, err
@@ -116,7 +115,7 @@ func (r *restoreJob) check(ctx context.Context) error {
 		return err
 	}
 	if len(r.result.Corruption) > 0 {
-		return reason.Errorf(reason.BackupCorrupt, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
+		return reason.Errorf(reason.BackupCorrupt, "the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
 	}
 	r.result.Incomplete = r.trailer.Incomplete
 	r.result.IncompleteNames = append(r.result.IncompleteNames, r.trailer.Names...)
@@ -266,5 +265,5 @@ func (r *restoreJob) validate() error {
 		return nil
 	}
 	detail := cmp.Or(strings.Join(r.result.Corruption, "; "), "objects are missing")
-	return reason.Errorf(reason.BackupIncomplete, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete)
+	return reason.Errorf(reason.BackupIncomplete, "the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete)
 }

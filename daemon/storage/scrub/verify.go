@@ -257,6 +257,9 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 		Found: func(d integrity.Finding) error {
 			p := api.VerifyProblem{Part: api.PartFile, Folder: f.Name, Message: d.Reason, Repaired: v.repair && d.RepairErr == nil}
 			p.Path, p.PathB64 = api.EncodePath(string(d.Path))
+			if d.MaybeEdited {
+				p.Message = api.Message(reason.New(reason.CorruptOrEdited))
+			}
 			switch {
 			case p.Repaired && d.MovedTo != "":
 				movedTo, _ := api.EncodePath(string(d.MovedTo))

@@ -56,6 +56,8 @@ type Progress struct {
 type Finding struct {
 	Path   id.Path
 	Reason string
+	// MaybeEdited means that the filesystem cannot tell the corruption from an edit.
+	MaybeEdited bool
 	// MovedTo is where the corrupt file is after a repair. RepairErr is why a repair failed.
 	MovedTo   id.Path
 	RepairErr error
@@ -138,8 +140,8 @@ func (c *Checker) report(ctx context.Context, f *file, o VerifyOptions) error {
 	if f.readErr != nil {
 		finding.Reason = fmt.Sprintf("it cannot be read: %v", f.readErr)
 	} else if c.ws.Capabilities().NoCTime {
-		finding.Reason = "it is corrupt, or was edited without changing its size and time; " +
-			"touch it to sync it, or replace it with `lockstep restore --force`"
+		finding.Reason = "it is corrupt, or was edited without changing its size and time"
+		finding.MaybeEdited = true
 		if o.Repair {
 			finding.RepairErr = errors.New("a repair could undo an edit")
 		}

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -126,7 +127,7 @@ func parseHeader(b []byte) (uint64, error) {
 		return 0, fmt.Errorf("%w: bytes 0 to %d", ErrCorrupt, headerLen)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v < version {
-		return 0, fmt.Errorf("%w %d; restore this file with the version of Lockstep that wrote it, then run `lockstep migrate` of version 0.2.0", ErrVersion, v)
+		return 0, reason.Errorf(reason.BackupTooOld, "%w %d", ErrVersion, v)
 	} else if v > version {
 		return 0, fmt.Errorf("%w %d; upgrade Lockstep to read this file", ErrVersion, v)
 	}
