@@ -75,14 +75,25 @@ type storedResult struct {
 	Members         []string         `json:"members"`
 }
 
+// interruptedRecovery returns the note of a recovery from url that has created the node but not its files.
+func interruptedRecovery(h home.Dir, url string) (note recoveryNote, found bool) {
+	if _, err := os.Lstat(h.ConfigFile()); err != nil {
+		return recoveryNote{}, false
+	}
+	if err := home.ReadJSON(h.Path(home.BucketRecoveryFile), &note); err != nil {
+		return recoveryNote{}, false
+	}
+	return note, note.URL == url
+}
+
 // Recover creates the only member of a cluster in an empty home directory from a bucket, and makes it
 // the bucket's writer. It refuses if a member is still running, unless o.ReadOnly is set. Lost
 // content is not an error; the result names it. In the result, paths are the folders' new roots.
 // After an interruption, the next call starts over or, if the node exists, calls o.WriteFiles again.
 func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	h := home.Dir(o.Home)
-	var note recoveryNote
-	if _, err := os.Lstat(h.ConfigFile()); err != nil || home.ReadJSON(h.Path(home.BucketRecoveryFile), &note) != nil || note.URL != remote.NewConfig(o.Remote).URL {
+	note, interrupted := interruptedRecovery(h, remote.NewConfig(o.Remote).URL)
+	if !interrupted {
 		r := newRestoreJob(RestoreOptions{Home: o.Home, Name: o.Name, Listen: o.Listen, Advertise: o.Advertise})
 		r.maxNamed = maxLostNamed
 		if err := r.build(ctx, (&bucketSource{job: r, opts: o}).stage); err != nil {
@@ -91,7 +102,8 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 		note.Result = storedResult(r.result)
 	} else if release, err := h.Lock(); err == nil { // otherwise the daemon is running and does this
 		err = errors.Join(clearRestore(h), rejoin.Resume(ctx, h))
-		if release(); err != nil {
+		release()
+		if err != nil {
 			return RestoreResult(note.Result), err
 		}
 	}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,15 +119,17 @@ func (r *restoreJob) join(ctx context.Context) error {
 }
 
 // saveAddresses fills the restored node's address book.
-func (r *restoreJob) saveAddresses() (err error) {
+func (r *restoreJob) saveAddresses() error {
 	book := r.home.Addresses()
 	if r.membership.remedy == 0 {
 		return r.membership.joined.SaveAddresses(book, r.membership.self)
 	}
 	for _, m := range r.info.Members {
-		err = cmp.Or(err, book.Set(m.ID, addrbook.Referred, m.AllAddresses()...))
+		if err := book.Set(m.ID, addrbook.Referred, m.AllAddresses()...); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // probeResult is what the members report about the node that created the backup.

@@ -242,15 +242,23 @@ func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *sta
 		if err != nil {
 			return err
 		}
-		return cmp.Or(stage(ctx, b), b.close())
+		if err := stage(ctx, b); err != nil {
+			_ = b.close() // The staged stores are discarded.
+			return err
+		}
+		return b.close()
 	})
-	if err == nil {
-		err = r.install()
+	if err != nil {
+		return err
 	}
-	if done = err == nil; done && (r.membership.reached || r.membership.remedy == cluster.Recover) {
-		err = r.resumeMembership(ctx)
+	if err := r.install(); err != nil {
+		return err
 	}
-	return err
+	done = true
+	if r.membership.reached || r.membership.remedy == cluster.Recover {
+		return r.resumeMembership(ctx)
+	}
+	return nil
 }
 
 // validate rejects an unusable archive, and an incomplete one unless Partial is set.
@@ -261,7 +269,8 @@ func (r *restoreJob) validate() error {
 	if r.result.Versions == 0 && r.membership.remedy == cluster.Recover && len(r.result.Corruption) > 0 {
 		return fmt.Errorf("the file is too corrupt to use: the metadata is incomplete (%s)", strings.Join(r.result.Corruption, "; "))
 	}
-	if r.opts.Partial || len(r.result.Corruption) == 0 && r.result.Incomplete <= r.trailer.Incomplete {
+	intact := len(r.result.Corruption) == 0 && r.result.Incomplete <= r.trailer.Incomplete
+	if intact || r.opts.Partial {
 		return nil
 	}
 	detail := cmp.Or(strings.Join(r.result.Corruption, "; "), "objects are missing")

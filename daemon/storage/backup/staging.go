@@ -74,9 +74,8 @@ func (s *staging) destination(name string) (string, bool) {
 		return s.path(name), true
 	}
 	base, ok := strings.CutPrefix(name, backupMeta)
-	invalid := func(c rune) bool {
-		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_.", c))
-	}
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+	invalid := func(c rune) bool { return !strings.ContainsRune(allowed, c) }
 	ok = ok && base != "" && base[0] != '.' && !strings.ContainsFunc(base, invalid)
 	return filepath.Join(s.path("state"), base), ok
 }
@@ -198,11 +197,17 @@ func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Versio
 		s.job.result.Versions++
 	}
 	if !complete {
-		if s.job.result.Incomplete++; len(s.job.result.IncompleteNames) < s.job.maxNamed {
-			s.job.result.IncompleteNames = append(s.job.result.IncompleteNames, versionName(f, x))
-		}
+		s.job.addIncomplete(f, x)
 	}
 	return context.Cause(ctx)
+}
+
+// addIncomplete counts a version that lacks content, and names the first few.
+func (r *restoreJob) addIncomplete(f meta.Folder, x meta.Version) {
+	r.result.Incomplete++
+	if len(r.result.IncompleteNames) < r.maxNamed {
+		r.result.IncompleteNames = append(r.result.IncompleteNames, versionName(f, x))
+	}
 }
 
 // versionName formats x in the CLI's FOLDER:PATH@REV syntax.

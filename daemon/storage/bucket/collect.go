@@ -30,8 +30,10 @@ type packUse struct {
 func obsolete(packs map[packID]*packUse, exhaustive bool) (chosen []packID) {
 	var small [classes][]packID
 	for p, u := range packs {
+		hasGarbage := u.count < u.Records
+		worthCopying := exhaustive || u.bytes < u.Size*2/3
 		switch {
-		case u.Corrupt, u.count < u.Records && (exhaustive || u.bytes < u.Size*2/3):
+		case u.Corrupt, hasGarbage && worthCopying:
 			chosen = append(chosen, p)
 		case u.Size < smallPack:
 			small[u.Class] = append(small[u.Class], p)
@@ -131,7 +133,9 @@ func (c *collection) replace(ctx context.Context, packs []packID) error {
 		if err := c.copyLive(ctx, p); err != nil {
 			return err
 		}
-		if copied += c.packs[p].bytes; copied < deleteAfter && i+1 < len(packs) && c.packs[packs[i+1]].Class == c.packs[p].Class {
+		copied += c.packs[p].bytes
+		classContinues := i+1 < len(packs) && c.packs[packs[i+1]].Class == c.packs[p].Class
+		if classContinues && copied < deleteAfter {
 			continue
 		}
 		if err := c.r.uploader.flush(ctx); err != nil {

@@ -61,7 +61,8 @@ func openIndex(o Options) (*index, error) {
 	}
 	x := &index{db: db, packs: make(map[packID]packRow)}
 	generation, ok, err := db.Get([]byte(keyGeneration))
-	if x.generation = string(generation); err == nil && !ok {
+	x.generation = string(generation)
+	if err == nil && !ok {
 		err = x.commit(db.NewBatch(), true)
 	}
 	err = errors.Join(err, x.each(keyPack, func(k, v []byte) error {
@@ -192,7 +193,8 @@ func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error)
 		if _, err := binary.Decode(v, binary.LittleEndian, &l); err != nil || good[l.Offset] {
 			return err
 		}
-		if affected = true; !l.Corrupt {
+		affected = true
+		if !l.Corrupt {
 			l.Corrupt = true
 			b.Set(k, encodeRow(l))
 		}
@@ -215,13 +217,18 @@ func (x *index) sweep() error {
 	b := x.db.NewBatch()
 	err := x.each(keyObject, func(k, v []byte) error {
 		_, ok, err := x.resolve(v)
-		if err == nil && !ok {
-			if b.Delete(k); b.Len() > 1<<20 {
-				err = b.Commit(false)
-				b = x.db.NewBatch()
-			}
+		if err != nil {
+			return err
 		}
-		return err
+		if !ok {
+			b.Delete(k)
+		}
+		if b.Len() <= 1<<20 {
+			return nil
+		}
+		full := b
+		b = x.db.NewBatch()
+		return full.Commit(false)
 	})
 	return errors.Join(err, b.Commit(false))
 }

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,7 +46,8 @@ func decodeDocument(name string, b []byte) (d document, err error) {
 	if d.Format > format {
 		return d, fmt.Errorf("the bucket has format %d, which needs a newer version of Lockstep", d.Format)
 	}
-	if err != nil || d.Object != name || name != ownerName && d.Snapshot == nil {
+	lacksSnapshot := name != ownerName && d.Snapshot == nil
+	if err != nil || d.Object != name || lacksSnapshot {
 		return d, ErrCorrupt
 	}
 	return d, nil
@@ -117,9 +117,12 @@ func (c *client) checkOwner(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case o.Writer != c.writer && c.acceptOwner != nil:
-		return cmp.Or(c.acceptOwner(ctx, o), ErrNotOwner)
 	case o.Writer != c.writer:
+		if c.acceptOwner != nil {
+			if err := c.acceptOwner(ctx, o); err != nil {
+				return err
+			}
+		}
 		return ErrNotOwner
 	case !intact:
 		return c.writeDocument(ctx, document{Object: ownerName, Owner: o})

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -154,7 +153,7 @@ func (c *client) readPack(ctx context.Context, p packID, size int64, fn func(*pa
 	r := &packReader{source: rangeReader{ctx: ctx, client: c, name: p.name()}, size: size}
 	defer r.source.close()
 	if r.plain, r.plainSize, err = age.DecryptReaderAt(&r.source, size, c.key); err != nil {
-		return cmp.Or(r.source.err, ErrCorrupt)
+		return r.failure()
 	}
 	var trailer [trailerLen]byte
 	if err := r.read(trailer[:], r.plainSize-trailerLen); err != nil {
@@ -167,13 +166,22 @@ func (c *client) readPack(ctx context.Context, p packID, size int64, fn func(*pa
 	return fn(r)
 }
 
+// failure returns the reason why decryption has failed: a request's error or else corruption.
+func (r *packReader) failure() error {
+	if r.source.err != nil {
+		return r.source.err
+	}
+	return ErrCorrupt
+}
+
 // read fills b with one request. If it returns ErrCorrupt, the unreadable parts of b are zero.
 func (r *packReader) read(b []byte, off int64) (err error) {
 	r.source.end = min(r.size, off+int64(len(b))+ageChunk+r.size-r.plainSize)
 	for len(b) > 0 {
 		n, _ := r.plain.ReadAt(b, off)
 		if n < len(b) {
-			if err = cmp.Or(r.source.err, ErrCorrupt); !errors.Is(err, ErrCorrupt) {
+			err = r.failure()
+			if !errors.Is(err, ErrCorrupt) {
 				return fmt.Errorf("read %q: %w", r.source.name, err)
 			}
 			next := min(len(b), n+ageChunk-int((off+int64(n))%ageChunk))

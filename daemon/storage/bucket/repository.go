@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
@@ -141,10 +142,15 @@ func (r *Repository) ReleaseMemory() error { return r.index.db.ReleaseMemory() }
 // Has reports whether o is stored or buffered, or is a zero chunk. It sends no request. The presence
 // of a manifest node says nothing about its children.
 func (r *Repository) Has(o Object) (bool, error) {
-	if o.Kind == chunks.Chunk && (chunks.IsZero(o.ID, cdc.For(0).Max) || chunks.IsZero(o.ID, chunks.MaxChunk)) {
+	if o.Kind == chunks.Chunk && isFullZeroChunk(o.ID) {
 		return true, nil
 	}
 	return r.uploader.has(o)
+}
+
+// isFullZeroChunk reports whether d identifies a chunk of zeros that has one of the maximum lengths.
+func isFullZeroChunk(d id.Digest) bool {
+	return chunks.IsZero(d, cdc.For(0).Max) || chunks.IsZero(d, chunks.MaxChunk)
 }
 
 // Put stores o unless it is already stored. It takes the results of chunks.Reader.Raw, does not

@@ -78,10 +78,16 @@ func (l Location) split() (endpoint *url.URL, bucket, prefix string, err error) 
 		prefix += "/"
 	}
 	u, err := url.Parse(cmp.Or(l.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || len(u.Path) > 1 {
+	if err != nil || !isEndpoint(u) {
 		return nil, "", "", errors.New("invalid endpoint: use the form https://HOST[:PORT] or http://HOST[:PORT]")
 	}
 	return u, bucket, prefix, nil
+}
+
+// isEndpoint reports whether u names an HTTP server and nothing within it.
+func isEndpoint(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && u.User == nil && len(u.Path) <= 1
 }
 
 // Credentials are fixed S3 keys. The zero value selects the standard AWS sources: the environment,
@@ -230,7 +236,10 @@ type throttled struct {
 
 func (t throttled) Read(p []byte) (int, error) {
 	n, err := t.ReadSeeker.Read(p)
-	return n, cmp.Or(t.wait(n), err)
+	if err := t.wait(n); err != nil {
+		return n, err
+	}
+	return n, err
 }
 
 // remove deletes an object, provided that this node is still the writer.
@@ -277,10 +286,12 @@ func (r *rangeReader) ReadAt(p []byte, off int64) (int, error) {
 			}
 		}
 		n, err := io.ReadFull(r.body, p)
-		if r.pos += int64(n); err == nil {
+		r.pos += int64(n)
+		if err == nil {
 			return n, nil
 		}
-		if r.close(); attempt == attempts {
+		r.close()
+		if attempt == attempts {
 			r.err = classify(r.ctx, err)
 		}
 	}

@@ -124,7 +124,11 @@ func (r *Repository) putRows(ctx context.Context, rows kv.Reader) (ids []id.Dige
 				buf.Write(field)
 			}
 		}
-		for buf.Len() >= cutter.Max || !more && buf.Len() > 0 {
+		least := cutter.Max // A cut in fewer bytes could depend on where the buffer ends.
+		if !more {
+			least = 1
+		}
+		for buf.Len() >= least {
 			data := buf.Next(cutter.Cut(buf.Bytes()))
 			d := id.Sum(data)
 			for _, kind := range []chunks.Kind{metaPrimary, metaSpare} {

@@ -110,7 +110,10 @@ func (u *uploader) wait(ctx context.Context, n int) error {
 	}
 	// After a failure, wait for the others too, so that the next call reports no outdated error.
 	var failure error
-	for i := 0; i < len(u.queue) && (len(u.queue) > n || failure != nil); {
+	for i := 0; i < len(u.queue); {
+		if failure == nil && len(u.queue) <= n {
+			break
+		}
 		p := u.queue[i]
 		select {
 		case <-ctx.Done():
@@ -124,7 +127,8 @@ func (u *uploader) wait(ctx context.Context, n int) error {
 			}
 		}
 		p.buf.Reset()
-		u.spare, u.queue = p.buf, slices.Delete(u.queue, i, i+1)
+		u.spare = p.buf
+		u.queue = slices.Delete(u.queue, i, i+1)
 	}
 	return failure
 }

@@ -56,24 +56,32 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 	if err := errors.Join(foldersErr, err); err != nil {
 		return s, err
 	}
-	written, kept := map[id.Folder]int64{}, map[id.Folder]bool{}
+	written := map[id.Folder]int64{}
+	kept := map[id.Folder]bool{}
+	firstTime := cache.written == nil
 	for _, f := range all {
-		coverage, space, synced := workspace.CoverageOf(v, f.ID, c.self), c.chunks.For(f.ID).Space(), c.folders.Engine(f.ID) != nil
+		coverage := workspace.CoverageOf(v, f.ID, c.self)
+		space := c.chunks.For(f.ID).Space()
+		synced := c.folders.Engine(f.ID) != nil
 		written[f.ID] = space.Written
 		kept[f.ID] = !coverage.IsCache()
 		if kept[f.ID] || f.Destroyed() {
 			continue
 		}
 		cache.used += space.Written - cache.written[f.ID]
-		if cache.kept[f.ID] || cache.written == nil && synced {
+		resigned := cache.kept[f.ID]
+		unmeasured := firstTime && synced
+		if resigned || unmeasured { // All packs may be cache.
 			cache.used = packs
 		}
 		watermark, atHead := coverage.Watermark()
 		if watermark > 0 {
 			s.evictable = append(s.evictable, f.ID)
-			s.watermarks = s.watermarks + watermark
+			s.watermarks += watermark
 		}
-		s.behind = s.behind || synced && !atHead
+		if synced && !atHead {
+			s.behind = true
+		}
 		s.low = s.low || space.Low
 	}
 	cache.written = written
@@ -88,6 +96,22 @@ func (c *Collector) CacheRoom() int64 {
 	return max(c.cache.size, minCache) - s.used
 }
 
+// needsEviction reports whether a cache of the given size has enough to evict, and is short of space.
+func (s cacheState) needsEviction(size int64) bool {
+	if len(s.evictable) == 0 || s.used < minEviction {
+		return false
+	}
+	return s.low || s.used > size/4*3
+}
+
+// mayFreeMoreThan reports whether an eviction could free more than the one that left last.
+func (s cacheState) mayFreeMoreThan(last cacheState) bool {
+	if s.watermarks != last.watermarks {
+		return true
+	}
+	return !s.behind && s.used >= last.used+minEviction
+}
+
 // evictLoop empties the cache when it is three quarters full, or when a disk is close to its reserve.
 func (c *Collector) evictLoop(ctx context.Context) error {
 	applied, stop := c.machine.Watch()
@@ -96,11 +120,10 @@ func (c *Collector) evictLoop(ctx context.Context) error {
 	for pause := time.Second; ctxutil.Sleep(ctx, pause) == nil; {
 		start := time.Now()
 		s, err := c.measureCache()
-		due := len(s.evictable) > 0 && s.used >= minEviction && (s.low || s.used > c.cache.size/4*3) &&
-			(s.watermarks != last.watermarks || !s.behind && s.used >= last.used+minEviction) && !c.raft.Leader().IsZero()
-		if due && !c.running.TryAcquire(1) {
-			continue
-		} else if due {
+		if s.needsEviction(c.cache.size) && s.mayFreeMoreThan(last) && !c.raft.Leader().IsZero() {
+			if !c.running.TryAcquire(1) {
+				continue
+			}
 			vfs.WithLowIOPriority(func() { _, _, err = c.evict(ctx, api.GCRequest{}) })
 			c.running.Release(1)
 			last, _ = c.measureCache()

@@ -105,13 +105,17 @@ func (c *Clock) load() error {
 	v := c.machine.View()
 	all, err := v.Folders()
 	for _, f := range all {
-		head, herr := v.Head(f.ID)
-		if err = errors.Join(err, herr); head.Revision > 0 && head.Time.After(c.state.Time) {
+		head, headErr := v.Head(f.ID)
+		err = errors.Join(err, headErr)
+		if head.Revision > 0 && head.Time.After(c.state.Time) {
 			c.state.Time = head.Time
 		}
 	}
-	if err = errors.Join(err, v.Close()); err != nil || c.state.Time.IsZero() {
+	if err := errors.Join(err, v.Close()); err != nil {
 		return err
+	}
+	if c.state.Time.IsZero() {
+		return nil
 	}
 	return c.save(true)
 }

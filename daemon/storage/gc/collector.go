@@ -142,8 +142,11 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 	if unsure && len(lost) == 0 {
 		return res, reason.Errorf(reason.DataUnreadable, "%w", err)
 	}
-	if err != nil && !unsure || len(lost) == 0 {
+	if err != nil && !unsure {
 		return res, err
+	}
+	if len(lost) == 0 {
+		return res, nil
 	}
 	affected, nerr := c.repairer.AffectedVersions(ctx, lost)
 	if !unsure {

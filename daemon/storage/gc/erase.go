@@ -1,8 +1,8 @@
 package gc
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -20,9 +20,11 @@ func (c *Collector) Erase(ctx context.Context) error {
 		return err
 	}
 	defer c.running.Release(1)
-	_, cloneErr := c.updateClones(ctx)
-	_, _, err := c.collect(ctx, api.GCRequest{Exhaustive: true})
-	return cmp.Or(err, cloneErr)
+	_, cloneErr := c.updateClones(ctx) // The packs are erased even if this fails.
+	if _, _, err := c.collect(ctx, api.GCRequest{Exhaustive: true}); err != nil {
+		return err
+	}
+	return cloneErr
 }
 
 // ArchiveWithPurged returns a branch or previous home whose history has content that was purged from f,
@@ -37,7 +39,7 @@ func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (strin
 		err := c.marker.withArchive(metaDir, func(m *meta.Machine) (err error) {
 			archive, current := m.View(), c.machine.View()
 			found, err = hasPurged(ctx, archive, current, f)
-			return cmp.Or(err, archive.Close(), current.Close())
+			return errors.Join(err, archive.Close(), current.Close())
 		})
 		if err != nil {
 			return "", fmt.Errorf("search %s for purged content: %w", dir, err)
@@ -52,35 +54,64 @@ func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (strin
 // hasPurged matches versions by hash, and also by path, because the current history may have pruned them
 // or never had them. Content that the current history retains does not count.
 func hasPurged(ctx context.Context, archive, current *meta.View, f meta.Folder) (bool, error) {
-	purges, err1 := current.Purges(f.ID)
-	head, err2 := current.Head(f.ID)
-	purged, found := map[id.Digest]bool{}, map[id.Digest]bool{}
-	err3 := current.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
-		if x.Purged || f.Destroyed() {
-			purged[storedEntry(x).Hash] = true
-		}
-		return ctx.Err()
-	})
+	purges, err := current.Purges(f.ID)
+	if err != nil {
+		return false, err
+	}
+	atPurgedPath := func(x meta.Version) bool {
+		return f.Destroyed() || slices.ContainsFunc(purges, func(p meta.Purge) bool { return x.Path.Within(p.Path) })
+	}
+	purged, err := purgedHashes(ctx, current, f)
+	if err != nil {
+		return false, err
+	}
+	all, err := archive.Folders()
+	if err != nil {
+		return false, err
+	}
 	sameFolder := map[id.Folder]bool{}
-	all, err4 := archive.Folders()
 	for _, g := range all {
 		sameFolder[g.ID] = g.ID == f.ID || g.Name == f.Name // A previous home has its own IDs.
 	}
-	err5 := archive.AllContents(func(g id.Folder, x meta.Version) error {
-		named := sameFolder[g] && (f.Destroyed() || slices.ContainsFunc(purges, func(p meta.Purge) bool { return x.Path.Within(p.Path) }))
-		if e := storedEntry(x); e.Kind == entry.File && e.Size > 0 && (named || purged[e.Hash]) {
+	found := map[id.Digest]bool{}
+	err = archive.AllContents(func(g id.Folder, x meta.Version) error {
+		e := storedEntry(x)
+		if e.Kind != entry.File || e.Size <= 0 {
+			return ctx.Err()
+		}
+		named := sameFolder[g] && atPurgedPath(x)
+		if named || purged[e.Hash] {
 			found[e.Hash] = true
 		}
 		return ctx.Err()
 	})
-	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil || len(found) == 0 {
+	if err != nil {
 		return false, err
 	}
-	err := current.AllContents(func(_ id.Folder, x meta.Version) error {
+	if len(found) == 0 {
+		return false, nil
+	}
+	err = current.AllContents(func(_ id.Folder, x meta.Version) error {
 		delete(found, storedEntry(x).Hash)
 		return ctx.Err()
 	})
 	return len(found) > 0, err
+}
+
+// purgedHashes returns the hashes of the purged versions of f. In a destroyed folder, that is all of them.
+func purgedHashes(ctx context.Context, v *meta.View, f meta.Folder) (map[id.Digest]bool, error) {
+	head, err := v.Head(f.ID)
+	if err != nil {
+		return nil, err
+	}
+	hashes := map[id.Digest]bool{}
+	err = v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
+		if x.Purged || f.Destroyed() {
+			hashes[storedEntry(x).Hash] = true
+		}
+		return ctx.Err()
+	})
+	return hashes, err
 }
 
 func storedEntry(x meta.Version) entry.Entry {

@@ -235,7 +235,8 @@ func (p *Pruner) responsibleFor(f id.Folder) bool {
 		return true
 	}
 	for _, m := range p.members.Nodes() {
-		if (m == leader || bytes.Compare(m[:], p.self[:]) < 0) && p.peers.Online(m) && p.peerSyncs(m, f) {
+		precedes := m == leader || bytes.Compare(m[:], p.self[:]) < 0
+		if precedes && p.peers.Online(m) && p.peerSyncs(m, f) {
 			return false
 		}
 	}

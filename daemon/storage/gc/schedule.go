@@ -94,8 +94,12 @@ func (c *Collector) collectPruned(ctx context.Context) error {
 	all, err := v.Folders()
 	pruned, swept := uint64(0), true
 	for _, f := range all {
-		t, terr := history.PruneStateOf(v, f.ID)
-		pruned, swept, err = pruned+t.Revisions, swept && (f.Removed || !t.SweepPending()), errors.Join(err, terr)
+		state, stateErr := history.PruneStateOf(v, f.ID)
+		err = errors.Join(err, stateErr)
+		pruned += state.Revisions
+		if !f.Removed && state.SweepPending() {
+			swept = false
+		}
 	}
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err

@@ -64,7 +64,9 @@ func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.T
 		if err != nil {
 			return nil, err
 		}
-		if c.pruneState != pruneState || c.purges != rec.Purges || c.until.Revision != 0 && (!ok || prev.Hash != c.until.Hash) {
+		sameCommit := ok && prev.Hash == c.until.Hash
+		replaced := c.until.Revision != 0 && !sameCommit
+		if replaced || c.pruneState != pruneState || c.purges != rec.Purges {
 			c = nil
 		}
 	}
@@ -102,6 +104,17 @@ func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.T
 	return c.tally, nil
 }
 
+// covers reports whether the report for the named folder, or for all if name is empty, includes f.
+func (u *Usage) covers(name string, f meta.Folder) bool {
+	switch {
+	case f.Destroyed():
+		return false
+	case name != "":
+		return f.Name == name
+	}
+	return f.Removed || u.folders.Engine(f.ID) != nil
+}
+
 // Space reports the disk usage of the named folder. By default it covers all folders on this
 // node and removed folders that still take up space.
 func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, err error) {
@@ -114,7 +127,7 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 		return out, err
 	}
 	for _, f := range all {
-		if f.Destroyed() || r.Folder != "" && f.Name != r.Folder || r.Folder == "" && !f.Removed && u.folders.Engine(f.ID) == nil {
+		if !u.covers(r.Folder, f) {
 			continue
 		}
 		var now meta.Totals // zero for a removed folder

@@ -1,7 +1,6 @@
 package liveset
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,9 +54,11 @@ func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine
 func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exempt Exemptions) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	drop, coverage := map[id.Folder][]meta.RevisionRange{}, map[id.Folder]workspace.Coverage{}
+	drop := map[id.Folder][]meta.RevisionRange{}
+	coverage := map[id.Folder]workspace.Coverage{}
 	for f, e := range exempt {
-		if coverage[f] = exempt.coverage(v, f); len(e.Drop) > 0 {
+		coverage[f] = exempt.coverage(v, f)
+		if len(e.Drop) > 0 {
 			drop[f] = e.Drop
 		}
 	}
@@ -70,7 +71,10 @@ func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exem
 			e = x.Lost
 		}
 		if e.Kind == entry.File && coverage[f].Covers(meta.Position{Revision: x.Revision, ID: x.ID}) {
-			return cmp.Or(ctx.Err(), ignoreMissing(live.Manifest(ctx, workspace.FileOf(e.Content))))
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return ignoreMissing(live.Manifest(ctx, workspace.FileOf(e.Content)))
 		}
 		return markEntry(ctx, live, e)
 	})

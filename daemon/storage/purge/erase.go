@@ -1,7 +1,6 @@
 package purge
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -90,20 +89,29 @@ func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
 		return 0
 	}
 	waited := time.Since(e.since)
-	if (waited > patience || errors.Is(err, errArchived)) && e.notice.Swap(&reason.Reason{Code: reason.PurgePending, Detail: err.Error()}) == nil {
-		e.opts.Log.Warn("cannot erase all purged data yet", "error", err)
+	if waited > patience || errors.Is(err, errArchived) {
+		previous := e.notice.Swap(&reason.Reason{Code: reason.PurgePending, Detail: err.Error()})
+		if previous == nil {
+			e.opts.Log.Warn("cannot erase all purged data yet", "error", err)
+		}
 	}
 	return min(max(waited/4, time.Second), maxRetry)
 }
 
 func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
-	done, goal, progress := e.erased(), map[id.Folder]uint64{}, false
+	done := e.erased()
+	goal := map[id.Folder]uint64{}
+	progress := false
 	for _, f := range all {
 		goal[f.ID] = f.Purges
 		if f.Purges == done[f.ID] {
 			continue
 		}
-		if err := cmp.Or(e.release(ctx, f), e.checkArchives(ctx, f)); err != nil {
+		err := e.release(ctx, f)
+		if err == nil {
+			err = e.checkArchives(ctx, f)
+		}
+		if err != nil {
 			waiting = fmt.Errorf("folder %q: %w", f.Name, err)
 		} else {
 			done[f.ID] = f.Purges
@@ -115,7 +123,8 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 		e.since = time.Now()
 		e.partial = false
 	}
-	if !progress && (waiting == nil || e.partial || time.Since(e.since) < patience) {
+	overdue := waiting != nil && !e.partial && time.Since(e.since) >= patience
+	if !progress && !overdue {
 		return waiting
 	}
 	e.opts.Keepers.WaitBatch()
@@ -123,7 +132,10 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 		return err
 	}
 	e.partial = true
-	return cmp.Or(e.saveNote(erasedNote, done), waiting)
+	if err := e.saveNote(erasedNote, done); err != nil {
+		return err
+	}
+	return waiting
 }
 
 // release returns nil once the folder's directory can no longer put purged content back in the packs.

@@ -7,7 +7,6 @@
 package purge
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -159,22 +158,36 @@ func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.Pu
 		selected[p] = true
 	}
 	all, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
 	for _, f := range all {
-		head, headErr := v.Head(f.ID)
-		tree, found := v.Entries(f.ID), map[id.Path]int{}
-		err = cmp.Or(err, headErr, v.Contents(f.ID, 0, head.Revision, func(c meta.Content) error {
-			if plan.Contents[c.Hash] != 0 && (f.ID != purged || !selected[c.Position]) {
+		head, err := v.Head(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		tree := v.Entries(f.ID)
+		found := map[id.Path]int{}
+		err = v.Contents(f.ID, 0, head.Revision, func(c meta.Content) error {
+			inPlan := f.ID == purged && selected[c.Position]
+			if !inPlan && plan.Contents[c.Hash] != 0 {
 				p := tree.Path(c.ID)
 				if !tree.Head(c.ID).IsLive() { // Its directory may have moved since it was deleted.
 					p = tree.PathOf(tree.Get(c.Position).Location, c.Revision)
 				}
 				found[p]++
 			}
-			return cmp.Or(tree.Err(), ctx.Err())
-		}))
+			if err := tree.Err(); err != nil {
+				return err
+			}
+			return ctx.Err()
+		})
+		if err != nil {
+			return nil, err
+		}
 		list = appendPaths(list, f.Name, found)
 	}
-	return list, err
+	return list, nil
 }
 
 // Purges implements api.PurgeService.
@@ -187,9 +200,14 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
-	out, erased := []api.Purge{}, s.erased()
+	if err != nil {
+		return nil, err
+	}
+	out := []api.Purge{}
+	erased := s.erased()
 	for _, f := range all {
-		if r.Folder != "" && (f.Name != r.Folder || f.Removed) {
+		named := f.Name == r.Folder && !f.Removed
+		if r.Folder != "" && !named {
 			continue
 		}
 		records, err := v.Purges(f.ID)
@@ -204,7 +222,7 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 		}
 	}
 	slices.SortStableFunc(out, func(a, b api.Purge) int { return a.Time.Compare(b.Time) })
-	return out, err
+	return out, nil
 }
 
 // catchUp commits the local changes of e, which may be nil, and waits for all that the cluster has committed.

@@ -3,6 +3,7 @@ package purge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -25,15 +26,22 @@ func (s *Service) RemovedFolders(context.Context) ([]api.RemovedFolder, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
 	out := []api.RemovedFolder{}
 	for _, f := range all {
-		if f.Restorable {
-			x, headErr := s.describeRemoved(v, f)
-			out, err = append(out, x), cmp.Or(err, headErr)
+		if !f.Restorable {
+			continue
 		}
+		removed, err := s.describeRemoved(v, f)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, removed)
 	}
 	slices.SortFunc(out, func(a, b api.RemovedFolder) int { return a.Removed.Compare(b.Removed) })
-	return out, err
+	return out, nil
 }
 
 func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (api.RemovedFolder, error) {
@@ -52,7 +60,10 @@ func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedF
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
-	all = slices.DeleteFunc(all, func(f meta.Folder) bool { return !f.Restorable || f.Name != r.Name && f.ID.String() != r.Name })
+	all = slices.DeleteFunc(all, func(f meta.Folder) bool {
+		named := f.Name == r.Name || f.ID.String() == r.Name
+		return !f.Restorable || !named
+	})
 	switch {
 	case err != nil:
 		return f, res, err
@@ -124,7 +135,8 @@ func (old removals) update(all []meta.Folder, earliest, latest time.Time) (next 
 		if !r.At.Equal(f.RemovedAt) {
 			r = removal{f.RemovedAt, latest}
 		}
-		if next[f.ID] = r; min(earliest.Sub(r.At), earliest.Sub(r.Seen)) >= gracePeriod {
+		next[f.ID] = r
+		if min(earliest.Sub(r.At), earliest.Sub(r.Seen)) >= gracePeriod {
 			expired = append(expired, f)
 		}
 	}
@@ -146,7 +158,7 @@ func (s *Service) expire(ctx context.Context, all []meta.Folder) time.Duration {
 	}
 	for _, f := range expired {
 		s.opts.Log.Info("destroying a removed folder after its grace period", "folder", f.Name, "removed", f.RemovedAt)
-		err = cmp.Or(s.destroy(ctx, f), err)
+		err = errors.Join(err, s.destroy(ctx, f)) // One failure does not hold up the other folders.
 	}
 	if err != nil && ctx.Err() == nil {
 		s.opts.Log.Warn("could not expire removed folders", "error", err)

@@ -122,27 +122,34 @@ func acceptedLoss(f meta.Folder) bool {
 // available. It checks only folders that are known to lack some versions.
 func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
 	c, err := newContentCheck(&verification{s: s, repairBatch: math.MaxInt}, view, f)
-	if err != nil || !acceptedLoss(f) && !slices.ContainsFunc(c.replication.Keepers, func(k meta.Keeper) bool { return len(k.Missing) > 0 }) {
+	if err != nil {
 		return err
+	}
+	lacksVersions := func(k meta.Keeper) bool { return len(k.Missing) > 0 }
+	if !acceptedLoss(f) && !slices.ContainsFunc(c.replication.Keepers, lacksVersions) {
+		return nil
 	}
 	c.fetch = c.pullNodes // a node that discards a version keeps its manifest
 	err = view.Compare(f.ID, p, target, head, func(then, now meta.Version) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if then.Entry.Hash == now.Entry.Hash {
-			return ctx.Err()
+			return nil
 		}
 		then.Lost = entry.Entry{} // rollbacks do not restore conflict losers
-		return cmp.Or(ctx.Err(), c.checkVersion(ctx, then))
+		return c.checkVersion(ctx, then)
 	})
-	if err == nil {
-		err = c.queryPeers(ctx)
-	}
 	if err != nil {
+		return err
+	}
+	if err := c.queryPeers(ctx); err != nil {
 		return err
 	}
 	count := c.v.res.Abandoned
 	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
 		if l.from == "" {
-			count = count + 1
+			count++
 			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
 		}
 	}
@@ -197,11 +204,15 @@ func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
 // skipped.
 func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
 	return func(yield func(peers.Want, error) bool) {
+		// checkVersion has already marked a single-chunk file as seen.
+		unread := func(chunk id.Digest) bool { return chunk == f.Content || c.firstVisit(chunk) }
 		var buf []byte
 		for p, err := range c.v.s.chunks.Assemble(ctx, f, c.fetch) {
-			if err == nil && read && (p.ID == f.Content || c.firstVisit(p.ID)) { // checkVersion has already marked a single-chunk file as seen
-				if buf, err = c.v.s.chunks.Get(ctx, p.ID, chunks.Chunk, buf); err == nil {
-					p.Local, err = true, c.v.pace(ctx, int64(p.Len))
+			if err == nil && read && unread(p.ID) {
+				buf, err = c.v.s.chunks.Get(ctx, p.ID, chunks.Chunk, buf)
+				if err == nil {
+					p.Local = true
+					err = c.v.pace(ctx, int64(p.Len))
 				}
 			}
 			w := peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len}
@@ -211,7 +222,10 @@ func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) it
 				p.Local = false
 				err = nil
 			}
-			if (err != nil || !p.Local) && !yield(w, err) {
+			if err == nil && p.Local {
+				continue
+			}
+			if !yield(w, err) {
 				return
 			}
 		}

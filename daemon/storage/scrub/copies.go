@@ -25,8 +25,8 @@ func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err erro
 		if r.Covered(c.Position, r.Copies) {
 			return ctx.Err()
 		}
-		out.Versions = out.Versions + 1
-		out.Bytes = out.Bytes + c.Size
+		out.Versions++
+		out.Bytes += c.Size
 		if len(out.Oldest) == maxListed {
 			return ctx.Err()
 		}

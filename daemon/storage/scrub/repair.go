@@ -170,13 +170,18 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 		if files, err = p.affectedVersions(ctx, maxNamed); err != nil {
 			return 0, err
 		}
-		err = r.chunks.Verifier().Lost(func(l chunks.Lost) error { blocksGC = blocksGC || l.Kind == chunks.Node && !l.GivenUp; return nil })
+		err = r.chunks.Verifier().Lost(func(l chunks.Lost) error {
+			if l.Kind == chunks.Node && !l.GivenUp {
+				blocksGC = true
+			}
+			return nil
+		})
 		if err != nil {
 			return 0, err
 		}
 	}
 	r.mu.Lock()
-	r.recovered = r.recovered + p.recovered
+	r.recovered += p.recovered
 	r.missing = len(p.lost)
 	r.affected = files
 	r.blocksGC = blocksGC

@@ -191,7 +191,8 @@ func (s *Scrubber) Run(ctx context.Context) error {
 			return nil
 		case <-t.C:
 		}
-		if delay = startDelay; !unfinished && time.Now().Before(at) {
+		delay = startDelay
+		if !unfinished && time.Now().Before(at) {
 			continue
 		}
 		if err := s.ScrubNow(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errPreempted) {
@@ -285,7 +286,7 @@ func (s *Scrubber) Status() (out api.ScrubStatus) {
 	out.Found = st.Found
 	if out.Running = s.stop != nil; out.Running {
 		out.Started = &st.Started
-		out.Problems = out.Problems + st.NewCount
+		out.Problems += st.NewCount
 		out.Found = append(out.Found[:len(out.Found):len(out.Found)], st.New...)
 		if s.total > 0 {
 			out.Progress = min(1, float64(st.At.Read)/float64(s.total))

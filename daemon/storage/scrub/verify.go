@@ -89,7 +89,9 @@ func (v *verification) run(ctx context.Context) error {
 		{stepFiles, nil, v.checkFiles}, {stepPacks, v.checkPacks, nil}, {stepIndex, v.checkIndex, nil},
 		{stepHistory, nil, v.checkHistory}, {stepContents, nil, v.checkContents},
 	} {
-		if v.at.Step != "" && v.at.Step != s.name || s.each == nil && v.only != nil {
+		finished := v.at.Step != "" && v.at.Step != s.name // before an interruption
+		outOfScope := s.each == nil && v.only != nil
+		if finished || outOfScope {
 			continue
 		}
 		if v.at.Step == "" {
@@ -246,9 +248,9 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 	err := e.Verify(ctx, integrity.VerifyOptions{
 		Cursor: v.at.Path, Repair: v.repair, Pace: v.pace,
 		Progress: func(p integrity.Progress) error {
-			v.res.Files = v.res.Files + p.Files
-			v.res.Bytes = v.res.Bytes + p.Bytes
-			v.res.Changed = v.res.Changed + p.Changed
+			v.res.Files += p.Files
+			v.res.Bytes += p.Bytes
+			v.res.Changed += p.Changed
 			v.mu.Lock()
 			v.at.Path = p.Cursor
 			v.mu.Unlock()
@@ -327,8 +329,8 @@ func (v *verification) checkClones(ctx context.Context) (err error) {
 }
 
 func (v *verification) recordPack(c chunks.PackCheck) error {
-	v.res.Packs = v.res.Packs + 1
-	v.res.Objects = v.res.Objects + c.Objects
+	v.res.Packs++
+	v.res.Objects += c.Objects
 	if c.Header {
 		p := api.VerifyProblem{Part: api.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
 		if v.repair {

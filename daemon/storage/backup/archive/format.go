@@ -188,11 +188,21 @@ func ParsePiece(b []byte) (Piece, error) {
 		Name: string(b[2 : 2+n]), Size: int64(binary.LittleEndian.Uint64(b[2+n:])),
 		Offset: int64(binary.LittleEndian.Uint64(b[10+n:])), Data: b[18+n:],
 	}
-	want := min(pieceLen, p.Size-p.Offset)
-	if p.Size < 0 || p.Offset < 0 || p.Offset%pieceLen != 0 || int64(len(p.Data)) != max(want, 0) || want <= 0 && p.Size > 0 {
+	if !p.valid() {
 		return Piece{}, bad
 	}
 	return p, nil
+}
+
+// valid reports whether p is one of the pieces into which a file of its size is cut.
+func (p Piece) valid() bool {
+	switch {
+	case p.Size < 0 || p.Offset < 0 || p.Offset%pieceLen != 0:
+		return false
+	case p.Size == 0:
+		return len(p.Data) == 0
+	}
+	return p.Offset < p.Size && int64(len(p.Data)) == min(pieceLen, p.Size-p.Offset)
 }
 
 // PieceCount returns the number of pieces in a file of size bytes. An empty file has one.

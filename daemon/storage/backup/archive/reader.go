@@ -72,21 +72,22 @@ func (r *Reader) Next() (Part, error) {
 	if r.ended {
 		return Part{}, io.EOF
 	}
-	f := r.pending
-	if r.pending = nil; f == nil {
-		at := r.off
-		got, err := r.nextHeader()
-		if err != nil {
-			return Part{}, err
-		}
-		if f = &got; r.off != at+frameLen || f.number != r.next {
-			r.pending = f
-			r.next = f.number
-			r.corrupt = true
-			return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrCorrupt, at, r.off-frameLen)
-		}
+	if f := r.pending; f != nil {
+		r.pending = nil
+		return r.readPayload(*f)
 	}
-	return r.readPayload(*f)
+	at := r.off
+	f, err := r.nextHeader()
+	if err != nil {
+		return Part{}, err
+	}
+	if r.off != at+frameLen || f.number != r.next {
+		r.pending = &f
+		r.next = f.number
+		r.corrupt = true
+		return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrCorrupt, at, r.off-frameLen)
+	}
+	return r.readPayload(f)
 }
 
 // readPayload reads and verifies the payload of f.
@@ -144,7 +145,9 @@ func (r *Reader) nextHeader() (frame, error) {
 		if err != nil {
 			return frame{}, err
 		}
-		if f, ok := parseFrame(b); ok && (f.archiveID == r.archiveID || !r.haveID) {
+		f, ok := parseFrame(b)
+		foreign := r.haveID && f.archiveID != r.archiveID
+		if ok && !foreign {
 			r.archiveID = f.archiveID
 			r.haveID = true
 			r.off += frameLen
