@@ -45,7 +45,8 @@ const maxSealed = 3
 func (a *appender) resume(active *openPack, next uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.next = next; active != nil {
+	a.next = next
+	if active != nil {
 		a.active[mainDir] = active
 	}
 }
@@ -86,11 +87,10 @@ func (a *appender) seal(w *openPack) {
 func (a *appender) create(dir id.Folder) error {
 	name := packName(a.next)
 	f, err := a.fs.createIn(dir, a.next)
-	if errors.Is(err, fs.ErrExist) || err != nil && dir != mainDir {
-		a.next++ // skip any file or link left by a failed attempt
-		return fmt.Errorf("create pack %q: %w", name, err)
-	}
 	if err != nil {
+		if errors.Is(err, fs.ErrExist) || dir != mainDir {
+			a.next++ // skip any file or link left by a failed attempt
+		}
 		return fmt.Errorf("create pack %q: %w", name, err)
 	}
 	a.next++

@@ -217,16 +217,23 @@ func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), check
 		d.checkSpace = func() error { return nil }
 	}
 	err = cl.cloneSet.each(ctx, func(n uint64, f File) error {
-		if ok, err := keep(f); ok || err != nil {
+		kept, err := keep(f)
+		if err != nil {
 			return err
 		}
-		err := d.add(ctx, n, f)
+		if kept {
+			return nil
+		}
+		err = d.add(ctx, n, f)
 		if errors.Is(err, ErrCorrupt) {
 			cl.log.Warn("keeping a corrupt clone until its chunks are repaired", "content", f.Content, "error", err)
 			return nil
 		}
-		if err != nil || len(d.numbers) < cloneBatchFiles && d.bytes < cloneBatchBytes {
+		if err != nil {
 			return err
+		}
+		if len(d.numbers) < cloneBatchFiles && d.bytes < cloneBatchBytes {
+			return nil
 		}
 		return d.flush(ctx)
 	})

@@ -192,16 +192,12 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 // space before any is needed. It returns the net number of bytes freed.
 func (gc *collector) rewriteAll(ctx context.Context, victims []*packUsage) (freed int64, err error) {
 	for len(victims) > 0 {
-		if u := victims[0]; u.live > gc.budget(u.n) || gc.packs.fs.detached(u.n) && !gc.packs.fs.abandoned(u.n) {
+		if u := victims[0]; u.live > gc.budget(u.n) || gc.diskIsAway(u.n) {
 			gc.log.Info("not compacting a pack because its disk is full or absent", "pack", packName(u.n))
 			victims = victims[1:]
 			continue
 		}
-		n, bytes := 0, int64(0)
-		for n < len(victims) && (n == 0 || bytes+victims[n].live <= min(roundBytes, gc.budget(victims[n].n)) && (victims[n].live == 0 || bytes > 0)) {
-			bytes += victims[n].live
-			n++
-		}
+		n := gc.roundLength(victims)
 		got, err := gc.rewrite(ctx, victims[:n])
 		freed += got
 		if err != nil {
@@ -210,6 +206,27 @@ func (gc *collector) rewriteAll(ctx context.Context, victims []*packUsage) (free
 		victims = victims[n:]
 	}
 	return freed, nil
+}
+
+// diskIsAway reports whether pack n is on a disk that is absent but may return.
+func (gc *collector) diskIsAway(n uint32) bool {
+	return gc.packs.fs.detached(n) && !gc.packs.fs.abandoned(n)
+}
+
+// roundLength returns how many of the first victims to rewrite together, which is at least one.
+func (gc *collector) roundLength(victims []*packUsage) int {
+	bytes := victims[0].live
+	for n := 1; n < len(victims); n++ {
+		u := victims[n]
+		if bytes+u.live > min(roundBytes, gc.budget(u.n)) {
+			return n
+		}
+		if bytes == 0 && u.live != 0 {
+			return n // free the packs that need no copying first
+		}
+		bytes += u.live
+	}
+	return len(victims)
 }
 
 // destination returns where the live records of pack n are copied. They stay on their disk.

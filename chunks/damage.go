@@ -103,8 +103,11 @@ func (dl *damageLog) markLost(k key, p packEntry, permanent bool) {
 	defer dl.index.lockRows()()
 	row := packKey(k)
 	v, ok, err := dl.db.Get(row)
-	if err != nil || ok && string(v) != string(p.encode()) {
+	if err != nil {
 		return
+	}
+	if ok && string(v) != string(p.encode()) {
+		return // the object has moved
 	}
 	dl.anyLost.Store(true)
 	b := dl.db.NewBatch()
@@ -142,7 +145,9 @@ func (dl *damageLog) eachLost(fn func(Lost) error) (err error) {
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for it.Next() {
 		k, v := it.Key(), it.Value()
-		if len(k) != len(prefixLost)+1+32 || len(v) != 4 && !givenUp(v) {
+		validKey := len(k) == len(prefixLost)+1+32
+		validValue := len(v) == 4 || givenUp(v)
+		if !validKey || !validValue {
 			continue
 		}
 		l := Lost{Kind: Kind(k[2]), ID: id.Digest(k[3:]), Len: int(binary.LittleEndian.Uint32(v)), GivenUp: givenUp(v)}

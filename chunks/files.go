@@ -77,7 +77,8 @@ func (wf *Files) Retire(ctx context.Context, n uint64, r io.ReaderAt) error {
 	defer func() {
 		wf.mu.Lock()
 		defer wf.mu.Unlock()
-		if wf.retiring[n]--; wf.retiring[n] == 0 {
+		wf.retiring[n]--
+		if wf.retiring[n] == 0 {
 			delete(wf.retiring, n)
 		}
 	}()

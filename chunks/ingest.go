@@ -268,7 +268,8 @@ func (in *ingester) packRows(ctx context.Context, rows iter.Seq2[Row, error], r 
 			return in.packTask(gctx, task, r, skip, &g, func(d id.Digest) {
 				mu.Lock()
 				defer mu.Unlock()
-				if count++; len(changed) < 3 {
+				count++
+				if len(changed) < 3 {
 					changed = append(changed, d)
 				}
 			})
@@ -284,7 +285,8 @@ func (in *ingester) packRows(ctx context.Context, rows iter.Seq2[Row, error], r 
 			break
 		}
 		task = append(task, row)
-		if bytes += row.Len; bytes >= packTaskBytes {
+		bytes += row.Len
+		if bytes >= packTaskBytes {
 			start(task)
 			task, bytes = nil, 0
 		}
@@ -312,14 +314,19 @@ func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, ski
 			return context.Cause(ctx)
 		}
 		k := key{Chunk, row.ID}
-		if ok, err := in.stored(ctx, k); err != nil {
+		stored, err := in.stored(ctx, k)
+		if err != nil {
 			return err
-		} else if ok || b.has(k) || skip != nil && skip(row) {
+		}
+		if stored || b.has(k) {
+			continue
+		}
+		if skip != nil && skip(row) {
 			continue
 		}
 		buf := getBuf(row.Len)
 		data := (*buf)[:row.Len]
-		err := pack.ReadFull(r, data, row.Offset)
+		err = pack.ReadFull(r, data, row.Offset)
 		if err == nil {
 			err = Verify(Chunk, row.ID, data)
 		}

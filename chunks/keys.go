@@ -161,10 +161,11 @@ func decodeLocation(k, v []byte) (file uint64, r Row, err error) {
 		return 0, Row{}, fmt.Errorf("%w: location of %d and %d bytes", errMalformedRow, len(k), len(v))
 	}
 	file = binary.BigEndian.Uint64(k[34:])
-	return file, Row{
+	r = Row{
 		ID: id.Digest(k[2:34]), Offset: int64(binary.BigEndian.Uint64(k[42:])),
 		Len: int(binary.LittleEndian.Uint32(v)),
-	}.bounded(&err), err
+	}
+	return file, r, r.checkBounds()
 }
 
 // decodeFileRow decodes a prefixFile row.
@@ -172,17 +173,19 @@ func decodeFileRow(k, v []byte) (r Row, err error) {
 	if len(k) != 18 || len(v) != 36 {
 		return Row{}, fmt.Errorf("%w: file row of %d and %d bytes", errMalformedRow, len(k), len(v))
 	}
-	return Row{
+	r = Row{
 		ID: id.Digest(v[:32]), Offset: int64(binary.BigEndian.Uint64(k[10:])),
 		Len: int(binary.LittleEndian.Uint32(v[32:])),
-	}.bounded(&err), err
+	}
+	return r, r.checkBounds()
 }
 
-func (r Row) bounded(err *error) Row {
+// checkBounds fails if r cannot describe a chunk.
+func (r Row) checkBounds() error {
 	if r.Len < 1 || r.Len > MaxChunk || r.Offset < 0 {
-		*err = fmt.Errorf("%w: chunk of %d bytes at %d", errMalformedRow, r.Len, r.Offset)
+		return fmt.Errorf("%w: chunk of %d bytes at %d", errMalformedRow, r.Len, r.Offset)
 	}
-	return r
+	return nil
 }
 
 func watermarkKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixWatermark), n) }

@@ -1,7 +1,6 @@
 package chunks
 
 import (
-	"cmp"
 	"sync"
 	"time"
 )
@@ -70,7 +69,11 @@ func (l *lazyFile) Sync() error {
 
 func (l *lazyFile) sync() error {
 	if l.dirty {
-		l.dirty, l.failed = false, cmp.Or(l.failed, l.f.Sync())
+		l.dirty = false
+		err := l.f.Sync()
+		if l.failed == nil {
+			l.failed = err
+		}
 	}
 	return l.failed
 }
@@ -83,7 +86,11 @@ func (l *lazyFile) Close() error {
 		return nil
 	}
 	l.idle.Stop()
-	err := cmp.Or(l.sync(), l.f.Close())
+	syncErr := l.sync()
+	closeErr := l.f.Close()
 	l.f = nil
-	return err
+	if syncErr != nil {
+		return syncErr
+	}
+	return closeErr
 }

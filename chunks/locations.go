@@ -112,8 +112,7 @@ func (li *locationIndex) add(n uint64, rows []Row) error {
 	l := locationWriter{locations: li, file: n}
 	defer l.discard()
 	for _, r := range rows {
-		var err error
-		if r.bounded(&err); err != nil {
+		if err := r.checkBounds(); err != nil {
 			return err
 		}
 		if err := l.add(r); err != nil {

@@ -107,7 +107,8 @@ func (t *treeBuilder) push(level int, r NodeRow) error {
 	}
 	l.count++
 	l.total += r.Len
-	if l.count == maxNodeRows || l.count >= minNodeRows && r.ID[0] == 0 {
+	atBoundary := l.count >= minNodeRows && r.ID[0] == 0
+	if atBoundary || l.count == maxNodeRows {
 		return t.flush(level)
 	}
 	return nil

@@ -131,7 +131,7 @@ func (m *Marker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	switch {
 	case abandoned:
 		return DecodedNode{}, err
-	case lost || m.unknownLoss && !known:
+	case lost, m.unknownLoss && !known:
 		m.lost[d] = true
 		return DecodedNode{}, fmt.Errorf("%w: %w", ErrIncompleteMark, err)
 	case known: // a transient read error
@@ -149,7 +149,8 @@ func (m *Marker) finish(o CollectOptions) error {
 	if o.DryRun {
 		return nil
 	}
-	return m.damage.giveUp(m.Lost(), m.unknownLoss && (!m.missing || o.GiveUp))
+	accountedFor := !m.missing || o.GiveUp
+	return m.damage.giveUp(m.Lost(), m.unknownLoss && accountedFor)
 }
 
 // maxVisited is the size of one generation of a visitedSet. Two generations take about 20 MB.
@@ -167,7 +168,8 @@ func (w *visitedSet) has(d id.Digest) bool {
 
 func (w *visitedSet) add(d id.Digest) {
 	if w.cur == nil || len(w.cur) >= maxVisited {
-		w.cur, w.old = make(map[id.Digest]struct{}), w.cur
+		w.old = w.cur
+		w.cur = make(map[id.Digest]struct{})
 	}
 	w.cur[d] = struct{}{}
 }

@@ -104,7 +104,10 @@ const minCompress = 64
 // compress appends the zstd encoding of data to dst if that saves at least a sixteenth.
 // Otherwise it returns dst unchanged and false.
 func compress(dst, data []byte) ([]byte, bool) {
-	if len(data) < minCompress || len(data) < 2*sampleBytes && LooksIncompressible(data) {
+	if len(data) < minCompress {
+		return dst, false
+	}
+	if len(data) < 2*sampleBytes && LooksIncompressible(data) {
 		return dst, false
 	}
 	out := encoder().EncodeAll(data, dst)

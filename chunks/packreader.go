@@ -76,7 +76,9 @@ func (pr *packReader) handleFailure(k key, p packEntry, err error) {
 // the entry, so that a good copy can be stored. It returns false if p is no longer the object's
 // entry.
 func (pr *packReader) invalidate(k key, p packEntry, err error) bool {
-	if now, ok, ferr := pr.index.find(k); ferr == nil && (!ok || now != p) {
+	now, found, findErr := pr.index.find(k)
+	moved := !found || now != p
+	if findErr == nil && moved {
 		return false
 	}
 	if errors.Is(err, errDetached) {

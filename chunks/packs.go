@@ -239,7 +239,8 @@ func (h *handleCache) release(x *handle) {
 	if x.evicted && x.refs == 0 {
 		_ = x.f.Close() // read-only
 	}
-	if h.users[x.n]--; h.users[x.n] == 0 {
+	h.users[x.n]--
+	if h.users[x.n] == 0 {
 		delete(h.users, x.n)
 		h.idle.Broadcast()
 	}

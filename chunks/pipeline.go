@@ -114,7 +114,10 @@ func (p *pipeline) read(ctx context.Context) error {
 // cut finds the chunks of b and returns where the last one ends.
 func (p *pipeline) cut(b *block, last bool) int {
 	at := 0
-	for at < len(b.data) && (last || len(b.data)-at >= p.class.Max) {
+	for at < len(b.data) {
+		if !last && len(b.data)-at < p.class.Max {
+			break // the chunk may continue in the next block
+		}
 		n := p.class.Cut(b.data[at:])
 		b.rows = append(b.rows, Row{Offset: b.base + int64(at), Len: n})
 		at += n

@@ -127,8 +127,12 @@ func (rd *objectReader) has(k key) bool {
 	if _, ok := zeroChunks()[k.id]; ok && k.kind == Chunk {
 		return true
 	}
-	if p, ok, err := rd.pins.lookup(k); ok && !rd.packs.fs.detached(p.pack) || err != nil {
+	p, ok, err := rd.pins.lookup(k)
+	if err != nil {
 		return ok
+	}
+	if ok && !rd.packs.fs.detached(p.pack) {
+		return true
 	}
 	return k.kind == Chunk && rd.locations.has(k.id)
 }

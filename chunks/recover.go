@@ -67,7 +67,8 @@ func (rc *recovery) run(ctx context.Context) error {
 			continue
 		}
 		inFolder := rc.packs.fs.link(n).folder != mainDir
-		if errors.Is(err, syscall.EIO) || err != nil && inFolder { // the other packs are still usable
+		folderDiskFailed := err != nil && inFolder
+		if folderDiskFailed || errors.Is(err, syscall.EIO) { // the other packs are still usable
 			rc.log.Error("pack cannot be read", "pack", packName(n), "error", err)
 			rc.damage.suspect(packRange{n, 0, packEnd})
 			continue

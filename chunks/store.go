@@ -212,8 +212,11 @@ func (s *Store) Close() error {
 // and the folder's disk has more room, new chunks go to FolderPacks in that folder. All views read
 // the same objects, and closing one closes the store.
 func (s *Store) For(f id.Folder) *Store {
-	view, in, files := *s, *s.ingester, *s.files
-	in.folder, files.ingester = f, &in
+	in := *s.ingester
+	in.folder = f
+	files := *s.files
+	files.ingester = &in
+	view := *s
 	view.ingester = &in
 	view.files = &files
 	return &view

@@ -155,12 +155,13 @@ func (w *sweep) victims() (out []*packUsage, kept int64) {
 	copied := int64(0)
 	for _, u := range all {
 		dead := u.dead()
-		switch {
-		case dead > 0 && (w.exhaustive || dead >= u.size/rewriteRatio),
-			dead > 0 && dead >= u.size/cheapRatio && copied+u.live <= cheapBytes:
+		wasteful := dead >= u.size/rewriteRatio
+		cheap := dead >= u.size/cheapRatio && copied+u.live <= cheapBytes
+		worthRewriting := w.exhaustive || wasteful || cheap
+		if dead > 0 && worthRewriting {
 			out = append(out, u)
 			copied += u.live
-		default:
+		} else {
 			kept += dead
 		}
 	}

@@ -55,7 +55,8 @@ func (t *Tally) Add(ctx context.Context, f File) error {
 }
 
 func (t *Tally) object(k key, n int64) error {
-	if k.kind == Chunk && IsZero(k.id, int(n)) || !t.first(k) {
+	zeros := k.kind == Chunk && IsZero(k.id, int(n))
+	if zeros || !t.first(k) {
 		return nil
 	}
 	p, ok, err := t.index.find(k)

@@ -57,7 +57,8 @@ func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) 
 	if err != nil {
 		return err
 	}
-	if level >= 0 && n.Level != level || n.Total != total {
+	wrongLevel := level >= 0 && n.Level != level
+	if wrongLevel || n.Total != total {
 		return fmt.Errorf("manifest node %s: %w: level %d with %d bytes, want level %d with %d",
 			d.Short(), ErrCorrupt, n.Level, n.Total, level, total)
 	}

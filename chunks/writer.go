@@ -78,10 +78,13 @@ func (w *writer) write(ctx context.Context, to destination, b *batch) error {
 		// The cause is not wrapped, because callers would take a missing pack for a missing source file.
 		return fmt.Errorf("%w, and the folder's disk cannot take it: %v", ErrNoSpace, err)
 	}
-	if err == nil && (full || pending >= maxPending) {
-		err = w.sync(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	if full || pending >= maxPending {
+		return w.sync(ctx)
+	}
+	return nil
 }
 
 // syncGroup lets concurrent callers of Sync share one fsync.

@@ -81,8 +81,11 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 		_, err = io.WriteString(a.out.stdout, what)
 		return err
 	}
-	if err := t.print(a.out.stdout); err != nil || !open {
+	if err := t.print(a.out.stdout); err != nil {
 		return err
+	}
+	if !open {
+		return nil
 	}
 	_, err = io.WriteString(a.out.stdout, `
 inspect: lockstep conflicts show ID

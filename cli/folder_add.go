@@ -187,8 +187,11 @@ func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 	bar := a.out.progress("comparing files")
 	res, err := svc.FolderAdd(ctx, r)
 	bar.stop()
-	if err != nil || res.Plan == nil {
+	if err != nil {
 		return err
+	}
+	if res.Plan == nil {
+		return nil
 	}
 	if res.Plan.NeedsPreference {
 		return nil // the daemon refuses the merge and explains why

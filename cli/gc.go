@@ -36,8 +36,11 @@ only after every node has confirmed that it has no copy.`,
 // confirmEnded asks whether to destroy the removed folders. It returns false if there are none.
 func confirmEnded(ctx context.Context, a *app, svc api.PurgeService) (bool, error) {
 	removed, err := svc.RemovedFolders(ctx)
-	if err != nil || len(removed) == 0 {
+	if err != nil {
 		return false, err
+	}
+	if len(removed) == 0 {
+		return false, nil
 	}
 	var names []string
 	for _, f := range removed {

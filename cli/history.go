@@ -94,8 +94,11 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		if t == nil {
 			t = logTable(e)
 		}
-		if err := t.addTo(a.out.stdout, logRow(e)...); err != nil || e.Commit == nil || e.Commit.PrunedBefore == 0 {
+		if err := t.addTo(a.out.stdout, logRow(e)...); err != nil {
 			return err
+		}
+		if e.Commit == nil || e.Commit.PrunedBefore == 0 {
+			return nil
 		}
 		return t.addTo(a.out.stdout, prunedRow(*e.Commit)...)
 	})

@@ -99,8 +99,11 @@ func (j *joiner) confirm(ctx context.Context, r api.JoinRequest) error {
 	}
 	r.DryRun = true
 	res, err := j.send(ctx, r)
-	if err != nil || len(res.Folders) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(res.Folders) == 0 {
+		return nil
 	}
 	fmt.Fprintln(j.out.stderr, "The token is for another cluster. All of its machines will be able to read and\nchange these folders, which will be merged with any of the same name:")
 	t := newTable("FOLDER", "PATH")

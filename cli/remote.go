@@ -109,8 +109,11 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 	if res.Action == "updated" {
 		format = "updated the credentials of remote %s (%s)\n"
 	}
-	if _, err = fmt.Fprintf(a.out.stdout, format, res.Name, res.URL); err != nil || res.Key == "" {
+	if _, err := fmt.Fprintf(a.out.stdout, format, res.Name, res.URL); err != nil {
 		return err
+	}
+	if res.Key == "" {
+		return nil
 	}
 	_, err = fmt.Fprintf(a.out.stdout, `
 Recovery key:

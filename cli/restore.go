@@ -94,8 +94,11 @@ func runRestore(ctx context.Context, a *app, r api.TreeRequest, o restore.Option
 	} else {
 		err = printRestoreResult(a.out.stdout, res, t)
 	}
-	if err != nil || res.Failed == 0 {
+	if err != nil {
 		return err
+	}
+	if res.Failed == 0 {
+		return nil
 	}
 	paths := res.Problems
 	if more := res.Failed - uint64(len(paths)); more > 0 {

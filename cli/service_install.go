@@ -365,8 +365,11 @@ func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
 			state = serviceFailed
 		}
 	}
-	if err := printService(a.out, s, state, responds); err != nil || state == serviceRunning {
+	if err := printService(a.out, s, state, responds); err != nil {
 		return err
+	}
+	if state == serviceRunning {
+		return nil
 	}
 	return api.Errorf(api.CodeNotRunning, "the service is not running").WithHint("start it with `lockstep service install`")
 }

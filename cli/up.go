@@ -411,8 +411,11 @@ func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
 	case res.Joined:
 		format = "joined folder %s at %s"
 	}
-	if err := u.printLine(format, res.Name, printable(res.Path)); err != nil || u.json {
+	if err := u.printLine(format, res.Name, printable(res.Path)); err != nil {
 		return err
+	}
+	if u.json {
+		return nil
 	}
 	return printJoined(u.out, res)
 }

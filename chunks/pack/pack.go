@@ -102,7 +102,9 @@ func Checksum(p []byte) uint32 { return crc32.Checksum(p, table) }
 func (r Record) Put(b []byte) {
 	b = b[:RecordHeaderLen]
 	copy(b, recordMagic)
-	b[4], b[5], b[6], b[7] = r.Kind, r.Flags, 0, 0
+	b[4] = r.Kind
+	b[5] = r.Flags
+	clear(b[6:8])
 	binary.LittleEndian.PutUint32(b[8:], r.Raw)
 	binary.LittleEndian.PutUint32(b[12:], r.Stored)
 	copy(b[16:48], r.ID[:])
@@ -130,8 +132,17 @@ func ParseRecord(b []byte, max func(kind uint8) int) (Record, error) {
 		return Record{}, fmt.Errorf("%w: unknown flags", ErrRecord)
 	case r.Raw == 0 || int64(r.Raw) > int64(max(r.Kind)):
 		return Record{}, fmt.Errorf("%w: kind %d with %d bytes", ErrRecord, r.Kind, r.Raw)
-	case r.Zstd() && (r.Stored == 0 || r.Stored >= r.Raw), !r.Zstd() && r.Stored != r.Raw:
+	case !r.storedSizeIsValid():
 		return Record{}, fmt.Errorf("%w: %d bytes stored as %d", ErrRecord, r.Raw, r.Stored)
 	}
 	return r, nil
+}
+
+// storedSizeIsValid reports whether Stored is consistent with Raw. Data is compressed only if
+// that makes it smaller.
+func (r Record) storedSizeIsValid() bool {
+	if r.Zstd() {
+		return r.Stored > 0 && r.Stored < r.Raw
+	}
+	return r.Stored == r.Raw
 }

@@ -14,8 +14,11 @@ import (
 // new file in its directory. It then applies the attributes from history. It may narrow x.mode.
 func (w *restorer) adaptTemp(x *staged) error {
 	st, err := x.h.Stat()
-	if err != nil || w.scratch != nil {
+	if err != nil {
 		return err
+	}
+	if w.scratch != nil {
+		return nil
 	}
 	return attrs.WithSame(w.fs, x.temp, st, func(n vfs.Inode) (err error) {
 		if old, _ := w.fs.Lstat(x.path); x.replace && old.Kind == vfs.File {
@@ -60,8 +63,11 @@ func (w *restorer) finishEntry(x *staged) error {
 		return err
 	}
 	err := attrs.WithSame(w.fs, x.path, x.stat, func(n vfs.Inode) error {
-		if err := w.applyShared(n, x); err != nil || x.state.MTime == nil || x.stat.Kind == vfs.File {
+		if err := w.applyShared(n, x); err != nil {
 			return err
+		}
+		if x.state.MTime == nil || x.stat.Kind == vfs.File {
+			return nil
 		}
 		return vfs.UnlessUnstorable(n.SetMTime(filetime.Of(*x.state.MTime)))
 	})

@@ -132,8 +132,9 @@ func SyncDir(path string) error {
 		return err
 	}
 	err = syncDir(f)
-	if cerr := f.Close(); err == nil {
-		err = cerr
+	closeErr := f.Close()
+	if err == nil {
+		err = closeErr
 	}
 	if err != nil {
 		return &fs.PathError{Op: "sync", Path: path, Err: err}

@@ -6,7 +6,6 @@
 package attrs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,20 +42,28 @@ func With(f vfs.FS, p id.Path, fn func(vfs.Inode) error) error {
 // WithSame is like With, but returns vfs.ErrChanged unless p has the kind and inode number of was.
 func WithSame(f vfs.FS, p id.Path, was vfs.Stat, fn func(vfs.Inode) error) error {
 	return With(f, p, func(n vfs.Inode) error {
-		if st, err := n.Stat(); err != nil || st.Kind != was.Kind || was.Ino != 0 && st.Ino != was.Ino {
-			return cmp.Or(err, vfs.ErrChanged)
+		st, err := n.Stat()
+		if err != nil {
+			return err
+		}
+		otherInode := was.Ino != 0 && st.Ino != was.Ino
+		if otherInode || st.Kind != was.Kind {
+			return vfs.ErrChanged
 		}
 		return fn(n)
 	})
 }
 
 func read(n vfs.Inode) (vfs.Stat, map[string]string, error) {
-	st, statErr := n.Stat()
+	st, err := n.Stat()
+	if err != nil {
+		return st, nil, err
+	}
 	xattrs, err := n.Xattrs()
 	if errors.Is(err, vfs.ErrNotSupported) {
 		err = nil
 	}
-	return st, xattrs, cmp.Or(statErr, err)
+	return st, xattrs, err
 }
 
 // Preserve copies the owner, group, ACL and extended attributes of old to its replacement, as far as
@@ -89,7 +96,8 @@ func write(n vfs.Inode, uid, gid int, xattrs map[string]string) (hasGroup bool, 
 		}
 		err := setXattr(n, name, xattrs)
 		refused := errors.Is(err, fs.ErrPermission) || errors.Is(err, vfs.ErrNotSupported)
-		if err != nil && (!refused || strings.HasPrefix(name, "system.")) {
+		ignorable := refused && !strings.HasPrefix(name, "system.")
+		if err != nil && !ignorable {
 			return false, err
 		}
 	}

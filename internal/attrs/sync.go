@@ -1,7 +1,6 @@
 package attrs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -168,7 +167,10 @@ func (s *Syncer) Apply(n vfs.Inode, scope Scope, old, want Values) (failed Scope
 	for _, name := range differing(have, wanted) {
 		if _, ok := known[name]; ok && scopeOf(name)&scope != 0 {
 			if setErr := setXattr(n, name, wanted); setErr != nil {
-				failed, err = failed|scopeOf(name), cmp.Or(err, setErr)
+				failed |= scopeOf(name)
+				if err == nil {
+					err = setErr
+				}
 			}
 		}
 	}
@@ -178,10 +180,12 @@ func (s *Syncer) Apply(n vfs.Inode, scope Scope, old, want Values) (failed Scope
 func (s *Syncer) chown(n vfs.Inode, want Values) error {
 	uid, gid := s.id(userID, want.User), s.id(groupID, want.Group)
 	st, err := n.Stat()
-	if err == nil && (uid != int(st.UID) || gid != int(st.GID)) {
+	differs := uid != int(st.UID) || gid != int(st.GID)
+	if err == nil && differs {
 		err = n.Chown(uid, gid)
 	}
-	if err == nil && (uid == -1 || gid == -1) {
+	unknown := uid == -1 || gid == -1
+	if err == nil && unknown {
 		err = errors.New("no such user or group on this machine")
 	}
 	if err != nil {

@@ -44,7 +44,7 @@ func newGrid(a, b []int32) (*grid, bool) {
 			k, x := 2*i-d, 0
 			switch {
 			case d == 0:
-			case i == d || i > 0 && g.reach[d-1][i-1] >= g.reach[d-1][i]:
+			case i == d, i > 0 && g.reach[d-1][i-1] >= g.reach[d-1][i]:
 				x = int(g.reach[d-1][i-1]) + 1
 			default:
 				x = int(g.reach[d-1][i])
@@ -77,15 +77,19 @@ func (g *grid) walk(insert bool) []int32 {
 	for i < len(g.a) || j < len(g.b) {
 		canInsert := j < len(g.b) && g.reachable(i, j+1, d-1)
 		canDelete := i < len(g.a) && g.reachable(i+1, j, d-1)
+		canMatch := i < len(g.a) && j < len(g.b) && g.a[i] == g.b[j]
 		switch {
-		case insert && canInsert, !canDelete && canInsert && (i == len(g.a) || g.a[i] != g.b[j]):
-			j, d = j+1, d-1
-		case !insert && canDelete, canDelete && (j == len(g.b) || g.a[i] != g.b[j]):
+		case insert && canInsert, canInsert && !canDelete && !canMatch:
+			j++
+			d--
+		case !insert && canDelete, canDelete && !canMatch:
 			out[i] = -1
-			i, d = i+1, d-1
+			i++
+			d--
 		default:
 			out[i] = int32(j)
-			i, j = i+1, j+1
+			i++
+			j++
 		}
 	}
 	return out

@@ -152,7 +152,9 @@ func parseHex(dst []byte, s, what string) error {
 		return fmt.Errorf("%s %q: want %d hex digits, have %d", what, s, 2*len(dst), len(s))
 	}
 	for _, c := range []byte(s) {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
+		digit := c >= '0' && c <= '9'
+		letter := c >= 'a' && c <= 'f'
+		if !digit && !letter {
 			return fmt.Errorf("%s %q: not lower-case hex", what, s)
 		}
 	}

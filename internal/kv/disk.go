@@ -52,7 +52,9 @@ func (d *disk) checkError(op, name string, err error) error {
 		err = &fs.PathError{Op: op, Path: name, Err: err}
 	}
 	phase := d.phase.Load()
-	if d.fatal == nil || op != "sync" && phase != recovering && (phase != running || !strings.HasSuffix(name, ".log")) {
+	inLiveLog := phase == running && strings.HasSuffix(name, ".log")
+	isFatal := op == "sync" || phase == recovering || inLiveLog
+	if d.fatal == nil || !isFatal {
 		return err
 	}
 	d.fatal(fmt.Errorf("key-value store: %w", err))

@@ -296,7 +296,8 @@ func (i *Iter) Seek(key []byte) {
 	i.seekKey = append(i.seekKey[:0], key...)
 	i.atSeek = true
 	for n := 0; forward && n < maxSeekSteps; n++ {
-		if i.it.Next(); reached() {
+		i.it.Next()
+		if reached() {
 			return
 		}
 	}
@@ -321,10 +322,11 @@ func (i *Iter) Value() []byte { return i.it.Value() }
 func (i *Iter) Close() error {
 	defer i.h.release()
 	err := i.Err()
-	if cerr := i.it.Close(); err == nil {
-		err = wrapCorruption(cerr)
+	closeErr := i.it.Close()
+	if err != nil {
+		return err
 	}
-	return err
+	return wrapCorruption(closeErr)
 }
 
 // Batch collects writes that become visible together.

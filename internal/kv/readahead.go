@@ -52,7 +52,8 @@ func (r *ReadAhead) Get(key []byte) ([]byte, bool, error) {
 func (r *ReadAhead) window(key []byte) (*window, error) {
 	w := r.windows[key[0]]
 	if w == nil {
-		if w = (&window{}); r.windows == nil {
+		w = &window{}
+		if r.windows == nil {
 			r.windows = map[byte]*window{}
 		}
 		r.windows[key[0]] = w
@@ -60,10 +61,12 @@ func (r *ReadAhead) window(key []byte) (*window, error) {
 	if bytes.Compare(w.start, key) <= 0 && bytes.Compare(key, w.end) < 0 {
 		return w, nil
 	}
-	if w.run++; bytes.Compare(key, w.last) <= 0 {
+	w.run++
+	if bytes.Compare(key, w.last) <= 0 {
 		w.run = 0
 	}
-	if w.last = append(w.last[:0], key...); w.run < readAheadAfter {
+	w.last = append(w.last[:0], key...)
+	if w.run < readAheadAfter {
 		return nil, nil
 	}
 	next := window{start: slices.Clone(key), end: PrefixEnd(key[:1])}

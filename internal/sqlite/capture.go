@@ -105,10 +105,13 @@ func (c *capture) validate(s state) error {
 	}
 	// These follow the lock probe, so that they show a transaction that ended just before it.
 	st, err := c.File.Stat()
-	if err == nil && (!st.Same(s.stat) || !bytes.Equal(prefix(c.File, headerSize), s.header)) {
+	if err != nil {
+		return err
+	}
+	if !st.Same(s.stat) || !bytes.Equal(prefix(c.File, headerSize), s.header) {
 		return ErrBusy
 	}
-	return err
+	return nil
 }
 
 // begin returns a state that validate can rely on, even if timestamps are coarse.
@@ -124,11 +127,17 @@ func (c *capture) begin() (state, error) {
 // readInPlace reads a database that is at rest.
 func (c *capture) readInPlace(ctx context.Context) error {
 	s, err := c.begin()
-	if err != nil || StampOf(c.FS, c.Path) != (Stamp{}) {
-		return cmp.Or(err, ErrBusy)
+	if err != nil {
+		return err
+	}
+	if StampOf(c.FS, c.Path) != (Stamp{}) {
+		return ErrBusy
 	}
 	err = c.deliver(ctx, c.File)
-	return cmp.Or(c.validate(s), err)
+	if invalid := c.validate(s); invalid != nil {
+		return invalid // A concurrent write may also be the cause of err.
+	}
+	return err
 }
 
 func (c *capture) readCopy(ctx context.Context) error {
@@ -179,10 +188,18 @@ func withSidecar(f vfs.FS, p id.Path, fn func(vfs.Handle) error) error {
 	defer h.Close()
 	err = fn(h)
 	st, statErr := h.Stat()
-	if now := stat(f, p); now.Kind != vfs.File || now.Ino != st.Ino || st.Ino == 0 && !now.Same(st) {
+	now := stat(f, p)
+	sameFile := now.Kind == vfs.File && now.Ino == st.Ino
+	if st.Ino == 0 { // The filesystem has no inode numbers.
+		sameFile = sameFile && now.Same(st)
+	}
+	if !sameFile {
 		return ErrBusy
 	}
-	return cmp.Or(err, statErr)
+	if err != nil {
+		return err
+	}
+	return statErr
 }
 
 // attempt makes a consistent copy or returns ErrBusy.
@@ -191,7 +208,8 @@ func (c *capture) attempt(ctx context.Context, to vfs.Handle) error {
 	hasWAL := false
 	err := withSidecar(c.FS, c.Path+walSuffix, func(wal vfs.Handle) error {
 		header, err := readWALHeader(wal)
-		if hasWAL = header != (walHeader{}); !hasWAL {
+		hasWAL = header != (walHeader{})
+		if !hasWAL {
 			return err
 		}
 		return c.withTemp(func(frames vfs.Handle) error { return c.copyWithWAL(ctx, to, newWALReader(wal, header, frames)) })
@@ -204,18 +222,27 @@ func (c *capture) attempt(ctx context.Context, to vfs.Handle) error {
 	}
 	// A journal is hot if its writer has died. A live writer has not changed the main file yet.
 	isHot := hasJournalMagic(peek(c.FS, c.Path+journalSuffix)) && !hasLiveJournal(c.File)
-	if err := c.copyMain(ctx, to, c.buf, func() error { return c.validate(s) }); err != nil || !isHot {
+	if err := c.copyMain(ctx, to, c.buf, func() error { return c.validate(s) }); err != nil {
 		return err
+	}
+	if !isHot {
+		return nil
 	}
 	err = withSidecar(c.FS, c.Path+journalSuffix, func(journal vfs.Handle) error {
 		before := prefix(journal, headerSize)
 		p, err := readJournal(journal)
-		if err = cmp.Or(err, c.apply(p, journal, to)); !bytes.Equal(prefix(journal, headerSize), before) {
+		if err == nil {
+			err = c.apply(p, journal, to)
+		}
+		if !bytes.Equal(prefix(journal, headerSize), before) {
 			return ErrBusy // Its writer is alive, on a system that does not show locks.
 		}
 		return err
 	})
-	return cmp.Or(c.validate(s), err)
+	if invalid := c.validate(s); invalid != nil {
+		return invalid // A concurrent write may also be the cause of err.
+	}
+	return err
 }
 
 // copyWithWAL tolerates checkpoints, because they only write pages that r replaces afterwards.
@@ -224,7 +251,8 @@ func (c *capture) copyWithWAL(ctx context.Context, to vfs.Handle, r *walReader) 
 	err := c.copyMain(ctx, to, c.buf[:followSize], func() (err error) {
 		// The frames of an unfinished transaction are read every time, so limit their share of the work.
 		if start, end := time.Now(), r.end; !start.Before(next) {
-			if err = r.follow(); r.end == end {
+			err = r.follow()
+			if r.end == end {
 				next = time.Now().Add(time.Since(start))
 			}
 		}
@@ -242,12 +270,21 @@ func (c *capture) copyWithWAL(ctx context.Context, to vfs.Handle, r *walReader) 
 // copyMain copies the main file, and calls afterRead between each read and its write.
 func (c *capture) copyMain(ctx context.Context, to vfs.Handle, buf []byte, afterRead func() error) error {
 	for offset := int64(0); ; offset += int64(len(buf)) {
-		n, err := c.File.ReadAt(buf, offset)
-		if err := cmp.Or(ctx.Err(), unlessEOF(err), afterRead()); err != nil {
+		n, readErr := c.File.ReadAt(buf, offset)
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if _, err := to.WriteAt(buf[:n], offset); err != nil || n < len(buf) {
+		if err := unlessEOF(readErr); err != nil {
 			return err
+		}
+		if err := afterRead(); err != nil {
+			return err
+		}
+		if _, err := to.WriteAt(buf[:n], offset); err != nil {
+			return err
+		}
+		if n < len(buf) {
+			return nil
 		}
 	}
 }
@@ -255,12 +292,14 @@ func (c *capture) copyMain(ctx context.Context, to vfs.Handle, buf []byte, after
 // apply patches the copy with pages from a sidecar.
 func (c *capture) apply(p patch, sidecar, to vfs.Handle) error {
 	if p.pageSize != 0 {
-		if st, _ := sidecar.Stat(); c.Stamp == (Stamp{}) {
+		if c.Stamp == (Stamp{}) {
+			st, _ := sidecar.Stat()
 			c.Stamp = Stamp{Size: 1, MTime: st.MTime} // The sidecar is newer than the stamp, and must not match it.
 		}
 		// A power loss should not take the database back to before the snapshot. Not every system can
 		// flush a file that is open for reading.
-		_, _ = sidecar.Sync(), c.File.Sync()
+		_ = sidecar.Sync()
+		_ = c.File.Sync()
 	}
 	return p.apply(to)
 }
@@ -284,7 +323,10 @@ func (c *capture) mayBeUnfinished() bool {
 	writers := probeWriters(c.File)
 	st, _ := c.File.Stat()
 	age := time.Since(time.Unix(0, cmp.Or(st.CTime, st.MTime.UnixNano()))).Abs()
-	return writers != nil && age < unknownPatience || errors.Is(writers, vfs.ErrBusy) && age < openPatience
+	if errors.Is(writers, vfs.ErrBusy) && age < openPatience {
+		return true
+	}
+	return writers != nil && age < unknownPatience
 }
 
 // probeWriters returns vfs.ErrBusy if h is open for writing, and another error if that is unknown.

@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -83,10 +82,13 @@ func unshare(f vfs.FS, p, temp id.Path, st vfs.Stat) error {
 	if _, inUse := Inspect(f, p); inUse || !stat(f, p).Same(st) {
 		return ErrBusy
 	}
-	return cmp.Or(f.Rename(temp, p, vfs.Replace), f.SyncDir(p.Dir()))
+	if err := f.Rename(temp, p, vfs.Replace); err != nil {
+		return err
+	}
+	return f.SyncDir(p.Dir())
 }
 
-func copyFile(f vfs.FS, from, to id.Path, st vfs.Stat) error {
+func copyFile(f vfs.FS, from, to id.Path, st vfs.Stat) (err error) {
 	src, err := f.Open(from)
 	if err != nil {
 		return err
@@ -96,8 +98,25 @@ func copyFile(f vfs.FS, from, to id.Path, st vfs.Stat) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(dst, src)
-	return cmp.Or(err, copyOwnerAndXattrs(f, from, to, st), dst.Chmod(st.Mode), dst.SetMTime(st.MTime), dst.Sync(), dst.Close())
+	defer func() {
+		closeErr := dst.Close()
+		if err == nil {
+			err = closeErr
+		}
+	}()
+	if _, err := io.Copy(dst, src); err != nil {
+		return err
+	}
+	if err := copyOwnerAndXattrs(f, from, to, st); err != nil {
+		return err
+	}
+	if err := dst.Chmod(st.Mode); err != nil {
+		return err
+	}
+	if err := dst.SetMTime(st.MTime); err != nil {
+		return err
+	}
+	return dst.Sync()
 }
 
 func copyOwnerAndXattrs(f vfs.FS, from, to id.Path, st vfs.Stat) error {
@@ -113,30 +132,50 @@ func copyOwnerAndXattrs(f vfs.FS, from, to id.Path, st vfs.Stat) error {
 		return err
 	}
 	defer dst.Close()
-	want, srcErr := src.Xattrs()
+	want, err := src.Xattrs()
+	if err != nil {
+		return err
+	}
 	have, err := dst.Xattrs()
+	if err != nil {
+		return err
+	}
 	if now := stat(f, to); now.UID != st.UID || now.GID != st.GID {
-		err = cmp.Or(err, dst.Chown(int(st.UID), int(st.GID)))
+		if err := dst.Chown(int(st.UID), int(st.GID)); err != nil {
+			return err
+		}
 	}
 	for name, value := range want {
 		if old, ok := have[name]; !ok || old != value {
-			err = cmp.Or(err, dst.SetXattr(name, value))
+			if err := dst.SetXattr(name, value); err != nil {
+				return err
+			}
 		}
 		delete(have, name)
 	}
 	for name := range have { // The copy may have inherited an ACL.
-		err = cmp.Or(err, dst.RemoveXattr(name))
+		if err := dst.RemoveXattr(name); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(srcErr, err)
+	return nil
 }
 
 func applySidecars(f vfs.FS, path id.Path, db vfs.Handle) error {
 	apply := func(p patch, err error) error {
-		if err != nil || p.pageSize == 0 {
+		if err != nil {
 			return err
 		}
+		if p.pageSize == 0 {
+			return nil
+		}
 		_ = p.source.Sync() // See capture.apply.
-		return cmp.Or(p.apply(db), db.Sync())
+		applyErr := p.apply(db)
+		syncErr := db.Sync() // Some pages may have been written, even after an error.
+		if applyErr != nil {
+			return applyErr
+		}
+		return syncErr
 	}
 	if err := withSidecar(f, path+journalSuffix, func(h vfs.Handle) error { return apply(readJournal(h)) }); err != nil {
 		return err

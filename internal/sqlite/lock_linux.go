@@ -4,7 +4,10 @@ import "golang.org/x/sys/unix"
 
 func excludeFD(fd uintptr, lock *unix.Flock_t) error {
 	_, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_WRLCK)
-	if err == nil || err == unix.EAGAIN && !isNetworkFile(fd) {
+	if err == nil {
+		return nil
+	}
+	if err == unix.EAGAIN && !isNetworkFile(fd) {
 		return err
 	}
 	return unix.FcntlFlock(fd, unix.F_OFD_SETLK, lock)

@@ -183,14 +183,18 @@ func (r *walReader) readCommits() error {
 			return errors.Join(unlessEOF(err), r.out.Flush())
 		}
 		_, _ = r.out.Write(frame) // Flush returns any error.
-		if uncommitted = append(uncommitted, field(frame, 0)); field(frame, 4) == 0 {
+		uncommitted = append(uncommitted, field(frame, 0))
+		if field(frame, 4) == 0 {
 			continue
 		}
 		for _, page := range uncommitted {
 			r.offsets[page] = r.base + r.end + frameHeaderSize
 			r.end += int64(len(frame))
 		}
-		r.sum, r.pages, r.pageSize, uncommitted = sum, field(frame, 4), r.header.pageSize(), uncommitted[:0]
+		r.sum = sum
+		r.pages = field(frame, 4)
+		r.pageSize = r.header.pageSize()
+		uncommitted = uncommitted[:0]
 	}
 }
 

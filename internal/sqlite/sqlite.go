@@ -107,12 +107,13 @@ func classify(p id.Path, r io.Reader) (content, error) {
 	zeros := len(b) - len(bytes.TrimLeft(b, "\x00"))
 	// A journal gets its magic number and its record count only when it is flushed.
 	unflushed := zeros >= 12 && hasJournalSizes(b)
+	journal := hasJournalMagic(b) || unflushed
 	switch name := string(p); {
 	case zeros == len(b):
 		return blank, nil
 	case strings.HasSuffix(name, walSuffix) && hasWALMagic(b),
 		strings.HasSuffix(name, shmSuffix) && binary.NativeEndian.Uint32(b) == formatVersion,
-		strings.HasSuffix(name, journalSuffix) && (hasJournalMagic(b) || unflushed):
+		strings.HasSuffix(name, journalSuffix) && journal:
 		return signed, nil
 	}
 	return foreign, nil
@@ -152,8 +153,12 @@ func Owner(f vfs.FS, p id.Path) id.Path {
 	}
 	db := p[:strings.LastIndexByte(string(p), '-')]
 	header := peek(f, db)
+	if HasHeader(header) {
+		return db
+	}
 	// A database has no header until its first commit. A sidecar can also outlive its database.
-	if HasHeader(header) || own == signed && (header == nil || isBlank(header)) {
+	noHeader := header == nil || isBlank(header)
+	if own == signed && noHeader {
 		return db
 	}
 	return ""

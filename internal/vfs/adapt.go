@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"io/fs"
 
 	"github.com/lockstep-sync/lockstep/internal/filetime"
@@ -97,11 +96,17 @@ func (a adaptedFS) SetMTime(p id.Path, t filetime.Time) error {
 
 // skip stands in for setting an attribute of p. It fails if p is not a file or directory.
 func (a adaptedFS) skip(op string, p id.Path) error {
-	st, err := a.FS.Lstat(p)
-	switch err = cmp.Or(CheckOp(op, p), err); {
-	case err != nil || st.Kind == File || st.Kind == Dir:
+	if err := CheckOp(op, p); err != nil {
 		return err
-	case st.Kind == Absent:
+	}
+	st, err := a.FS.Lstat(p)
+	if err != nil {
+		return err
+	}
+	switch st.Kind {
+	case File, Dir:
+		return nil
+	case Absent:
 		return notExistError(op, p)
 	}
 	return &fs.PathError{Op: op, Path: string(p), Err: ErrNotSupported}

@@ -45,7 +45,10 @@ type Capabilities struct {
 
 // FoldsNames reports whether the filesystem preserves names but does not compare them exactly.
 func (c Capabilities) FoldsNames() bool {
-	return (c.IgnoresCase || c.IgnoresNormalization) && !c.RewritesNames
+	if c.RewritesNames {
+		return false
+	}
+	return c.IgnoresCase || c.IgnoresNormalization
 }
 
 // cachesBySpelling reports whether the kernel may cache a file once for each spelling of its path, as

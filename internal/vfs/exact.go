@@ -249,7 +249,10 @@ func (x *exactFS) Rmdir(p id.Path) error {
 
 // Rename implements FS. It never replaces an entry whose name merely folds to the target.
 func (x *exactFS) Rename(from, to id.Path, m RenameMode) error {
-	if x.isAlias(from) || x.isAlias(to.Dir()) || m == Exchange && x.isAlias(to) {
+	if x.isAlias(from) || x.isAlias(to.Dir()) {
+		return notExistError("rename", from)
+	}
+	if m == Exchange && x.isAlias(to) {
 		return notExistError("rename", from)
 	}
 	if m == Replace && x.isAlias(to) && !equalFold(string(from), string(to)) {

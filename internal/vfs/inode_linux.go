@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"strconv"
 
@@ -23,9 +22,13 @@ func (r *realFS) OpenInode(p id.Path) (Inode, error) {
 		return nil, pathError("open", p, err)
 	}
 	if remote { // An SFTP server would apply changes to a symlink's target, which may be outside the root.
-		if st, err := fstat(fd); err != nil || st.Kind == Symlink {
+		st, err := fstat(fd)
+		if err == nil && st.Kind == Symlink {
+			err = ErrNotSupported
+		}
+		if err != nil {
 			_ = unix.Close(fd)
-			return nil, pathError("open", p, cmp.Or(err, ErrNotSupported))
+			return nil, pathError("open", p, err)
 		}
 	}
 	return pathInode(fd), nil

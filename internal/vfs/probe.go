@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -52,7 +51,9 @@ func (p *prober) clean() {
 
 // check reports whether an operation that every filesystem supports has succeeded.
 func (p *prober) check(err error) bool {
-	p.err = cmp.Or(p.err, err)
+	if p.err == nil {
+		p.err = err
+	}
 	return err == nil
 }
 
@@ -88,8 +89,8 @@ func (p *prober) content() {
 		p.FineClock = true
 		for i, last := 0, int64(0); i < 8 && p.FineClock; i++ {
 			_, writeErr := h.WriteAt([]byte{1}, 0)
-			st, err := h.Stat()
-			p.FineClock = p.check(cmp.Or(writeErr, err)) && st.CTime != last
+			st, statErr := h.Stat()
+			p.FineClock = p.check(writeErr) && p.check(statErr) && st.CTime != last
 			last = st.CTime
 		}
 		p.check(p.create(other, func(to Handle) { p.Reflinks = Clone(to, h) == nil }))

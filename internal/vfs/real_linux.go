@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -306,7 +305,8 @@ func (r *realFS) renameIn(from id.Path, src openDir, to id.Path, dst openDir, m 
 // renameAt is renameat2. It emulates NoReplace on filesystems without rename flags.
 func renameAt(src int, from id.Path, dst int, to id.Path, m RenameMode) error {
 	err := retry(func() error { return unix.Renameat2(src, from.Base(), dst, to.Base(), renameFlags(m)) })
-	if m != NoReplace || err != unix.EINVAL && err != unix.EOPNOTSUPP {
+	unsupported := err == unix.EINVAL || err == unix.EOPNOTSUPP
+	if m != NoReplace || !unsupported {
 		return err
 	}
 	// A link never replaces anything. But the unlink could remove a file that the user has just saved,
@@ -318,8 +318,12 @@ func renameAt(src int, from id.Path, dst int, to id.Path, m RenameMode) error {
 		return err
 	}
 	return retry(func() error {
-		if err := unix.Fstatat(dst, to.Base(), new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW); err != unix.ENOENT {
-			return cmp.Or[error](err, unix.EEXIST)
+		err := unix.Fstatat(dst, to.Base(), new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW)
+		if err == nil {
+			return unix.EEXIST
+		}
+		if err != unix.ENOENT {
+			return err
 		}
 		return unix.Renameat(src, from.Base(), dst, to.Base())
 	})
@@ -331,7 +335,11 @@ func (r *realFS) verifyRename(from id.Path, src openDir, to id.Path, dst openDir
 	if err := failpoint.Hit("vfs/renamed"); err != nil {
 		return err
 	}
-	if r.isAt(from.Dir(), src) && (dst.fd == src.fd || r.isAt(to.Dir(), dst)) {
+	inPlace := r.isAt(from.Dir(), src)
+	if inPlace && dst.fd != src.fd {
+		inPlace = r.isAt(to.Dir(), dst)
+	}
+	if inPlace {
 		return nil
 	}
 	// The reverse rename undoes both NoReplace and Exchange.

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -24,9 +23,13 @@ func OpenReal(dir string) (FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info, err := root.Stat(); err != nil || !info.IsDir() {
+	info, err := root.Stat()
+	if err == nil && !info.IsDir() {
+		err = syscall.ENOTDIR
+	}
+	if err != nil {
 		root.Close()
-		return nil, rootError("open", id.Path(dir), cmp.Or[error](err, syscall.ENOTDIR))
+		return nil, rootError("open", id.Path(dir), err)
 	}
 	return &windowsFS{root: root}, nil
 }
@@ -171,9 +174,14 @@ func (w *windowsFS) open(p id.Path, access uint32) (file Handle, err error) {
 		if err != nil {
 			return err
 		}
-		if now, err := h.stat(); err != nil || now.Ino != st.Ino || now.Dev != st.Dev {
+		now, err := h.stat()
+		if err != nil {
 			h.close()
-			return cmp.Or(err, ErrEscape)
+			return err
+		}
+		if now.Ino != st.Ino || now.Dev != st.Dev {
+			h.close()
+			return ErrEscape
 		}
 		file = newHandle(h, p, access == readWrite)
 		return nil

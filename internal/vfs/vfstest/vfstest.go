@@ -215,8 +215,10 @@ func testHandles(t *testing.T, f vfs.FS) {
 	if s := stat(t, f, "f"); !hasMode(f, s, 0o751) || !hasMTime(f, s.MTime.UnixNano(), 1234567890123456700) {
 		t.Errorf("after chmod and setmtime: %+v", s)
 	}
-	must(t, f.Unlink("f"))                                               // Open handles remain usable.
-	if hs, err = h.Stat(); err != nil || hs.Nlink != 0 && !isServed(f) { // FUSE and NFS only hide an open file.
+	must(t, f.Unlink("f")) // Open handles remain usable.
+	hs, err = h.Stat()
+	unlinked := hs.Nlink == 0 || isServed(f) // FUSE and NFS only hide an open file.
+	if err != nil || !unlinked {
 		t.Errorf("unlinked: %+v, %v", hs, err)
 	}
 	if n, err := r.Read(buf[:3]); n != 3 || err != nil || string(buf[:3]) != "abc" {
@@ -612,7 +614,9 @@ func testSync(t *testing.T, f vfs.FS) {
 	if err := f.SyncAll(); err != nil && !errors.Is(err, vfs.ErrNotSupported) {
 		t.Error(err)
 	}
-	if free, total, err := f.Space(); err == nil && (free == 0 || free > total) || err != nil && !errors.Is(err, vfs.ErrNotSupported) {
+	free, total, err := f.Space()
+	plausible := err == nil && free > 0 && free <= total
+	if !plausible && !errors.Is(err, vfs.ErrNotSupported) {
 		t.Errorf("Space = %d, %d, %v; want 0 < free <= total", free, total, err)
 	}
 	if f.SyncDir("d/f") == nil {
