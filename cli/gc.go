@@ -33,8 +33,8 @@ only after every node has confirmed that it has no copy.`,
 	return cmd
 }
 
-// confirmEnded asks whether to destroy the removed folders. It returns false if there are none.
-func confirmEnded(ctx context.Context, a *app, svc api.PurgeService) (bool, error) {
+// confirmDestroyRemoved asks whether to destroy the removed folders. It returns false if there are none.
+func confirmDestroyRemoved(ctx context.Context, a *app, svc api.PurgeService) (bool, error) {
 	removed, err := svc.RemovedFolders(ctx)
 	if err != nil {
 		return false, err
@@ -56,7 +56,7 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 		return err
 	}
 	if r.DestroyRemoved && !r.DryRun && !a.prompt.yes {
-		if r.DestroyRemoved, err = confirmEnded(ctx, a, svc); err != nil {
+		if r.DestroyRemoved, err = confirmDestroyRemoved(ctx, a, svc); err != nil {
 			return err
 		}
 	}

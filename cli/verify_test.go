@@ -14,7 +14,7 @@ func TestVerify(t *testing.T) {
 	w := newFixture(t)
 	var req api.VerifyRequest
 	res := api.VerifyResult{Files: 2, Bytes: 3 << 20, Packs: 1, Objects: 9, Revisions: 4, Versions: 5, Changed: 1,
-		OnPeers: []api.VerifyElsewhere{{Node: "b", Online: true, Versions: 3}},
+		OnPeers: []api.VerifyPeer{{Node: "b", Online: true, Versions: 3}},
 		Behind:  []api.VerifyBehind{{Folder: "docs", Paths: 2, OnDisk: 3, Head: 4}, {Folder: "pics", OnDisk: 5, Head: 9}}}
 	var found []api.VerifyProblem
 	w.fake.OnVerify = func(r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {

@@ -70,7 +70,7 @@ type VerifyResult struct {
 	Versions    int `json:"versions"`
 	// OnPeers counts, by member, the versions whose content is stored there but is incomplete
 	// on this node.
-	OnPeers []VerifyElsewhere `json:"on_peers"`
+	OnPeers []VerifyPeer `json:"on_peers"`
 	// InRemotes counts the other incomplete versions, which a bucket holds.
 	InRemotes int `json:"in_remotes,omitempty"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
@@ -96,8 +96,8 @@ type VerifyBehind struct {
 	Head   uint64 `json:"head"`
 }
 
-// VerifyElsewhere names a member that stores content that this node is missing.
-type VerifyElsewhere struct {
+// VerifyPeer names a member that stores content that this node is missing.
+type VerifyPeer struct {
 	Node     string `json:"node"`
 	Online   bool   `json:"online"` // if false, it is assumed to have the versions that it committed
 	Versions int    `json:"versions"`

@@ -474,7 +474,7 @@ func (c *contentCheck) reportRemote() {
 				return
 			}
 		}
-		c.v.res.OnPeers = append(c.v.res.OnPeers, api.VerifyElsewhere{Node: name, Online: online, Versions: count})
+		c.v.res.OnPeers = append(c.v.res.OnPeers, api.VerifyPeer{Node: name, Online: online, Versions: count})
 	}
 	for n, count := range c.remote {
 		add(n, true, count)
@@ -482,5 +482,5 @@ func (c *contentCheck) reportRemote() {
 	for n, count := range c.offline {
 		add(n, false, count)
 	}
-	slices.SortFunc(c.v.res.OnPeers, func(a, b api.VerifyElsewhere) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(c.v.res.OnPeers, func(a, b api.VerifyPeer) int { return strings.Compare(a.Node, b.Node) })
 }
