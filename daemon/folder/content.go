@@ -40,15 +40,15 @@ func (e *Engine) upload() (u content.Upload) {
 	return u
 }
 
-// reinstall pulls a lost entry, and waits until it is on disk or cannot be installed for now.
-func (e *Engine) reinstall(ctx context.Context, lost entry.ID) error {
-	if err := e.do(ctx, func() error { e.pulls.Recheck(lost); return nil }); err != nil {
+// reinstall pulls an entry that is off disk, and waits until it is on disk or cannot be installed for now.
+func (e *Engine) reinstall(ctx context.Context, target entry.ID) error {
+	if err := e.do(ctx, func() error { e.pulls.Recheck(target); return nil }); err != nil {
 		return err
 	}
 	const minRate = 1 << 20 // bytes per second
 	tree := e.ws.Local.Tree(e.ws.ID)
-	limit := time.Minute + time.Duration(tree.Get(lost).Size/minRate)*time.Second
+	limit := time.Minute + time.Duration(tree.Get(target).Size/minRate)*time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errors.New("its committed version has not been installed yet"))
 	defer cancel()
-	return e.until(ctx, func(snapshot) (bool, error) { return !tree.Get(lost).Lost(), tree.Err() })
+	return e.until(ctx, func(snapshot) (bool, error) { return !tree.Get(target).OffDisk(), tree.Err() })
 }

@@ -69,7 +69,7 @@ func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 	synced, newID := e.ws.Local.Tree(e.ws.ID), workspace.NewIDs()
 	for _, x := range edits {
 		row := synced.Lookup(x.Path)
-		if !row.SameContent(x.Old) || row.Lost() { // A later pull would undo the edit.
+		if !row.SameContent(x.Old) || row.OffDisk() { // A later pull would undo the edit.
 			blocked = append(blocked, Blocked{x.Path, reason.New(reason.AwaitingPull)})
 		}
 		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})

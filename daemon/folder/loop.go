@@ -181,7 +181,7 @@ func (l *loop) begin(t trees) error {
 	}
 	var matching uint64
 	for r := range t.synced.All(entry.Location{}) {
-		if v := t.remote.Head(r.ID); !v.IsLive() || v.Entry != r.Entry || v.Version != r.Version || r.Lost() || t.Includes != nil {
+		if v := t.remote.Head(r.ID); !v.IsLive() || v.Entry != r.Entry || v.Version != r.Version || r.OffDisk() || t.Includes != nil {
 			return l.follow(t)
 		}
 		matching++

@@ -101,7 +101,7 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[i
 		return err
 	}
 	dir := id.Path(r.Where)
-	if err := cmp.Or(markLost(ws, f, edited, dir), ws.Untrack(untrack), failpoint.Hit("folder/reverting")); err != nil {
+	if err := cmp.Or(markOffDisk(ws, f, edited, dir), ws.Untrack(untrack), failpoint.Hit("folder/reverting")); err != nil {
 		return err
 	}
 	for _, p := range aside { // Parents come first, and take their children along.
@@ -150,19 +150,19 @@ func (r *Reverted) chooseDir(f vfs.FS, paths []id.Path) error {
 	return err
 }
 
-// markLost records that files are about to move to dir, where the puller finds their local metadata.
-func markLost(ws *workspace.Workspace, f vfs.FS, paths []id.Path, dir id.Path) error {
+// markOffDisk records that files are about to move to dir, where the puller finds their local metadata.
+func markOffDisk(ws *workspace.Workspace, f vfs.FS, paths []id.Path, dir id.Path) error {
 	tree, b := ws.Local.Tree(ws.ID), ws.Local.NewBatch()
 	for _, p := range paths {
 		row := tree.Lookup(p)
-		lost := row
+		next := row
 		if ws.AppliedAttrs() != 0 { // The puller removes only the attributes that the row has.
-			lost.Stat, _ = f.Lstat(p)
-			lost.Attributes = ws.ObserveAttrs(f, p, lost, false)
+			next.Stat, _ = f.Lstat(p)
+			next.Attributes = ws.ObserveAttrs(f, p, next, false)
 		}
-		lost.Stat = vfs.Stat{}
-		lost.Storage = reconcile.Storage{Aside: reconcile.Aside{Path: dir + "/" + p, Mode: cmp.Or(row.Stat.Mode, row.Aside.Mode, row.Mode)}}
-		b.Update(ws.ID, reconcile.Update{Path: p, Old: row, New: lost})
+		next.Stat = vfs.Stat{}
+		next.Storage = reconcile.Storage{Aside: reconcile.Aside{Path: dir + "/" + p, Mode: cmp.Or(row.Stat.Mode, row.Aside.Mode, row.Mode)}}
+		b.Update(ws.ID, reconcile.Update{Path: p, Old: row, New: next})
 		ws.DropFile(b, row.File)
 	}
 	return cmp.Or(b.Commit(true), tree.Err())

@@ -204,7 +204,7 @@ func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Rea
 		return Settling, reason.New(reason.InTransaction), nil
 	case !(watcherIndex{ws: e.ws}).stat(p, row).Same(st):
 		return Settling, nil, nil
-	case row.Equivalent(head) && !row.Lost():
+	case row.Equivalent(head) && !row.OffDisk():
 		return InSync, nil, nil
 	}
 	return Receiving, nil, nil

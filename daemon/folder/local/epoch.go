@@ -157,7 +157,7 @@ func (b *Batch) trackDurability(f id.Folder, old, r Row) uint64 {
 		dirty.add(r.ID)
 		dirty.add(r.Parent)
 	}
-	if old.Exists() && !old.Lost() {
+	if old.Exists() && !old.OffDisk() {
 		dirty.add(old.Parent)
 		key := binary.BigEndian.AppendUint64(undoKey(f, epoch), b.d.lastUndo.Add(1))
 		b.b.Set(fields.AppendText(append(key, old.Parent[:]...), old.Name), AppendRow(nil, old))

@@ -80,7 +80,7 @@ func TestGoldenStore(t *testing.T) {
 	t.Parallel()
 	const displaced = id.ReservedName + "/kept/0-1"
 	d, f := open(t), goldenFolder
-	mapping := Folder{ID: f, Root: "/home/a b", PreviousOnly: []string{"/a"}, IndexLost: true}
+	mapping := Folder{ID: f, Root: "/home/a b", PreviousOnly: []string{"/a"}, NeedsReindex: true}
 	settings := Settings{Mode: "receive", Only: "*,!/big", Paused: true, OnDisk: 1042}
 	held := Held{Since: time.Date(2026, 11, 25, 13, 0, 0, 5, time.UTC), Deletes: 812, Paths: 1000}
 	corrupt := CorruptFile{ID: goldenRow.ID, Want: id.Digest{1}, Found: id.Digest{2}, Repair: true}

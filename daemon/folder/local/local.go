@@ -192,8 +192,8 @@ type Folder struct {
 	Ahead bool `json:"ahead,omitempty"`
 	// PreviousOnly lists earlier "only" settings, until the paths that they excluded have been adopted.
 	PreviousOnly []string `json:"previous_only,omitempty"`
-	// IndexLost is true until the synced tree has been rebuilt from the disk.
-	IndexLost bool `json:"index_lost,omitempty"`
+	// NeedsReindex is true until the synced tree has been rebuilt from the disk.
+	NeedsReindex bool `json:"index_lost,omitempty"`
 	// Applied has the optional attributes in which the disk follows the synced tree.
 	Applied attrs.Scope `json:"applied,omitempty"`
 }

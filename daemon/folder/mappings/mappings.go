@@ -135,7 +135,7 @@ func restore(h home.Dir, db *local.DB, log *slog.Logger) error {
 		if initialized && folder.CheckRoot(f.Root, f.ID) != nil {
 			continue // the folder was removed
 		}
-		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, IndexLost: true})
+		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, NeedsReindex: true})
 		b.SetSettings(f.ID, f.Settings)
 	}
 	if b.Empty() {

@@ -63,7 +63,7 @@ func TestGoldenMappings(t *testing.T) {
 	for f, set := range want {
 		m, ok, err := rebuilt.Folder(f)
 		got, serr := rebuilt.Settings(f)
-		if err != nil || serr != nil || !ok || !m.IndexLost || m.Root == "" || got != set {
+		if err != nil || serr != nil || !ok || !m.NeedsReindex || m.Root == "" || got != set {
 			t.Errorf("%s: %+v, %+v, %v, %v", f, m, got, err, serr)
 		}
 	}

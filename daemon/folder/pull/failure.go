@@ -68,7 +68,7 @@ func unstorable(c vfs.Capabilities, t *task) *reason.Reason {
 	if c.NoSymlinks && t.New.Kind == entry.Symlink && t.writes() {
 		return reason.New(reason.SymlinkUnsupported)
 	}
-	needsName := t.New.Name != t.Old.Name || t.Old.Lost()
+	needsName := t.New.Name != t.Old.Name || t.Old.OffDisk()
 	if err := c.CheckName(t.New.Name); err != nil && needsName {
 		return &reason.Reason{Code: reason.NameUnsupported, Detail: err.Error()}
 	}

@@ -142,7 +142,7 @@ func (m *matcher) byAppearance(p id.Path, st vfs.Stat) Record {
 func (m *matcher) hasChildrenOf(dir Record, p id.Path) bool {
 	count, found := 0, 0
 	for child := range m.synced.Children(dir.ID) {
-		if !child.Lost() && appearanceOf(m.local.Stat(p.Join(child.Name))) == appearanceOf(child.Stat) {
+		if !child.OffDisk() && appearanceOf(m.local.Stat(p.Join(child.Name))) == appearanceOf(child.Stat) {
 			found++
 		}
 		count++

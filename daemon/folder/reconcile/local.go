@@ -314,7 +314,7 @@ func (p *localPlanner) fits(values ...entry.Entry) bool { return p.size+weight(v
 
 func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	gone := at.occupant
-	awaitsReinstall := gone.Lost() && !at.new.Exists()
+	awaitsReinstall := gone.OffDisk() && !at.new.Exists()
 	if awaitsReinstall || at.wait == Unstable {
 		return
 	}
@@ -459,7 +459,7 @@ func (p *localPlanner) emit(at *site) {
 		if notEmpty[u.Old.ID] {
 			notEmpty[u.Old.Parent] = true
 		} else {
-			p.add(u, p.ReceiveOnly || u.Old.Lost() || !p.includes(u.Path, u.Old.Kind))
+			p.add(u, p.ReceiveOnly || u.Old.OffDisk() || !p.includes(u.Path, u.Old.Kind))
 		}
 	}
 }

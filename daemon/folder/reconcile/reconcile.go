@@ -32,7 +32,7 @@ type Record struct {
 	Version entry.VersionID
 	entry.Entry
 	// Stat is the file's stat when it matched Entry. Without a ctime, the file is read again. A zero
-	// Stat means that the disk lost the entry, so its absence is not a deletion.
+	// Stat means that the entry is off disk; see OffDisk.
 	Stat vfs.Stat
 	// RealName is set while the entry has a temporary name that breaks a cycle of moves.
 	RealName string
@@ -54,8 +54,8 @@ type Storage struct {
 	Aside   Aside
 }
 
-// Aside is where the file of a lost entry was moved, and the mode that it had when it was last in sync.
-// The entry takes that file's local metadata when it is installed again.
+// Aside is where the file of an entry that is off disk was moved, and the mode that it had when it was
+// last in sync. The entry takes that file's local metadata when it is installed again.
 type Aside struct {
 	Path id.Path
 	Mode uint32
@@ -71,8 +71,9 @@ type Overlay struct {
 // HasOverlay reports whether the file's bytes may differ from its content.
 func (s Storage) HasOverlay() bool { return s.Overlay != Overlay{} }
 
-// Lost reports whether the disk lost the entry.
-func (r Record) Lost() bool { return r.Exists() && r.Stat.Kind == vfs.Absent }
+// OffDisk reports whether the entry is known to be absent from the disk without the user having
+// deleted it, as after a power loss or a revert. It is installed again, and no deletion is proposed.
+func (r Record) OffDisk() bool { return r.Exists() && r.Stat.Kind == vfs.Absent }
 
 // shared returns the value that other nodes know.
 func (r Record) shared() entry.Entry {

@@ -127,13 +127,13 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	} else if want.Kind == entry.Symlink && want.ModTime.IsZero() { // It was not recorded.
 		want.ModTime = have.ModTime
 	}
-	needsMove := misplaced && !have.Lost()
+	needsMove := misplaced && !have.OffDisk()
 	switch {
 	case queued == QueuedAll, queued == QueuedUpdate && !needsMove:
 		return p.wait(e, Undecided)
 	case !have.Exists() && !wanted:
 		return done
-	case have.Lost() && !wanted, have.Lost() && misplaced, have.Lost() && p.inObsoleteDir(have):
+	case have.OffDisk() && !wanted, have.OffDisk() && misplaced, have.OffDisk() && p.inObsoleteDir(have):
 		return p.remove(Untrack, have)
 	case want.State == 0:
 		return p.recreate(have)
@@ -141,10 +141,10 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.rebind(e, want.Redirect)
 	case want.State == entry.Forgotten, !wanted && !p.includes(p.syncedPaths.Of(have.Location), have.Kind):
 		return p.remove(Untrack, have)
-	case wanted && have.Entry == want.Entry && !have.Lost():
+	case wanted && have.Entry == want.Entry && !have.OffDisk():
 		p.setVersion(have, want.Version)
 		return done
-	case p.Receives != nil && !p.Receives(want) && !have.Lost():
+	case p.Receives != nil && !p.Receives(want) && !have.OffDisk():
 		return p.wait(e, SendOnly)
 	case !wanted:
 		return p.remove(Remove, have)
@@ -154,10 +154,10 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	return p.install(have, want)
 }
 
-// inObsoleteDir reports whether r is below a lost directory that will be installed somewhere else.
+// inObsoleteDir reports whether r is below an off-disk directory that will be installed somewhere else.
 // That directory's record cannot be dropped before those of its descendants.
 func (p *remotePlanner) inObsoleteDir(r Record) bool {
-	for dir := p.dir(r.Parent); dir.Lost(); dir = p.dir(dir.Parent) {
+	for dir := p.dir(r.Parent); dir.OffDisk(); dir = p.dir(dir.Parent) {
 		if p.Queued(dir.ID) == QueuedNothing && p.Remote.Head(dir.ID).Location != dir.Location {
 			return true
 		}
@@ -222,7 +222,7 @@ func (p *remotePlanner) remove(kind OpKind, have Record) outcome {
 			}
 		}
 	}
-	return p.add(Op{Kind: kind, Update: Update{Path: p.syncedPaths.Of(have.Location), Old: have}, Partial: have.Lost()})
+	return p.add(Op{Kind: kind, Update: Update{Path: p.syncedPaths.Of(have.Location), Old: have}, Partial: have.OffDisk()})
 }
 
 func (p *remotePlanner) install(have Record, want entry.Version) outcome {
@@ -233,7 +233,7 @@ func (p *remotePlanner) install(have Record, want entry.Version) outcome {
 	op := Op{Kind: Install, Update: Update{p.syncedPaths.Of(want.Location), have, next}}
 	// A mode that locks the owner out of a directory is set after its contents have arrived.
 	if want.Kind == entry.Dir && want.Mode&0o100 == 0 {
-		if !have.Exists() || have.Lost() {
+		if !have.Exists() || have.OffDisk() {
 			op.New.Mode = want.Mode | 0o700
 			op.Partial = true
 		} else if on, found := p.unfinishedBelow(want.ID); found {
@@ -278,7 +278,7 @@ func (p *remotePlanner) move(have Record, to entry.Location) outcome {
 // makeRoom plans what must happen before e can be at l. It returns the entry that takes longest.
 func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o outcome) {
 	parent := p.dir(l.Parent)
-	parentOnDisk := parent.Exists() && !parent.Lost()
+	parentOnDisk := parent.Exists() && !parent.OffDisk()
 	if l.Parent != entry.Root && !parentOnDisk {
 		on = l.Parent
 		if o = p.visit(on); o != planned {

@@ -100,7 +100,7 @@ func (w *Workspace) ResetAttrs(f vfs.FS, p id.Path, st vfs.Stat, r local.Row) (e
 			return err
 		})
 	}
-	if st.MTime != r.Stat.MTime && !r.Lost() && !errors.Is(err, vfs.ErrChanged) {
+	if st.MTime != r.Stat.MTime && !r.OffDisk() && !errors.Is(err, vfs.ErrChanged) {
 		err = errors.Join(err, vfs.UnlessUnstorable(f.SetMTime(p, r.Stat.MTime)))
 	}
 	return err

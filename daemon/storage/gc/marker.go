@@ -88,7 +88,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !ok || m.Diverged || m.IndexLost {
+		if !ok || m.Diverged || m.NeedsReindex {
 			return reason.Errorf(reason.FolderNotCompared, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
 				WithFolder(f.Name)
 		}

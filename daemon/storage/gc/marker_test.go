@@ -152,7 +152,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 		}},
 		{"folder missing from history", "has not been compared", func(_ *historytest.Fixture, m *local.Folder) error { m.ID = id.Folder{0xf9}; return nil }},
 		{"folder diverged from history", "has not been compared", func(_ *historytest.Fixture, m *local.Folder) error { m.Diverged = true; return nil }},
-		{"folder records lost", "has not been compared", func(_ *historytest.Fixture, m *local.Folder) error { m.IndexLost = true; return nil }},
+		{"folder records lost", "has not been compared", func(_ *historytest.Fixture, m *local.Folder) error { m.NeedsReindex = true; return nil }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

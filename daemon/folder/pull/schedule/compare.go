@@ -259,7 +259,7 @@ func (c *comparer) differs(have reconcile.Record, want entry.Version) bool {
 	if !c.isWanted(want) {
 		return have.Exists()
 	}
-	return !have.Exists() || have.Entry != want.Entry || have.Version != want.Version || have.Lost()
+	return !have.Exists() || have.Entry != want.Entry || have.Version != want.Version || have.OffDisk()
 }
 
 func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
@@ -313,7 +313,7 @@ func (c *comparer) pathOf(have reconcile.Record, want entry.Version) id.Path {
 }
 
 func downloadSize(have reconcile.Record, want entry.Version) int64 {
-	hasContent := have.Content == want.Content && !have.Lost()
+	hasContent := have.Content == want.Content && !have.OffDisk()
 	if want.IsLive() && !hasContent {
 		return want.Size
 	}
@@ -338,7 +338,7 @@ func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
 	p := c.pathOf(have, want)
 	it.setPath(p)
 	it.bytes = downloadSize(have, want)
-	it.isNew = !have.Exists() || have.Lost()
+	it.isNew = !have.Exists() || have.OffDisk()
 	it.stage = stageOf(p, want, !have.Exists())
 	return it
 }

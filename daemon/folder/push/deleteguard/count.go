@@ -89,7 +89,7 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 		switch {
 		case r.Kind == entry.Dir && present:
 			dirs[r.ID] = p
-		case r.Kind == entry.Dir, r.Lost():
+		case r.Kind == entry.Dir, r.OffDisk():
 		case present:
 			c.total++
 			if r.Stat.CTime > start.UnixNano() {

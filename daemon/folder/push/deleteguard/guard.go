@@ -109,7 +109,7 @@ func (g *Guard) Review(f vfs.FS, plan reconcile.LocalPlan, backlog int) (ingest.
 	uncleared := 0
 	for _, u := range plan.Updates {
 		switch {
-		case u.New.Exists() || u.Old.Kind == entry.Dir || u.Old.Lost() || g.isTemporary(u.Old, start):
+		case u.New.Exists() || u.Old.Kind == entry.Dir || u.Old.OffDisk() || g.isTemporary(u.Old, start):
 		case g.cleared.has(u.Old.ID) && g.message != "":
 			verdict.Message = g.message
 		default:

@@ -19,7 +19,7 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 	if err != nil {
 		return err
 	}
-	if len(m.PreviousOnly) == 0 && !m.IndexLost {
+	if len(m.PreviousOnly) == 0 && !m.NeedsReindex {
 		return nil
 	}
 	previous := make([]*ignore.Only, len(m.PreviousOnly))
@@ -29,14 +29,14 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 		}
 	}
 	a, err := Open(Options{Workspace: ws, Only: only, Tracked: func(p id.Path, isDir bool) bool {
-		return !m.IndexLost && !slices.ContainsFunc(previous, func(o *ignore.Only) bool { return !o.Includes(p, isDir) })
+		return !m.NeedsReindex && !slices.ContainsFunc(previous, func(o *ignore.Only) bool { return !o.Includes(p, isDir) })
 	}})
 	if err != nil {
 		return err
 	}
 	defer a.Close()
 	report, err := a.Compare(ctx)
-	if err == nil && m.IndexLost {
+	if err == nil && m.NeedsReindex {
 		ws.Log.Warn("the local index was lost; rebuilding it from the files on disk", "equal", report.Equal.Count, "differ", report.Different.Count)
 		err = a.adoptOwnEdits()
 	}
@@ -50,7 +50,7 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 		return err
 	}
 	m.PreviousOnly = nil
-	m.IndexLost = false
+	m.NeedsReindex = false
 	m.Applied = 0
 	b := ws.Local.NewBatch()
 	b.SetFolder(m)

@@ -66,7 +66,7 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 		r := old
 		v := head.Head(old.ID)
 		switch {
-		case r.Lost(), v.State == entry.Forgotten, hasVersion(head, r):
+		case r.OffDisk(), v.State == entry.Forgotten, hasVersion(head, r):
 			return nil
 		case mapping.Ahead && !receiveOnly && outbox.Queued(r.ID) == reconcile.QueuedNothing:
 			// If the head has another entry here that this node does not, the user had replaced it.

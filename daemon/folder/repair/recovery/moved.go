@@ -40,7 +40,7 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 	var missing, copied int
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {
 		switch st, err := workspace.Lstat(f, p); {
-		case err != nil, r.Lost() && st.Kind == vfs.Absent, isSameInode(st, r.Stat):
+		case err != nil, r.OffDisk() && st.Kind == vfs.Absent, isSameInode(st, r.Stat):
 			return nil // The scanner deals with it.
 		case reconcile.KindOf(st) != r.Kind:
 			missing++

@@ -103,7 +103,7 @@ func (c *check) load(durable uint64) error {
 	}
 	for r := range c.rows.All(entry.Location{}) {
 		atRisk := r.Epoch > durable || changed[r.ID]
-		if atRisk && !r.Lost() {
+		if atRisk && !r.OffDisk() {
 			rows = append(rows, r)
 		}
 	}
