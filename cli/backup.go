@@ -75,7 +75,7 @@ func runBackup(ctx context.Context, a *app, name string, force bool) error {
 func streamBackup(ctx context.Context, out *printer, svc api.Service, w io.Writer) (api.BackupResult, error) {
 	bar := out.progress("backup")
 	defer bar.stop()
-	return svc.Backup(ctx, api.BackupRequest{}, func(i api.BackupInfo) io.Writer {
+	return api.OpBackup.Call(ctx, svc, api.BackupRequest{}, func(i api.BackupInfo) io.Writer {
 		bar.set(position{totalBytes: i.Bytes})
 		return io.MultiWriter(w, bar)
 	})

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -17,10 +18,10 @@ import (
 func TestBackupFile(t *testing.T) {
 	w := newFixture(t)
 	text, fail := "one", error(nil)
-	w.fake.OnBackup = func(start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
+	api.OpBackup.Handle(w.fake, func(_ context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
 		_, err := io.WriteString(start(api.BackupInfo{}), text)
 		return api.BackupResult{Folders: []api.BackupFolder{{Name: "docs", Revision: 7}}}, errors.Join(err, fail)
-	}
+	})
 	dir := t.TempDir()
 	file := filepath.Join(dir, "it")
 	wantFile := func(want string) {

@@ -142,14 +142,14 @@ func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err er
 	if r.Rev, err = ParseRev(text, b.a.env.now()); err != nil {
 		return c, err
 	}
-	err = b.svc.Show(b.ctx, r, func(it api.ShowItem) error {
+	err = api.OpShow.Call(b.ctx, b.svc, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			c = *it.Commit
 		}
 		return nil
 	})
 	if err == nil && c.Queued != "" && text == "head" { // Only committed revisions are searched.
-		_, err = b.svc.Log(b.ctx, api.LogRequest{Target: api.Target{Folder: c.Folder}, Before: api.FirstQueued - 1, Limit: 1}, func(e api.LogEntry) error {
+		_, err = api.OpLog.Call(b.ctx, b.svc, api.LogRequest{Target: api.Target{Folder: c.Folder}, Before: api.FirstQueued - 1, Limit: 1}, func(e api.LogEntry) error {
 			c.LogCommit = *e.Commit
 			return nil
 		})
@@ -167,7 +167,7 @@ var errStopLog = errors.New("reached the oldest requested revision")
 // retainedRevisions lists the retained revisions from good to bad inclusive, oldest first.
 func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error) {
 	r := api.LogRequest{Target: api.Target{Folder: b.res.Folder}}
-	_, err = b.svc.Log(b.ctx, r, func(e api.LogEntry) error {
+	_, err = api.OpLog.Call(b.ctx, b.svc, r, func(e api.LogEntry) error {
 		if e.Commit.Revision <= bad {
 			revs = append(revs, e.Commit.Revision)
 		}
@@ -202,7 +202,7 @@ func (b *bisector) createScratch(parent string) error {
 	if err != nil {
 		return fmt.Errorf("bisect: %w", err)
 	}
-	list, err := b.svc.Folders(b.ctx)
+	list, err := api.OpFolders.Call(b.ctx, b.svc, api.FoldersRequest{})
 	if err != nil {
 		return err
 	}

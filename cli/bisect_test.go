@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -37,23 +38,25 @@ func TestBisectFetchesDifferences(t *testing.T) {
 	}
 	text := func(file int, at uint64) string { return fmt.Sprintf("%d at %d", file, version(file, at)) }
 	w := newFixture(t)
-	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs"}}, nil }
-	w.fake.OnShow = func(r api.ShowRequest, emit func(api.ShowItem) error) error {
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs"}}, nil
+	})
+	api.OpShow.Handle(w.fake, func(_ context.Context, r api.ShowRequest, emit func(api.ShowItem) error) error {
 		rev := r.Rev.Number
 		if r.Rev.Kind == api.RevHead {
 			rev = head
 		}
 		return emit(api.ShowItem{Commit: &api.ShowCommit{Folder: "docs", LogCommit: api.LogCommit{Revision: rev}}})
-	}
-	w.fake.OnLog = func(_ api.LogRequest, emit func(api.LogEntry) error) (f api.Freshness, err error) {
+	})
+	api.OpLog.Handle(w.fake, func(_ context.Context, _ api.LogRequest, emit func(api.LogEntry) error) (f api.Freshness, err error) {
 		for rev := uint64(head); rev > 0 && err == nil; rev-- {
 			err = emit(api.LogEntry{Commit: &api.LogCommit{Revision: rev}})
 		}
 		return f, err
-	}
+	})
 	var mu sync.Mutex // guards fetches
 	var fetches []int // number of files fetched per step
-	w.fake.OnTree = func(r api.TreeRequest, emit func(api.TreeItem) error) error {
+	api.OpTree.Handle(w.fake, func(_ context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
 		mu.Lock()
 		fetches = append(fetches, 0)
 		mu.Unlock()
@@ -66,8 +69,8 @@ func TestBisectFetchesDifferences(t *testing.T) {
 			}
 		}
 		return emit(api.TreeItem{End: true})
-	}
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	})
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		mu.Lock()
 		fetches[len(fetches)-1]++
 		mu.Unlock()
@@ -77,7 +80,7 @@ func TestBisectFetchesDifferences(t *testing.T) {
 		}
 		_, err := io.WriteString(start(api.CatInfo{}), text(file, r.Rev.Number))
 		return err
-	}
+	})
 	var got bisectResult
 	out := w.run(t, 0, "bisect", "docs", "--good", "1", "--json", "--", "sh", "-c", fmt.Sprintf(`test "$(cat %d)" = "%s"`, bug, text(bug, 1)))
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Bad != bug || len(got.Steps) < 4 || len(fetches) != len(got.Steps) {

@@ -12,20 +12,19 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/apitest"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
 // fixture runs commands in process against a fake daemon and captures their output.
 type fixture struct {
 	Deps
-	fake     *apitest.Fake
+	fake     api.Handlers
 	env      map[string]string
 	out, err bytes.Buffer
 }
 
 func newFixture(t *testing.T) *fixture {
-	w := &fixture{fake: &apitest.Fake{}, env: map[string]string{"LOCKSTEP_HOME": t.TempDir()}}
+	w := &fixture{fake: api.Handlers{}, env: map[string]string{"LOCKSTEP_HOME": t.TempDir()}}
 	w.Deps = Deps{
 		Out: &w.out, Err: &w.err,
 		Getenv:  func(k string) string { return w.env[k] },
@@ -60,9 +59,9 @@ func TestExitCodes(t *testing.T) {
 		api.CodeFailed: 1, api.CodeUsage: 2, api.CodeNotRunning: 3,
 		api.CodeTimeout: 4, api.CodeNoQuorum: 4, api.CodeProblems: 5, "unheard-of": 1,
 	} {
-		w.fake.OnNodes = func() ([]api.ClusterMember, error) {
+		api.OpNodes.Handle(w.fake, func(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
 			return nil, api.Errorf(code, "list nodes: it\nbroke").WithHint("fix it")
-		}
+		})
 		out := w.run(t, exit, "node", "ls")
 		if got := w.err.String(); out != "" || got != "lockstep: list nodes: it; broke; fix it\n" {
 			t.Errorf("%s: stdout %q, stderr %q", code, out, got)
@@ -127,33 +126,37 @@ func TestHome(t *testing.T) {
 func TestJSONIsOneDocument(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) { return api.Status{}, nil }
-	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs", Subscribed: true}}, nil }
-	w.fake.OnNodes = func() ([]api.ClusterMember, error) { return []api.ClusterMember{{Name: "a"}}, nil }
-	w.fake.OnLog = func(r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) { return api.Status{}, nil })
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs", Subscribed: true}}, nil
+	})
+	api.OpNodes.Handle(w.fake, func(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
+		return []api.ClusterMember{{Name: "a"}}, nil
+	})
+	api.OpLog.Handle(w.fake, func(_ context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 		if r.Target.Folder != "docs" {
 			return api.Freshness{}, errors.New("wrong folder")
 		}
 		return api.Freshness{}, errors.Join(emit(api.LogEntry{Commit: &api.LogCommit{Revision: 2}}),
 			emit(api.LogEntry{Commit: &api.LogCommit{Revision: 1}}))
-	}
-	w.fake.OnConflicts = func(api.ConflictsRequest, func(api.Conflict) error) error { return nil }
-	w.fake.OnWait = func(_ context.Context, r api.WaitRequest) (api.WaitResult, error) {
+	})
+	api.OpConflicts.Handle(w.fake, func(context.Context, api.ConflictsRequest, func(api.Conflict) error) error { return nil })
+	api.OpWait.Handle(w.fake, func(_ context.Context, r api.WaitRequest) (api.WaitResult, error) {
 		return api.WaitResult{Folders: []api.WaitFolder{{Name: r.Folder}}}, nil
-	}
-	w.fake.OnRollback = func(r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+	})
+	api.OpRollback.Handle(w.fake, func(_ context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 		if err := emit(api.RollbackChange{Path: "a"}); err != nil {
 			return api.RollbackResult{}, err
 		}
 		return api.RollbackResult{Folder: "docs", DryRun: r.DryRun}, nil
-	}
-	w.fake.OnInvite = func(api.InviteRequest) (api.Invite, error) { return api.Invite{Token: "t"}, nil }
-	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
+	})
+	api.OpInvite.Handle(w.fake, func(context.Context, api.InviteRequest) (api.Invite, error) { return api.Invite{Token: "t"}, nil })
+	api.OpFolderAdd.Handle(w.fake, func(_ context.Context, r api.FolderAddRequest) (api.FolderAddResult, error) {
 		return api.FolderAddResult{Path: string(r.Path)}, nil
-	}
-	w.fake.OnFolderRemove = func(api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+	})
+	api.OpFolderRemove.Handle(w.fake, func(context.Context, api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
 		return api.FolderRemoveResult{}, nil
-	}
+	})
 	for _, args := range [][]string{
 		{"status"}, {"folder", "ls"}, {"folder", "add", "x"}, {"folder", "rm", "docs"}, {"node", "ls"}, {"log"}, {"log", "docs"},
 		{"conflicts"}, {"conflicts", "ls", "--all"}, {"wait", "docs"}, {"rollback", "docs@1"}, {"rollback", "docs@1", "--dry-run"},
@@ -180,18 +183,18 @@ func TestJSONIsOneDocument(t *testing.T) {
 func TestErrorListsPaths(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnWait = func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
 		p := api.NewBlockedPath("x", "permission denied")
 		p.Folder = "docs"
 		return api.WaitResult{}, api.Errorf(api.CodeFailed, "wait: 1 path cannot be synced").WithPaths([]api.BlockedPath{p})
-	}
+	})
 	w.run(t, 1, "wait")
 	if got := w.err.String(); got != "lockstep: wait: 1 path cannot be synced\n  docs:x: permission denied\n" {
 		t.Errorf("stderr %q", got)
 	}
-	w.fake.OnWait = func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
 		return api.WaitResult{}, api.Errorf(api.CodeFailed, "wait: stopped").WithPaths([]api.BlockedPath{{Folder: "docs", Reason: "paused"}})
-	}
+	})
 	w.run(t, 1, "wait")
 	if got := w.err.String(); got != "lockstep: wait: stopped\n  docs: paused\n" {
 		t.Errorf("stderr %q", got)

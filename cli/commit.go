@@ -61,7 +61,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 	if err != nil {
 		return err
 	}
-	if _, err := svc.Folders(ctx); err != nil { // Without a daemon, the home may not exist.
+	if _, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{}); err != nil { // Without a daemon, the home may not exist.
 		return err
 	}
 	child := exec.CommandContext(ctx, command[0], command[1:]...)
@@ -84,7 +84,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 
 	r.Target = target
 	r.Lock = api.RawPath(lock.Name())
-	res, err := svc.BeginTransaction(ctx, r)
+	res, err := api.OpBeginTransaction.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func runCommit(ctx context.Context, a *app, r api.TransactionRequest, path strin
 		return abortTransaction(context.WithoutCancel(ctx), a, svc, r, res, failure)
 	}
 	r.Commit = true
-	switch res, err = svc.EndTransaction(ctx, r); {
+	switch res, err = api.OpEndTransaction.Call(ctx, svc, r); {
 	case api.CodeOf(err) == api.CodeNotRunning:
 		return api.Errorf(api.CodeNotRunning, "commit %s: the daemon has stopped, so nothing was published", target).
 			WithHint("start it before you edit these files, because it then moves the changes to .lockstep/reverted")
@@ -111,7 +111,7 @@ func abortTransaction(ctx context.Context, a *app, svc api.Service, r api.Transa
 	}
 	consequence := "do not edit the path yet: it does not sync, and all changes to it, including later ones, will move to .lockstep/reverted; " +
 		"stop the command's background processes, close its databases, and run `lockstep wait`"
-	if ended, err := svc.EndTransaction(ctx, r); err == nil {
+	if ended, err := api.OpEndTransaction.Call(ctx, svc, r); err == nil {
 		res, consequence = ended, describeDiscard(ended)
 	}
 	res.Error = fmt.Sprintf("the command failed (%v)", failure)

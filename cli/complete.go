@@ -146,7 +146,7 @@ func (c *completer) fromDaemon(toComplete string, ask func(context.Context, api.
 }
 
 func folderNames(ctx context.Context, svc api.Service) (out []string, err error) {
-	list, err := svc.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
 	for _, f := range list {
 		out = append(out, f.Name)
 	}
@@ -154,7 +154,7 @@ func folderNames(ctx context.Context, svc api.Service) (out []string, err error)
 }
 
 func nodeNames(ctx context.Context, svc api.Service) (out []string, err error) {
-	list, err := svc.Nodes(ctx)
+	list, err := api.OpNodes.Call(ctx, svc, api.NodesRequest{})
 	for _, n := range list {
 		out = append(out, n.Name)
 	}
@@ -165,7 +165,7 @@ var errCompletionLimit = errors.New("enough")
 
 // conflictIDs lists the open conflicts. Shells show the text after the tab as a description.
 func conflictIDs(ctx context.Context, svc api.Service) (out []string, err error) {
-	err = svc.Conflicts(ctx, api.ConflictsRequest{}, func(c api.Conflict) error {
+	err = api.OpConflicts.Call(ctx, svc, api.ConflictsRequest{}, func(c api.Conflict) error {
 		out = append(out, c.ID+"\t"+printable(c.Path))
 		if len(out) == maxCompletions {
 			return errCompletionLimit
@@ -199,7 +199,7 @@ func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path strin
 	if err != nil {
 		return nil, err
 	}
-	list, err := svc.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path strin
 		if !containsTarget(f, t) {
 			continue
 		}
-		tags, err := svc.Tags(ctx, api.TagsRequest{Folder: f.Name})
+		tags, err := api.OpTags.Call(ctx, svc, api.TagsRequest{Folder: f.Name})
 		if err != nil {
 			return nil, err
 		}
@@ -242,7 +242,7 @@ func inside(root, path string) bool {
 
 // tagNames lists all folders' tags.
 func tagNames(ctx context.Context, svc api.Service) (out []string, err error) {
-	tags, err := svc.Tags(ctx, api.TagsRequest{})
+	tags, err := api.OpTags.Call(ctx, svc, api.TagsRequest{})
 	for _, t := range tags {
 		out = append(out, fmt.Sprintf("%s\t%s revision %d", t.Name, t.Folder, t.Revision))
 	}
@@ -254,7 +254,7 @@ func tagNames(ctx context.Context, svc api.Service) (out []string, err error) {
 func (c *completer) setting(args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 	key, _, valued := strings.Cut(toComplete, "=")
 	words, directive := c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) (out []string, err error) {
-		res, err := svc.FolderSet(ctx, api.FolderSetRequest{Name: args[0]})
+		res, err := api.OpFolderSet.Call(ctx, svc, api.FolderSetRequest{Name: args[0]})
 		for _, s := range res.Settings {
 			switch {
 			case valued && s.Key == key:

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -12,16 +13,20 @@ import (
 func TestCompletion(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs"}, {Name: "photos"}}, nil }
-	w.fake.OnNodes = func() ([]api.ClusterMember, error) { return []api.ClusterMember{{Name: "desk"}}, nil }
-	w.fake.OnConflicts = func(_ api.ConflictsRequest, emit func(api.Conflict) error) error {
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs"}, {Name: "photos"}}, nil
+	})
+	api.OpNodes.Handle(w.fake, func(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
+		return []api.ClusterMember{{Name: "desk"}}, nil
+	})
+	api.OpConflicts.Handle(w.fake, func(_ context.Context, _ api.ConflictsRequest, emit func(api.Conflict) error) error {
 		for range 2 * maxCompletions {
 			if err := emit(api.Conflict{ID: "docs#7", Path: "a\nb"}); err != nil {
 				return err
 			}
 		}
 		return nil
-	}
+	})
 	const noFiles, files, dirs, more = ":4", ":0", ":16", ":2"
 	check := func(line string, want ...string) {
 		t.Helper()
@@ -54,22 +59,22 @@ func TestCompletion(t *testing.T) {
 	} {
 		check(line, want...)
 	}
-	w.fake.OnFolders = func() ([]api.Folder, error) {
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
 		return []api.Folder{{Name: "docs", Path: "/w/d", HeadRevision: 12}, {Name: "photos", Path: "/p", HeadRevision: 1}, {Name: "away"}}, nil
-	}
-	w.fake.OnTags = func(r api.TagsRequest) ([]api.Tag, error) {
+	})
+	api.OpTags.Handle(w.fake, func(_ context.Context, r api.TagsRequest) ([]api.Tag, error) {
 		all := []api.Tag{{Name: "v1", Folder: "docs", Revision: 3}, {Name: "w", Folder: "docs", Revision: 4}}
 		if r.Folder == "photos" {
 			return nil, nil
 		}
 		return all, nil
-	}
-	w.fake.OnFolderSet = func(r api.FolderSetRequest) (api.FolderSettings, error) {
+	})
+	api.OpFolderSet.Handle(w.fake, func(_ context.Context, r api.FolderSetRequest) (api.FolderSettings, error) {
 		if r.Name != "docs" || len(r.Set) > 0 {
 			return api.FolderSettings{}, errors.New("no such folder")
 		}
 		return api.FolderSettings{Settings: []api.FolderSetting{{Key: "conflicts", Values: "copy|history"}, {Key: "only", Values: "PATTERN,..."}}}, nil
-	}
+	})
 	const moreOnly = ":6"
 	v1, w4 := "\trevision 3, committed "+formatTime(time.Time{}), "\trevision 4, committed "+formatTime(time.Time{})
 	for line, want := range map[string][]string{
@@ -112,7 +117,7 @@ func TestCompletion(t *testing.T) {
 		t.Errorf("conflicts: %d words, the first %q", len(words), words[0])
 	}
 	// Without a daemon, completion suggests nothing and reports no error.
-	w.fake.OnFolders = func() ([]api.Folder, error) { return nil, errors.New("not running") }
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) { return nil, errors.New("not running") })
 	check("folder rm ", noFiles)
 	check("log do", files)
 	check("cat docs@", noFiles)

@@ -51,7 +51,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	}
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
-		if err := svc.Conflicts(ctx, r, func(c api.Conflict) error { return out.add(c) }); err != nil {
+		if err := api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error { return out.add(c) }); err != nil {
 			return err
 		}
 		return out.close()
@@ -61,7 +61,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 		head = []string{"ID", "KIND", "CURRENT", "OTHER", "RESOLUTION", "PATH"}
 	}
 	t, n, open := conflictTable{table: newTable(head...), maxWidth: terminalWidth(a.out.stdout)}, 0, false
-	err = svc.Conflicts(ctx, r, func(c api.Conflict) error {
+	err = api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error {
 		n++
 		open = open || c.State == "open"
 		row := []string{c.ID, c.Kind, formatSide(c.WinnerNode, c.WinnerRevision), formatSide(c.LoserNode, c.LoserRevision), c.Time.Local().Format("Jan _2 15:04")}

@@ -81,7 +81,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	}
 	const label = "conflicts resolve"
 	stop := a.out.syncProgress(ctx, svc, label, r.Folder)
-	res, err := svc.ConflictResolve(ctx, r, with)
+	res, err := api.OpConflictResolve.Call(ctx, svc, r, with)
 	stop()
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
 	if err != nil {
 		return err
 	}
-	d, err := svc.ConflictShow(ctx, r)
+	d, err := api.OpConflictShow.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (s *conflictText) cat(ctx context.Context, svc api.Service, d api.ConflictD
 	if err != nil {
 		return err
 	}
-	return svc.Cat(ctx, api.CatRequest{
+	return api.OpCat.Call(ctx, svc, api.CatRequest{
 		Target: api.Target{Folder: d.Folder, Rel: api.RawPath(p)},
 		Rev:    api.Rev{Kind: api.RevNumber, Number: s.side.Revision, Text: fmt.Sprint(s.side.Revision)},
 	}, start)

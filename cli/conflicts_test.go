@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,14 +30,14 @@ func TestConflictsTable(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	list := []api.Conflict{sampleConflict()}
-	w.fake.OnConflicts = func(r api.ConflictsRequest, emit func(api.Conflict) error) error {
+	api.OpConflicts.Handle(w.fake, func(_ context.Context, r api.ConflictsRequest, emit func(api.Conflict) error) error {
 		for _, c := range list {
 			if err := emit(c); err != nil {
 				return err
 			}
 		}
 		return nil
-	}
+	})
 	if out := w.run(t, 0, "conflicts"); !strings.Contains(out, "docs#1  edit/edit  a r2     b r3   Nov 23") || !strings.Contains(out, "--keep current|other|both") {
 		t.Error(out)
 	}
@@ -48,13 +50,13 @@ func TestConflictsTable(t *testing.T) {
 	x.ID, x.Path, x.WinnerNode, x.LoserNode = "photos#12", c.Path, "workstation", "laptop"
 	x.State, x.Resolution, x.ResolvedBy = "resolved", "current", "laptop"
 	for list, limit := range map[*api.Conflict]int{&x: defaultWidth, &c: defaultWidth + 22} {
-		one := w.oneConflict(*list)
+		before := w.oneConflict(*list)
 		for line := range strings.Lines(w.run(t, 0, "conflicts", "--all")) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > limit || strings.Contains(line, "\x1b") {
 				t.Errorf("%d columns: %q", n, line)
 			}
 		}
-		w.fake.OnConflicts = one
+		maps.Copy(w.fake, before)
 	}
 	c.ID, c.State, c.WinnerRevision = "photographs#1235", "automatic", 0
 	list = append(list, c)
@@ -68,10 +70,10 @@ func TestConflictsTable(t *testing.T) {
 	}
 }
 
-// oneConflict makes the fake daemon list only c, and returns the previous handler.
-func (w *fixture) oneConflict(c api.Conflict) func(api.ConflictsRequest, func(api.Conflict) error) error {
-	before := w.fake.OnConflicts
-	w.fake.OnConflicts = func(_ api.ConflictsRequest, emit func(api.Conflict) error) error { return emit(c) }
+// oneConflict makes the fake daemon list only c, and returns the previous handlers.
+func (w *fixture) oneConflict(c api.Conflict) api.Handlers {
+	before := maps.Clone(w.fake)
+	api.OpConflicts.Handle(w.fake, func(_ context.Context, _ api.ConflictsRequest, emit func(api.Conflict) error) error { return emit(c) })
 	return before
 }
 
@@ -86,21 +88,23 @@ func serveConflict(w *fixture, base, current, other string) {
 	}
 	d := api.ConflictDetail{Conflict: sampleConflict(), Revision: 3,
 		Base: file("a.txt", 1, base), Current: file("a.txt", 2, current), Other: file("a (conflict b r3).txt", 3, other)}
-	w.fake.OnConflict = func(r api.ConflictRequest) (api.ConflictDetail, error) {
+	api.OpConflictShow.Handle(w.fake, func(_ context.Context, r api.ConflictRequest) (api.ConflictDetail, error) {
 		if r.ID() != "docs#1" {
 			return api.ConflictDetail{}, api.Errorf(api.CodeFailed, "there is no conflict %s", r.ID())
 		}
 		return d, nil
-	}
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	})
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		text := map[uint64]string{1: base, 2: current, 3: other}[r.Rev.Number]
 		if r.Target.Folder != "docs" || text == "unreadable" {
 			return errors.New("content unavailable")
 		}
 		_, err := io.WriteString(start(api.CatInfo{Size: int64(len(text))}), text)
 		return err
-	}
-	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs", Subscribed: true}}, nil }
+	})
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs", Subscribed: true}}, nil
+	})
 }
 
 func TestConflictsShow(t *testing.T) {
@@ -156,7 +160,7 @@ func TestConflictsResolve(t *testing.T) {
 	w := newFixture(t)
 	var got api.ResolveRequest
 	var body []byte
-	w.fake.OnResolve = func(r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
+	api.OpConflictResolve.Handle(w.fake, func(_ context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 		got, body = r, nil
 		if r.With != nil {
 			if body, err = io.ReadAll(with); err != nil {
@@ -166,7 +170,7 @@ func TestConflictsResolve(t *testing.T) {
 		res.Conflict, res.Revision, res.OnDisk = sampleConflict(), 7, true
 		res.State, res.Resolution = "resolved", r.Keep
 		return res, nil
-	}
+	})
 	if out := w.run(t, 0, "conflicts", "resolve", "docs#1", "--keep", "other", "--if-unchanged-since", "5", "-m", "why"); out != "resolved docs#1 (a.txt): kept the other version (revision 7)\n" {
 		t.Error(out)
 	}

@@ -34,6 +34,6 @@ func (c *connector) serviceAndTarget(arg string) (api.Service, api.Target, error
 
 // responds reports whether a daemon is serving requests for home.
 func (c *connector) responds(ctx context.Context, home string) bool {
-	_, err := c.serviceAt(home).Status(ctx, api.StatusRequest{})
+	_, err := api.OpStatus.Call(ctx, c.serviceAt(home), api.StatusRequest{})
 	return err == nil
 }

@@ -68,7 +68,7 @@ func runTrace(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	steps, err := svc.Trace(ctx, api.TraceRequest{Target: t})
+	steps, err := api.OpTrace.Call(ctx, svc, api.TraceRequest{Target: t})
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func runDiff(ctx context.Context, a *app, r api.DiffRequest, o diffOptions) erro
 	}
 	d := &differ{ctx: ctx, a: a, svc: svc, o: o, t: newChangeTable(), stat: newTable("PATH", "LINES", "SIZE")}
 	d.stat.right = map[int]bool{1: true, 2: true}
-	err = svc.Diff(ctx, r, func(it api.DiffItem) error {
+	err = api.OpDiff.Call(ctx, svc, r, func(it api.DiffItem) error {
 		if it.Info != nil {
 			return d.start(*it.Info)
 		}
@@ -301,7 +301,7 @@ func (d *differ) content(folder, path, b64 string, s *api.PathState) ([]byte, er
 		return nil, err
 	}
 	var buf bytes.Buffer
-	err = d.svc.Cat(d.ctx, api.CatRequest{
+	err = api.OpCat.Call(d.ctx, d.svc, api.CatRequest{
 		Target: api.Target{Folder: folder, Rel: api.RawPath(raw)}, Rev: revNumber(s.Revision),
 	}, func(api.CatInfo) io.Writer { return &buf })
 	if err != nil {

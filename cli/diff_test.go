@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -12,14 +13,14 @@ import (
 
 // serveContents makes the fake daemon serve file contents, keyed by PATH@REV.
 func (w *fixture) serveContents(contents map[string]string) {
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		s, ok := contents[string(r.Target.Rel)+"@"+r.Rev.Text]
 		if !ok {
 			return errors.New("no content of " + r.Target.String() + "@" + r.Rev.Text)
 		}
 		_, err := io.WriteString(start(api.CatInfo{Size: int64(len(s))}), s)
 		return err
-	}
+	})
 }
 
 func TestDiff(t *testing.T) {
@@ -37,14 +38,14 @@ func TestDiff(t *testing.T) {
 	}
 	w.serveContents(map[string]string{"new.txt@5": "new\n", "pic@1": "a\x00b", "pic@4": "a\x00bcd", "a.txt@1": "one\ntwo\n", "b.txt@3": "one\nthree"})
 	var req api.DiffRequest
-	w.fake.OnDiff = func(r api.DiffRequest, emit func(api.DiffItem) error) error {
+	api.OpDiff.Handle(w.fake, func(_ context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
 		req = r
 		err := emit(api.DiffItem{Info: &info})
 		for _, x := range changes {
 			err = errors.Join(err, emit(api.DiffItem{Change: &x}))
 		}
 		return err
-	}
+	})
 	out := w.run(t, 0, "diff", "docs@1")
 	if req.NewRev.Kind != api.RevHead || req.New.Folder != "docs" {
 		t.Errorf("unexpected request %+v", req)

@@ -34,7 +34,7 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	if err != nil {
 		return err
 	}
-	rep, err := a.daemon.serviceAt(home).Doctor(ctx, api.DoctorRequest{})
+	rep, err := api.OpDoctor.Call(ctx, a.daemon.serviceAt(home), api.DoctorRequest{})
 	if api.CodeOf(err) == api.CodeNotRunning {
 		rep, err = node.Doctor(home), nil
 	}

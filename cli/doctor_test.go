@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ func TestDoctor(t *testing.T) {
 		{Check: "clock", Level: api.LevelSkipped, Message: "nobody there"},
 		{Check: "disk", Level: api.LevelNote, Subject: "docs", Message: strings.Repeat("word ", 40), Fix: "free\nsome"},
 	}}
-	w.fake.OnDoctor = func(api.DoctorRequest) (api.DoctorReport, error) { return rep, nil }
+	api.OpDoctor.Handle(w.fake, func(context.Context, api.DoctorRequest) (api.DoctorReport, error) { return rep, nil })
 	out := w.run(t, 0, "doctor")
 	if !strings.Contains(out, "ok       files: fine\n") || strings.Contains(out, "clock") || !strings.Contains(out, "\n         -> free; some\n") {
 		t.Errorf("got %s", out)
@@ -41,13 +42,13 @@ func TestDoctor(t *testing.T) {
 	if err := json.Unmarshal([]byte(w.run(t, 5, "doctor", "--json")), &got); err != nil || len(got.Findings) != 4 || got.Findings[3].Command != long {
 		t.Errorf("%+v, %v", got, err)
 	}
-	w.fake.OnDoctor = func(api.DoctorRequest) (api.DoctorReport, error) {
+	api.OpDoctor.Handle(w.fake, func(context.Context, api.DoctorRequest) (api.DoctorReport, error) {
 		return api.DoctorReport{}, api.Errorf(api.CodeTimeout, "slow")
-	}
+	})
 	w.run(t, 4, "doctor")
-	w.fake.OnDoctor = func(api.DoctorRequest) (api.DoctorReport, error) {
+	api.OpDoctor.Handle(w.fake, func(context.Context, api.DoctorRequest) (api.DoctorReport, error) {
 		return api.DoctorReport{}, api.Errorf(api.CodeNotRunning, "not running")
-	}
+	})
 	if out := w.run(t, 5, "doctor"); !strings.Contains(out, "there is no node in") {
 		t.Errorf("got %s", out)
 	}

@@ -51,12 +51,5 @@ func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
 	if err != nil {
 		return err
 	}
-	return svc.Events(ctx, r, func(list []api.Event) error {
-		for _, e := range list {
-			if err := printJSON(a.out.stdout, e); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return api.OpEvents.Call(ctx, svc, r, func(e api.Event) error { return printJSON(a.out.stdout, e) })
 }

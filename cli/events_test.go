@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -12,10 +13,10 @@ func TestEvents(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var req api.EventsRequest
-	w.fake.OnEvents = func(_ context.Context, r api.EventsRequest, emit func([]api.Event) error) error {
+	api.OpEvents.Handle(w.fake, func(_ context.Context, r api.EventsRequest, emit func(api.Event) error) error {
 		req = r
-		return emit([]api.Event{{Seq: 8, Epoch: "E", Kind: "commit", Folder: "docs", Revision: 3}, {Seq: 9, Epoch: "E", Kind: "leader"}})
-	}
+		return errors.Join(emit(api.Event{Seq: 8, Epoch: "E", Kind: "commit", Folder: "docs", Revision: 3}), emit(api.Event{Seq: 9, Epoch: "E", Kind: "leader"}))
+	})
 	got := w.run(t, 0, "events", "--since", "E:7", "--no-follow")
 	if lines := strings.Split(got, "\n"); len(lines) != 3 || !strings.Contains(lines[0], `"kind":"commit","folder":"docs","revision":3`) {
 		t.Errorf("got %s", got)

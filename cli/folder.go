@@ -66,7 +66,7 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	if removed {
 		return runFolderLsRemoved(ctx, a, svc)
 	}
-	list, err := svc.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderRemove(ctx, r)
+	res, err := api.OpFolderRemove.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func runFolderPause(ctx context.Context, a *app, name string, paused bool) error
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderPause(ctx, api.FolderPauseRequest{Name: name, Paused: paused})
+	res, err := api.OpFolderPause.Call(ctx, svc, api.FolderPauseRequest{Name: name, Paused: paused})
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func runFolderMove(ctx context.Context, a *app, name, path string) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderMove(ctx, api.FolderMoveRequest{Name: name, Path: api.RawPath(abs)})
+	res, err := api.OpFolderMove.Call(ctx, svc, api.FolderMoveRequest{Name: name, Path: api.RawPath(abs)})
 	if err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderAllow(ctx, r)
+	res, err := api.OpFolderAllow.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -322,7 +322,7 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderRevert(ctx, r)
+	res, err := api.OpFolderRevert.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -418,7 +418,7 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	}
 	bar := a.out.progress("folder set")
 	bar.set(position{detail: "the node may need to copy files into history"})
-	res, err := svc.FolderSet(ctx, r)
+	res, err := api.OpFolderSet.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
 		return err
@@ -470,7 +470,7 @@ func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	res, err := svc.FolderForget(ctx, api.FolderForgetRequest{Target: t, DryRun: dryRun})
+	res, err := api.OpFolderForget.Call(ctx, svc, api.FolderForgetRequest{Target: t, DryRun: dryRun})
 	if err != nil {
 		return err
 	}

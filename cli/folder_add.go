@@ -65,7 +65,7 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 		return err
 	}
 	stop := a.out.syncProgress(ctx, svc, "folder add", r.Name)
-	res, err := svc.FolderAdd(ctx, r)
+	res, err := api.OpFolderAdd.Call(ctx, svc, r)
 	stop()
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 	}
 	r.DryRun = true
 	bar := a.out.progress("comparing files")
-	res, err := svc.FolderAdd(ctx, r)
+	res, err := api.OpFolderAdd.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ func TestFolderAddPlan(t *testing.T) {
 	plan := api.FolderPlan{
 		Equal: planPaths(9200, "e"), Outdated: planPaths(1, "o\nld"), Different: planPaths(150, "x", "y"), LocalOnly: planPaths(0), Limit: 100, NeedsPreference: true,
 	}
-	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
+	api.OpFolderAdd.Handle(w.fake, func(_ context.Context, r api.FolderAddRequest) (api.FolderAddResult, error) {
 		req = r
 		p := plan
 		p.Prefer, p.NeedsPreference = r.Prefer, r.Prefer == ""
@@ -33,7 +34,7 @@ func TestFolderAddPlan(t *testing.T) {
 			res.Saved = &api.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 150}
 		}
 		return res, nil
-	}
+	})
 	got := w.run(t, 0, "folder", "add", "d", "--dry-run")
 	want := `would join folder docs at /w/d
 FILES  STATUS              ACTION

@@ -11,7 +11,7 @@ import (
 )
 
 func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
-	list, err := svc.RemovedFolders(ctx)
+	list, err := api.OpRemovedFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 
 func (c *completer) removedFolder(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 	return c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) (names []string, err error) {
-		list, err := svc.RemovedFolders(ctx)
+		list, err := api.OpRemovedFolders.Call(ctx, svc, api.FoldersRequest{})
 		for _, f := range list {
 			names = append(names, f.Name)
 		}
@@ -53,7 +53,7 @@ themselves. On each node, "lockstep status" shows the command that does it.`,
 			if err != nil {
 				return err
 			}
-			res, err := svc.FolderRestore(cmd.Context(), api.RemovedFolderRequest{Name: args[0], As: as})
+			res, err := api.OpFolderRestore.Call(cmd.Context(), svc, api.RemovedFolderRequest{Name: args[0], As: as})
 			if err != nil {
 				return err
 			}
@@ -95,11 +95,11 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 		return err
 	}
 	ask := !a.prompt.yes && !dryRun
-	res, err := svc.FolderDestroy(ctx, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
+	res, err := api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
 		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket?", revisions, res.Name)); err == nil {
-			res, err = svc.FolderDestroy(ctx, api.RemovedFolderRequest{Name: res.ID})
+			res, err = api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}
 	switch {

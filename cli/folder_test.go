@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"maps"
 	"strings"
 	"testing"
@@ -12,13 +13,13 @@ func TestFolderSet(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var req api.FolderSetRequest
-	w.fake.OnFolderSet = func(r api.FolderSetRequest) (api.FolderSettings, error) {
+	api.OpFolderSet.Handle(w.fake, func(_ context.Context, r api.FolderSetRequest) (api.FolderSettings, error) {
 		req = r
 		return api.FolderSettings{Name: r.Name, Settings: []api.FolderSetting{
 			{Key: "conflicts", Value: "copy", Scope: api.ScopeCluster, Values: "copy|history"},
 			{Key: "mode", Value: "receive", Scope: api.ScopeNode, Values: "both|send|receive"},
 		}}, nil
-	}
+	})
 	out := w.run(t, 0, "folder", "set", "docs", "mode=receive", "conflicts=a=b")
 	if want := (map[string]string{"mode": "receive", "conflicts": "a=b"}); req.Name != "docs" || !maps.Equal(req.Set, want) {
 		t.Errorf("unexpected request %+v", req)
@@ -43,15 +44,15 @@ func TestFolderSet(t *testing.T) {
 func TestFolderLsShowsSettings(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolders = func() ([]api.Folder, error) {
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
 		return []api.Folder{{Name: "docs", Subscribed: true, State: api.StateIdle, Settings: map[string]string{"mode": "receive"}}}, nil
-	}
+	})
 	if out := w.run(t, 0, "folder", "ls"); !strings.Contains(out, "idle (receive only)") || strings.Contains(out, "only=") {
 		t.Errorf("printed:\n%s", out)
 	}
-	w.fake.OnFolders = func() ([]api.Folder, error) {
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
 		return []api.Folder{{Name: "docs", Path: "/w/d", Subscribed: true, Settings: map[string]string{"only": "*,!big"}}}, nil
-	}
+	})
 	if out := w.run(t, 0, "folder", "ls"); !strings.Contains(out, "/w/d  only=*,!big\n") {
 		t.Errorf("printed:\n%s", out)
 	}
@@ -60,7 +61,7 @@ func TestFolderLsShowsSettings(t *testing.T) {
 func TestFolderForget(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolderForget = func(r api.FolderForgetRequest) (api.FolderForgetResult, error) {
+	api.OpFolderForget.Handle(w.fake, func(_ context.Context, r api.FolderForgetRequest) (api.FolderForgetResult, error) {
 		if r.Target.Folder != "docs" || r.Target.Rel != "out\n" {
 			t.Errorf("request %+v", r)
 		}
@@ -69,7 +70,7 @@ func TestFolderForget(t *testing.T) {
 			res.Paths, res.Revision, res.DryRun = 1200, 7, false
 		}
 		return res, nil
-	}
+	})
 	if got := w.run(t, 0, "folder", "forget", "docs:out\n"); got != "stopped tracking docs:out\\n (1,200 paths) in revision 7; every node keeps its copy\n" {
 		t.Errorf("got %q", got)
 	}
@@ -79,9 +80,9 @@ func TestFolderForget(t *testing.T) {
 	if got := w.run(t, 0, "folder", "forget", "--json", "docs:out\n"); got != `{"folder":"docs","path":"out\n","revision":7,"paths":1200,"dry_run":false}`+"\n" {
 		t.Errorf("got %q", got)
 	}
-	w.fake.OnFolderForget = func(api.FolderForgetRequest) (api.FolderForgetResult, error) {
+	api.OpFolderForget.Handle(w.fake, func(context.Context, api.FolderForgetRequest) (api.FolderForgetResult, error) {
 		return api.FolderForgetResult{}, api.Errorf(api.CodeFailed, "forget docs:x: no ignore rule matches it").WithHint("add the line /x")
-	}
+	})
 	w.run(t, 1, "folder", "forget", "docs:x")
 	if got := w.err.String(); got != "lockstep: forget docs:x: no ignore rule matches it; add the line /x\n" {
 		t.Errorf("stderr %q", got)
@@ -92,21 +93,21 @@ func TestFolderForget(t *testing.T) {
 func TestFolderOperations(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnFolderPause = func(r api.FolderPauseRequest) (api.FolderPauseResult, error) {
+	api.OpFolderPause.Handle(w.fake, func(_ context.Context, r api.FolderPauseRequest) (api.FolderPauseResult, error) {
 		return api.FolderPauseResult{Name: r.Name, Paused: r.Paused}, nil
-	}
-	w.fake.OnFolderMove = func(r api.FolderMoveRequest) (api.FolderMoveResult, error) {
+	})
+	api.OpFolderMove.Handle(w.fake, func(_ context.Context, r api.FolderMoveRequest) (api.FolderMoveResult, error) {
 		return api.FolderMoveResult{Name: r.Name, Path: string(r.Path), Previous: "/old", PreviousExists: true}, nil
-	}
-	w.fake.OnFolderAllow = func(r api.FolderAllowRequest) (api.FolderAllowResult, error) {
+	})
+	api.OpFolderAllow.Handle(w.fake, func(_ context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 		if r.User == "" {
 			t.Error("the allow request has no user name")
 		}
 		return api.FolderAllowResult{Name: r.Name, Deletes: 812, DryRun: r.DryRun}, nil
-	}
-	w.fake.OnFolderRevert = func(r api.FolderRevertRequest) (api.FolderRevertResult, error) {
+	})
+	api.OpFolderRevert.Handle(w.fake, func(_ context.Context, r api.FolderRevertRequest) (api.FolderRevertResult, error) {
 		return api.FolderRevertResult{Name: r.Name, Restored: 1, Displaced: 2, DisplacedDir: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
-	}
+	})
 	for _, c := range []struct{ args, want string }{
 		{"pause docs", "paused docs on this node; run `lockstep folder resume docs` to continue\n"},
 		{"pause docs --json", `{"name":"docs","id":"","paused":true}` + "\n"},

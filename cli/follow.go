@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
@@ -26,7 +27,7 @@ func followRevision(ctx context.Context, a *app, svc api.Service, label, folder 
 	var last [3]int64
 	lastProgress := a.env.now()
 	for r := (api.StatusRequest{}); ; {
-		st, err := svc.Status(ctx, r)
+		st, err := api.OpStatus.Call(ctx, svc, r)
 		if ctx.Err() != nil {
 			return fmt.Sprintf("stopped waiting, but revision %d is committed; %s", rev, hint)
 		}
@@ -104,7 +105,7 @@ func (p *printer) syncProgress(ctx context.Context, svc api.Service, label, fold
 	wg.Go(func() {
 		var at position
 		for ctxutil.Sleep(ctx, progressDelay) == nil {
-			if st, err := svc.Status(ctx, api.StatusRequest{}); err == nil { // the command reports failures
+			if st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{}); err == nil { // the command reports failures
 				at = at.advance(syncActivity(st, folder))
 				bar.set(at)
 			}
@@ -126,7 +127,7 @@ func (p position) advance(detail string, left int64) position {
 
 // syncActivity summarizes the selected folders that are not idle, and totals their pending
 // bytes.
-func syncActivity(st api.Status, folder string) (summary string, left int64) {
+func syncActivity(st api.Status, folder string) (detail string, left int64) {
 	var all []string
 	for _, f := range st.Folders {
 		selected := folder == "" || f.Name == folder
@@ -136,7 +137,7 @@ func syncActivity(st api.Status, folder string) (summary string, left int64) {
 		left += f.PendingBytes
 		text := f.Summary
 		if f.PendingBytes > 0 { // the bar already shows the size, rate and time left
-			text = render.Text(api.StableSummary(f, st.Cluster)...)
+			text = render.Text(summary.Stable(f, st.Cluster)...)
 		}
 		if folder == "" {
 			text = f.Name + ": " + text

@@ -59,16 +59,16 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 				w.Deps.Now = time.Now
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				w.fake.OnRollback = func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
+				api.OpRollback.Handle(w.fake, func(context.Context, api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
 					return api.RollbackResult{Folder: "docs", Target: 3, Previous: 11, Revision: 12, Changes: 9}, nil
-				}
+				})
 				n := 0
-				w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+				api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 					if n++; n > 1 {
 						time.Sleep(time.Second)
 					}
 					return api.Status{Folders: []api.FolderStatus{c.status(n, cancel)}}, nil
-				}
+				})
 				start := time.Now()
 				if code := Main(ctx, w.Deps, []string{"rollback", "docs@3"}); code != 0 {
 					t.Errorf("exit %d", code)
@@ -92,9 +92,9 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 func TestRollbackInterrupted(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnRollback = func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
+	api.OpRollback.Handle(w.fake, func(context.Context, api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
 		return api.RollbackResult{}, context.Canceled
-	}
+	})
 	w.run(t, 1, "rollback", "docs@3")
 	if got := w.err.String(); got != "lockstep: roll back docs: interrupted, but the rollback may already be committed; check `lockstep log`\n" {
 		t.Errorf("%q", got)

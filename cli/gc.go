@@ -34,8 +34,8 @@ only after every node has confirmed that it has no copy.`,
 }
 
 // confirmDestroyRemoved asks whether to destroy the removed folders. It returns false if there are none.
-func confirmDestroyRemoved(ctx context.Context, a *app, svc api.PurgeService) (bool, error) {
-	removed, err := svc.RemovedFolders(ctx)
+func confirmDestroyRemoved(ctx context.Context, a *app, svc api.Service) (bool, error) {
+	removed, err := api.OpRemovedFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return false, err
 	}
@@ -61,7 +61,7 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 		}
 	}
 	bar := a.out.progress("gc")
-	res, err := svc.GC(ctx, r)
+	res, err := api.OpGC.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if err != nil {
 		return err
 	}
-	s, err := svc.Space(ctx, api.SpaceRequest{Folder: o.folder})
+	s, err := api.OpSpace.Call(ctx, svc, api.SpaceRequest{Folder: o.folder})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -13,11 +14,11 @@ func TestGC(t *testing.T) {
 	w := newFixture(t)
 	var req api.GCRequest
 	res := api.GCResult{Objects: 12, Freed: 3 << 30, Needed: 5 << 20}
-	w.fake.OnGC = func(r api.GCRequest) (api.GCResult, error) {
+	api.OpGC.Handle(w.fake, func(_ context.Context, r api.GCRequest) (api.GCResult, error) {
 		req = r
 		res.DryRun = r.DryRun
 		return res, nil
-	}
+	})
 	if got, want := w.run(t, 0, "gc"), "freed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || req.DryRun {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -42,9 +43,9 @@ func TestGC(t *testing.T) {
 	if got, want := w.run(t, 0, "gc", "--accept-loss"), "discarded docs:big@3 because its manifest is lost\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || !req.AcceptLoss {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	w.fake.OnGC = func(api.GCRequest) (api.GCResult, error) {
+	api.OpGC.Handle(w.fake, func(context.Context, api.GCRequest) (api.GCResult, error) {
 		return api.GCResult{}, api.Errorf(api.CodeTimeout, "not caught up")
-	}
+	})
 	w.run(t, 4, "gc")
 	w.run(t, 2, "gc", "docs")
 }
@@ -53,7 +54,7 @@ func TestStatusSpace(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	s := api.Space{Packs: 3 << 20, Folders: []api.FolderSpace{{Name: "docs", Working: 1 << 20, History: 9 << 20, DedupSaved: 6 << 20, Stored: 3 << 20, CompressionSaved: 1 << 20}}}
-	w.fake.OnSpace = func(r api.SpaceRequest) (api.Space, error) { return s, nil }
+	api.OpSpace.Handle(w.fake, func(_ context.Context, r api.SpaceRequest) (api.Space, error) { return s, nil })
 	want := "FOLDER    FILES  OLDER VERSIONS  SAVED BY DEDUP  SAVED BY COMPRESSION   STORED\n" +
 		"docs    1.0 MiB         9.0 MiB         6.0 MiB               1.0 MiB  3.0 MiB\n" +
 		"total stored on this node: 3.0 MiB\n"

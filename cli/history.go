@@ -84,13 +84,13 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	}
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
-		if _, err := svc.Log(ctx, r, func(e api.LogEntry) error { return out.add(logItem(e)) }); err != nil {
+		if _, err := api.OpLog.Call(ctx, svc, r, func(e api.LogEntry) error { return out.add(logItem(e)) }); err != nil {
 			return err
 		}
 		return out.close()
 	}
 	var t *table
-	fresh, err := svc.Log(ctx, r, func(e api.LogEntry) error {
+	fresh, err := api.OpLog.Call(ctx, svc, r, func(e api.LogEntry) error {
 		if t == nil {
 			t = logTable(e)
 		}
@@ -217,7 +217,7 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	}
 	started := false
 	bar := a.out.progress("cat")
-	err = svc.Cat(ctx, r, func(info api.CatInfo) io.Writer {
+	err = api.OpCat.Call(ctx, svc, r, func(info api.CatInfo) io.Writer {
 		started = true
 		if !isRegularFile(a.out.stdout) {
 			bar.stop()
@@ -297,7 +297,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	}
 	preview := newRollbackPreview(a)
 	stop := a.out.syncProgress(ctx, svc, "rollback", r.Target.Folder)
-	res, err := svc.Rollback(ctx, r, preview.add)
+	res, err := api.OpRollback.Call(ctx, svc, r, preview.add)
 	stop()
 	if err != nil {
 		return explainInterruptedRollback(err, r)
@@ -331,7 +331,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		if err := preview.table.print(a.out.stdout); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.out.stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summary(res.Counts, 0))
+		_, err = fmt.Fprintf(a.out.stdout, "would roll back %s to revision %s: %s (%s)\n", source, target, n, summarizeChanges(res.Counts, 0))
 	default:
 		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
 			source, res.Target, n, res.Revision, source, res.Previous)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io"
 	"strings"
@@ -14,10 +15,10 @@ func TestLogFlags(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var req api.LogRequest
-	w.fake.OnLog = func(r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
+	api.OpLog.Handle(w.fake, func(_ context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 		req = r
 		return api.Freshness{}, emit(api.LogEntry{Version: &api.LogVersion{Revision: 3, Action: "rename", Path: "old", To: "new"}})
-	}
+	})
 	out := w.run(t, 0, "log", "docs", "--match", "*.go", "--match", "src/**", "--since", "2h", "--until", "yesterday at 9am", "-n", "5")
 	if len(req.Match) != 2 || req.Limit != 5 || !req.Since.Equal(commitTime.Add(-time.Hour)) || req.Until.Hour() != 9 {
 		t.Errorf("unexpected request %+v", req)
@@ -32,7 +33,7 @@ func TestCatStreams(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var fail error
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if r.Rev.Kind != api.RevHead || r.Rev.Back != 1 || r.Target.Local != "/w/a/b" {
 			return errors.New("wrong request")
 		}
@@ -40,7 +41,7 @@ func TestCatStreams(t *testing.T) {
 			return err
 		}
 		return fail
-	}
+	})
 	if out := w.run(t, 0, "cat", "a/b@head~1"); out != "bytes" {
 		t.Errorf("got %q", out)
 	}

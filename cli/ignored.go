@@ -19,13 +19,13 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	r := api.IgnoredRequest{Folder: o.folder}
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
-		if err := svc.Ignored(ctx, r, func(i api.Ignored) error { return out.add(i) }); err != nil {
+		if err := api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error { return out.add(i) }); err != nil {
 			return err
 		}
 		return out.close()
 	}
 	var t *table
-	err = svc.Ignored(ctx, r, func(i api.Ignored) error {
+	err = api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error {
 		if t == nil {
 			t = newTable("IGNORED", "RULE")
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"testing"
 
@@ -11,14 +12,14 @@ func TestStatusIgnored(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var items []api.Ignored
-	w.fake.OnIgnored = func(_ api.IgnoredRequest, emit func(api.Ignored) error) error {
+	api.OpIgnored.Handle(w.fake, func(_ context.Context, _ api.IgnoredRequest, emit func(api.Ignored) error) error {
 		for _, i := range items {
 			if err := emit(i); err != nil {
 				return err
 			}
 		}
 		return nil
-	}
+	})
 	if got := w.run(t, 0, "status", "--ignored"); got != "nothing is ignored\n" {
 		t.Errorf("got %q", got)
 	}

@@ -54,7 +54,7 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	if err != nil {
 		return err
 	}
-	inv, err := svc.Invite(ctx, r)
+	inv, err := api.OpInvite.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}

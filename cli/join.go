@@ -120,7 +120,7 @@ func (j *joiner) confirm(ctx context.Context, r api.JoinRequest) error {
 func (j *joiner) send(ctx context.Context, r api.JoinRequest) (api.JoinResult, error) {
 	defer j.out.progress("joining").stop()
 	if j.running {
-		return j.svc.Join(ctx, r)
+		return api.OpJoin.Call(ctx, j.svc, r)
 	}
 	return j.joinOffline(ctx, j.home, r)
 }
@@ -148,7 +148,7 @@ func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) e
 	defer a.out.syncProgress(ctx, svc, "adding folders", "")()
 	deadline := a.env.now().Add(joinRestartTimeout)
 	for {
-		st, err := svc.Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 		rightNode := res.ID == "" || st.Node.ID == res.ID
 		switch {
 		case err == nil && rightNode:

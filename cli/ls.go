@@ -77,7 +77,7 @@ func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) erro
 	t.right = map[int]bool{0: true, 3: true}
 	out, found := jsonArray{w: a.out.stdout}, false
 	for more := true; more; more = r.Cursor != "" {
-		page, err := svc.List(ctx, r)
+		page, err := api.OpList.Call(ctx, svc, r)
 		if err != nil {
 			return err
 		}
@@ -136,11 +136,11 @@ func (c *completer) pathInHistory(toComplete string, deleted bool) ([]string, co
 		if r.Target, err = c.env.target(dir + "."); err != nil {
 			return nil, err
 		}
-		page, _ := svc.List(ctx, r) // fails if the directory is deleted
+		page, _ := api.OpList.Call(ctx, svc, r) // fails if the directory is deleted
 		entries := page.List
 		if deleted {
 			r.Deleted = true
-			page, err = svc.List(ctx, r)
+			page, err = api.OpList.Call(ctx, svc, r)
 			entries = append(entries, page.List...)
 		}
 		for _, e := range entries {
@@ -215,7 +215,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	}
 	preview := newRollbackPreview(a)
 	stop := a.out.syncProgress(ctx, svc, "undelete", r.Target.Folder)
-	res, err := svc.Undelete(ctx, r, preview.add)
+	res, err := api.OpUndelete.Call(ctx, svc, r, preview.add)
 	stop()
 	if !r.DryRun && errors.Is(err, context.Canceled) {
 		return fmt.Errorf("undelete %s: interrupted, but some paths may already be recovered; check `lockstep ls --deleted`", r.Target)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func newNodeCommand(a *app) *cobra.Command {
@@ -39,7 +40,7 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := svc.Nodes(ctx)
+	nodes, err := api.OpNodes.Call(ctx, svc, api.NodesRequest{})
 	if err != nil {
 		return err
 	}
@@ -50,9 +51,9 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if err := writeNodes(&sb, nodes, a.out.colour(a.out.stdout)); err != nil {
 		return err
 	}
-	if api.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil {
+	if summary.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil {
 		// The voters also appear offline to a removed node, and the notice tells the two apart.
-		st, err := svc.Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -97,7 +98,7 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	}
 	bar := a.out.progress("node rm")
 	bar.set(position{detail: "the other nodes may need to copy its data first"})
-	res, err := svc.NodeRemove(ctx, r)
+	res, err := api.OpNodeRemove.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
 		return err
@@ -146,7 +147,7 @@ func runNodeTransfer(ctx context.Context, a *app, to string) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.NodeLead(ctx, api.NodeLeadRequest{To: to})
+	res, err := api.OpNodeLead.Call(ctx, svc, api.NodeLeadRequest{To: to})
 	if err != nil {
 		return err
 	}

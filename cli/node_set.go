@@ -93,7 +93,7 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.NodeSet(ctx, r)
+	res, err := api.OpNodeSet.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"testing"
 
@@ -64,12 +65,12 @@ func TestWideCharacters(t *testing.T) {
 func TestStatusWraps(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Folders: []api.FolderStatus{{
 			Name: "docs", State: api.StateIdle, Path: "/d",
 			Summary: "in sync at revision 7 on 2 of 2 nodes; 12 deletions are held: `lockstep folder allow docs` or `revert docs`",
 		}}}, nil
-	}
+	})
 	const want = "docs  in sync at revision 7 on 2 of 2 nodes; 12 deletions are held:\n      `lockstep folder allow docs` or `revert docs`\n      0 files"
 	if out := w.run(t, 0, "status"); !strings.Contains(out, want) {
 		t.Errorf("got\n%s", out)

@@ -146,20 +146,20 @@ func TestProgressOfCommands(t *testing.T) {
 				return ctx.Err()
 			}
 			w.serveTree("", []treeEntry{{"f", "file", "0644", strings.Repeat("x", 1<<20)}})
-			w.fake.OnCat = func(_ api.CatRequest, start func(api.CatInfo) io.Writer) error {
+			api.OpCat.Handle(w.fake, func(_ context.Context, _ api.CatRequest, start func(api.CatInfo) io.Writer) error {
 				return half(start(api.CatInfo{Size: 1 << 20}))
-			}
-			w.fake.OnBackup = func(start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
+			})
+			api.OpBackup.Handle(w.fake, func(_ context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
 				return api.BackupResult{}, half(start(api.BackupInfo{Bytes: 1 << 20}))
-			}
-			w.fake.OnVerify = func(_ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+			})
+			api.OpVerify.Handle(w.fake, func(_ context.Context, _ api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 				emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "packs", Done: 1, Total: 2}})
 				return api.VerifyResult{}, half(io.Discard)
-			}
-			w.fake.OnGC = func(api.GCRequest) (api.GCResult, error) { return api.GCResult{}, half(io.Discard) }
-			w.fake.OnRollback = func(api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
+			})
+			api.OpGC.Handle(w.fake, func(context.Context, api.GCRequest) (api.GCResult, error) { return api.GCResult{}, half(io.Discard) })
+			api.OpRollback.Handle(w.fake, func(context.Context, api.RollbackRequest, func(api.RollbackChange) error) (api.RollbackResult, error) {
 				return api.RollbackResult{}, half(io.Discard)
-			}
+			})
 			Main(ctx, w.Deps, strings.Fields(command))
 			if got := s.remaining(); !regexp.MustCompile(`^lockstep: .*interrupted.*\n$`).MatchString(got) {
 				t.Errorf("the screen shows %q", got)

@@ -61,7 +61,7 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 	ask := !a.prompt.yes && !r.DryRun
 	r.Target = target
 	r.DryRun = r.DryRun || ask
-	res, err := svc.Purge(ctx, r)
+	res, err := api.OpPurge.Call(ctx, svc, r)
 	if err == nil && ask && res.Versions > 0 {
 		if err := printPurge(a, a.out.stderr, res); err != nil {
 			return err
@@ -73,7 +73,7 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 	if err == nil && ask {
 		r.DryRun = false
 		r.Plan = res.Plan
-		res, err = svc.Purge(ctx, r)
+		res, err = api.OpPurge.Call(ctx, svc, r)
 	}
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 	if err != nil {
 		return err
 	}
-	list, err := svc.Purges(ctx, api.PurgesRequest{Folder: folder})
+	list, err := api.OpPurges.Call(ctx, svc, api.PurgesRequest{Folder: folder})
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if err != nil {
 		return err
 	}
-	res, err := svc.Recover(ctx, api.RecoverRequest{DryRun: o.dryRun})
+	res, err := api.OpRecover.Call(ctx, svc, api.RecoverRequest{DryRun: o.dryRun})
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func waitForRecovery(ctx context.Context, svc api.Service) error {
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	for {
-		st, err := svc.Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 		if err == nil && st.Cluster.HasQuorum && len(st.Cluster.Nodes) == 1 {
 			return nil
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func newRemoteCommand(a *app) *cobra.Command {
@@ -86,7 +87,7 @@ func runRemoteAdd(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile s
 			}
 		}
 		defer a.out.progress("checking the bucket").stop()
-		return svc.RemoteAdd(ctx, r)
+		return api.OpRemoteAdd.Call(ctx, svc, r)
 	}
 	res, err := add(keyFile != "" || a.env.getenv("LOCKSTEP_RECOVERY_KEY") != "")
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Cause.Is(reason.RemoteInUse) && a.prompt.shouldAsk() {
@@ -144,7 +145,7 @@ continue separately and stop reporting that. This works on any member.`,
 				return err
 			}
 			r.Name = args[0]
-			res, err := svc.RemoteRemove(cmd.Context(), r)
+			res, err := api.OpRemoteRemove.Call(cmd.Context(), svc, r)
 			if err != nil {
 				return err
 			}
@@ -168,7 +169,7 @@ func runRemoteLs(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	st, err := svc.Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -203,7 +204,7 @@ func writeRemotes(w *strings.Builder, remotes []api.Remote) error {
 	}
 	err := t.print(w)
 	for _, r := range remotes {
-		if p := r.Problem(); p != nil {
+		if p := summary.RemoteProblem(r); p != nil {
 			wrapPhrase(w, "", 2, printable(oneLine(render.Text(p))))
 		}
 	}

@@ -107,7 +107,7 @@ func writeRecoveredFiles(ctx context.Context, a *app, res node.RestoreResult) er
 		svc := a.daemon.serviceAt(res.Home)
 		defer a.out.syncProgress(ctx, svc, "writing files", "")()
 		for _, f := range res.Folders { // a blocked folder must not cut the others short
-			_, err := svc.Wait(ctx, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
+			_, err := api.OpWait.Call(ctx, svc, api.WaitRequest{Folder: f.Name, Timeout: noTimeout, Attempted: res.Incomplete > 0})
 			if first == nil {
 				first = err
 			}

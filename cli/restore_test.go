@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -37,7 +38,7 @@ var treeTime = time.Date(2020, 2, 3, 4, 5, 6, 789, time.UTC)
 
 // serveTree makes the fake daemon serve list as the contents of docs:path@7.
 func (w *fixture) serveTree(path string, list []treeEntry) {
-	w.fake.OnTree = func(r api.TreeRequest, emit func(api.TreeItem) error) error {
+	api.OpTree.Handle(w.fake, func(_ context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
 		info := api.TreeInfo{Folder: "docs", Path: path, Revision: 7, Kind: "directory"}
 		for _, x := range list {
 			if x.path == path {
@@ -73,7 +74,7 @@ func (w *fixture) serveTree(path string, list []treeEntry) {
 			return emit(api.TreeItem{End: true})
 		}
 		return nil
-	}
+	})
 	contents := map[string]string{}
 	for _, x := range list {
 		contents[x.path+"@7"] = x.data
@@ -189,7 +190,7 @@ func TestRestoreTree(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, sampleDisk)
 	}
 	// A second restore fetches and changes nothing.
-	w.fake.OnCat = nil
+	delete(w.fake, api.OpCat.Operation)
 	if out := w.run(t, 0, "restore", "docs:d@7", "--to", to); !strings.HasSuffix(out, ": 0 files, 0 B, 4 already up to date\n") {
 		t.Errorf("%q", out)
 	}
@@ -327,13 +328,13 @@ func TestRestoreStaysBelowDest(t *testing.T) {
 	w.run(t, 1, "restore", "docs@7", "--to", to+"/alias/x")
 	// A parent directory is replaced by a symlink while a file is being fetched.
 	w.serveTree("", []treeEntry{{"e", "directory", "0755", ""}, {"e/x", "file", "0644", "x"}})
-	cat := w.fake.OnCat
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	original := maps.Clone(w.fake)
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if err := errors.Join(os.Remove(to+"/e"), os.Symlink(outside, to+"/e")); err != nil {
 			t.Error(err)
 		}
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	w.run(t, 1, "restore", "docs@7", "--to", to)
 	if l, _ := os.ReadDir(outside); len(l) != 0 {
 		t.Errorf("written outside: %v", l)
@@ -359,8 +360,8 @@ func TestRestoreSkipsBadContent(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "aaaa"}, {"b", "file", "0644", "bbbb"}, {"c", "file", "0644", "cccc"}})
-	cat := w.fake.OnCat
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	original := maps.Clone(w.fake)
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		switch r.Target.Rel {
 		case "a":
 			_, _ = io.WriteString(start(api.CatInfo{}), "aa")
@@ -369,8 +370,8 @@ func TestRestoreSkipsBadContent(t *testing.T) {
 			_, err := io.WriteString(start(api.CatInfo{}), "BBBB")
 			return err
 		}
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	to := tempDest(t)
 	w.run(t, 1, "restore", "docs@7", "--to", to)
 	if l, _ := os.ReadDir(to); len(l) != 1 || l[0].Name() != "c" {
@@ -390,15 +391,15 @@ func TestRestoreInterrupted(t *testing.T) {
 		list = append(list, treeEntry{fmt.Sprintf("f%04d", i), "file", "0644", fmt.Sprint("content ", i)})
 	}
 	w.serveTree("", list)
-	cat := w.fake.OnCat
+	original := maps.Clone(w.fake)
 	ctx, cancel := context.WithCancel(t.Context())
 	var n atomic.Int64
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if n.Add(1) == maxBatchFiles+maxBatchFiles/2 {
 			cancel()
 		}
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	to := tempDest(t)
 	stale := filepath.Join(to, tempPrefix+"X"+tempSuffix)
 	writeFile(t, stale, "left by a killed restore")
@@ -423,7 +424,7 @@ func TestRestoreInterrupted(t *testing.T) {
 			t.Errorf("%s: %q", d.Name(), b)
 		}
 	}
-	w.fake.OnCat = cat
+	maps.Copy(w.fake, original)
 	if out := w.run(t, 0, "restore", "docs@7", "--to", to); !strings.Contains(out, ": 256 files, ") || !strings.Contains(out, ", 128 already up to date") {
 		t.Errorf("%s", out)
 	}
@@ -434,11 +435,11 @@ func TestRestoreKeepsConcurrentlyCreatedFile(t *testing.T) {
 	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}})
 	to := tempDest(t)
-	cat := w.fake.OnCat
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	original := maps.Clone(w.fake)
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		writeFile(t, filepath.Join(to, "a"), "created concurrently")
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	w.run(t, 1, "restore", "docs@7", "--to", to)
 	if b, _ := os.ReadFile(filepath.Join(to, "a")); !bytes.Equal(b, []byte("created concurrently")) {
 		t.Errorf("%q", b)
@@ -455,11 +456,11 @@ func TestConcurrentRestores(t *testing.T) {
 	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}})
 	to := tempDest(t)
-	cat := w.fake.OnCat
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	original := maps.Clone(w.fake)
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		writeFile(t, filepath.Join(to, "a"), "version")
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	if out := w.run(t, 0, "restore", "docs@7", "--to", to); !strings.HasSuffix(out, ": 0 files, 0 B, 1 already up to date\n") {
 		t.Errorf("%s", out)
 	}
@@ -472,19 +473,19 @@ func TestRestorePinsRevision(t *testing.T) {
 	requirePOSIX(t)
 	w := newFixture(t)
 	w.serveTree("d", sampleTree)
-	tree, cat := w.fake.OnTree, w.fake.OnCat
+	original := maps.Clone(w.fake)
 	var held atomic.Bool
-	w.fake.OnTree = func(r api.TreeRequest, emit func(api.TreeItem) error) error {
+	api.OpTree.Handle(w.fake, func(_ context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
 		held.Store(r.Lease)
 		defer held.Store(false)
-		return tree(r, emit)
-	}
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+		return api.OpTree.Call(t.Context(), original, r, emit)
+	})
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if r.Lease != "held" || !held.Load() {
 			return errors.New("dropped")
 		}
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	w.run(t, 0, "restore", "docs:d@7", "--to", tempDest(t))
 }
 
@@ -632,8 +633,8 @@ func TestRestorePreservesConcurrentSave(t *testing.T) {
 		writeFile(t, filepath.Join(to, name), "old")
 	}
 	writeFile(t, filepath.Join(to, ".lockstep/id"), "")
-	cat := w.fake.OnCat
-	w.fake.OnCat = func(r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	original := maps.Clone(w.fake)
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		p := filepath.Join(to, string(r.Target.Rel))
 		switch r.Target.Rel {
 		case "a":
@@ -646,8 +647,8 @@ func TestRestorePreservesConcurrentSave(t *testing.T) {
 				writeFile(t, filepath.Join(p, "in"), "created concurrently")
 			}
 		}
-		return cat(r, start)
-	}
+		return api.OpCat.Call(t.Context(), original, r, start)
+	})
 	w.run(t, 1, "restore", "docs@7", "--to", to, "--force")
 	if !strings.Contains(w.err.String(), "b: a directory is in the way") {
 		t.Errorf("%s", w.err.String())

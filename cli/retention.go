@@ -60,7 +60,7 @@ func runRetention(ctx context.Context, a *app, r api.RetentionRequest) error {
 	}
 	doc := retentionJSON{Revisions: []api.RevisionDecision{}}
 	list := retentionList{w: a.out.stdout, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
-	doc.RetentionResult, err = svc.Retention(ctx, r, func(x api.RevisionDecision) error {
+	doc.RetentionResult, err = api.OpRetention.Call(ctx, svc, r, func(x api.RevisionDecision) error {
 		if !a.out.json {
 			return list.add(x)
 		}

@@ -103,10 +103,10 @@ func TestWatchdog(t *testing.T) {
 	}
 	probed := make(chan struct{})
 	answer := make(chan error)
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		probed <- struct{}{}
 		return api.Status{}, <-answer
-	}
+	})
 	w.Node.Run = func(ctx context.Context, o node.RunOptions) error {
 		o.Ready("192.0.2.1:1")
 		<-ctx.Done()

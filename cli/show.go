@@ -48,7 +48,7 @@ func runShow(ctx context.Context, a *app, r api.ShowRequest) error {
 	}
 	t := newChangeTable()
 	var total uint64
-	err = svc.Show(ctx, r, func(it api.ShowItem) error {
+	err = api.OpShow.Call(ctx, svc, r, func(it api.ShowItem) error {
 		if it.Commit != nil {
 			total = it.Commit.Changes
 			a.out.notice(it.Commit.Notice)
@@ -95,7 +95,7 @@ func printCommit(a *app, c *api.ShowCommit) error {
 
 func showJSON(ctx context.Context, a *app, svc api.Service, r api.ShowRequest) error {
 	var doc *jsonDoc
-	err := svc.Show(ctx, r, func(it api.ShowItem) (err error) {
+	err := api.OpShow.Call(ctx, svc, r, func(it api.ShowItem) (err error) {
 		if it.Commit != nil {
 			doc, err = newJSONDoc(a.out.stdout, it.Commit)
 			return err
@@ -137,9 +137,9 @@ func (c *changeTable) add(w io.Writer, x api.PathChange) error {
 }
 
 // summary returns a line such as "2 created, 1 renamed".
-func (c *changeTable) summary() string { return summary(c.counts, c.carried) }
+func (c *changeTable) summary() string { return summarizeChanges(c.counts, c.carried) }
 
-func summary(counts map[string]uint64, carried uint64) string {
+func summarizeChanges(counts map[string]uint64, carried uint64) string {
 	var parts []string
 	for _, x := range actions {
 		if n := counts[x.action]; n > 0 {

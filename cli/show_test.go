@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ func dirState() *api.PathState {
 func TestShow(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnShow = func(r api.ShowRequest, emit func(api.ShowItem) error) error {
+	api.OpShow.Handle(w.fake, func(_ context.Context, r api.ShowRequest, emit func(api.ShowItem) error) error {
 		if r.Target.Folder != "docs" || r.Rev.Number != 12 {
 			return errors.New("wrong request")
 		}
@@ -42,7 +43,7 @@ func TestShow(t *testing.T) {
 			err = errors.Join(err, emit(api.ShowItem{Change: &x}))
 		}
 		return err
-	}
+	})
 	out := w.run(t, 0, "show", "docs@12")
 	want := "revision  docs@12, docs@v1\ntime      " + formatTime(commitTime) + "\nby        laptop (rollback to revision 7)\nmessage   undo\\u001b\nhash      abcd\n\n" +
 		"ACTION      KIND               SIZE  PATH\n" +

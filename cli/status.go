@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 // minPollInterval is the minimum time between successive status requests.
@@ -79,7 +80,7 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		show = statusWatcher(a)
 	}
 	for r := (api.StatusRequest{Linearizable: o.linearizable}); ; {
-		st, err := svc.Status(ctx, r)
+		st, err := api.OpStatus.Call(ctx, svc, r)
 		if o.watch && ctx.Err() != nil {
 			return nil
 		}
@@ -89,7 +90,7 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		if st, err = o.filter(st); err != nil {
 			return err
 		}
-		st.Problems = api.Problems(st, a.env.now()) // of the selected folders only
+		st.Problems = summary.Problems(st, a.env.now()) // of the selected folders only
 		if err := show(st); err != nil {
 			return err
 		}
@@ -150,12 +151,12 @@ func statusWatcher(a *app) func(api.Status) error {
 			_, err := fmt.Fprintf(a.out.stdout, "%s  %s  %s\n", formatTime(a.env.now()), name, line)
 			return err
 		}
-		tolerance := render.Message(api.Tolerance(st.Cluster))
+		tolerance := render.Message(summary.Tolerance(st.Cluster))
 		if err := printChange("cluster", tolerance, tolerance); err != nil {
 			return err
 		}
 		for _, f := range st.Folders {
-			if err := printChange(f.Name+":", render.Text(api.StableSummary(f, st.Cluster)...), printable(f.Summary)); err != nil {
+			if err := printChange(f.Name+":", render.Text(summary.Stable(f, st.Cluster)...), printable(f.Summary)); err != nil {
 				return err
 			}
 		}
@@ -191,7 +192,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	if leader == "" {
 		leader = "none"
 	}
-	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, render.Message(api.Tolerance(st.Cluster)))
+	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, render.Message(summary.Tolerance(st.Cluster)))
 	if st.Cluster.Notice != "" {
 		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}

@@ -17,7 +17,7 @@ func TestStatusWatch(t *testing.T) {
 		w := newFixture(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		n := 0
-		w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+		api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 			if n++; n == 3 {
 				cancel()
 			}
@@ -25,7 +25,7 @@ func TestStatusWatch(t *testing.T) {
 				{Name: "docs", State: []api.FolderState{"scanning", "idle", "idle"}[n-1], Summary: []string{"scanning", "in sync", "in sync, older"}[n-1]},
 				{Name: "pics", State: "idle", Summary: "in sync"},
 			}}, nil
-		}
+		})
 		if got := Main(ctx, w.Deps, []string{"status", "--watch"}); got != 0 {
 			t.Errorf("exit %d: %s", got, w.err.String())
 		}
@@ -42,13 +42,13 @@ func TestStatusWatch(t *testing.T) {
 func TestStatusListsUnsyncedChanges(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{
 			{Name: "in", State: api.StateIdle, Mode: "receive", LocalOnly: []api.BlockedPath{{Path: "a", Reason: "changed locally"}}},
 			{Name: "out", State: api.StateIdle, Mode: "send", Skipped: 3},
 			{Name: "held", State: api.StateIdle, Held: []api.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
 		}}, nil
-	}
+	})
 	out := w.run(t, 0, "status")
 	for _, want := range []string{"local-only changes in in ", "  a: changed locally", "out is send-only and has skipped remote changes to 3 paths", "held in held since ", ": 60 of 100", "`lockstep folder allow held`"} {
 		if !strings.Contains(out, want) {
@@ -65,7 +65,7 @@ func TestStatusCheckAndBlocked(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	st := api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{{Name: "docs", State: api.StateIdle}}}
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) { return st, nil }
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) { return st, nil })
 	w.run(t, 0, "status", "--check")
 	st.Folders[0].Blocked = []api.BlockedPath{api.NewBlockedPath("a\nb", "is a FIFO")}
 	if out := w.run(t, 5, "status", "--check"); !strings.Contains(out, `a\nb: is a FIFO`) {
@@ -77,9 +77,9 @@ func TestStatusCheckAndBlocked(t *testing.T) {
 func TestStatusShowsNodeNoticeFirst(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Node: api.NodeStatus{Name: "a", Notice: "the previous daemon was killed"}}, nil
-	}
+	})
 	if out := w.run(t, 0, "status"); !strings.Contains(strings.Join(strings.Split(out, "\n")[:2], "\n"), "\n         the previous daemon was killed") {
 		t.Errorf("%s", out)
 	}
@@ -88,11 +88,11 @@ func TestStatusShowsNodeNoticeFirst(t *testing.T) {
 func TestStatusFolderFilter(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Unsubscribed: []string{"music", "photos"}, Folders: []api.FolderStatus{
 			{Name: "docs", State: api.StateIdle, Summary: "in sync"}, {Name: "notes", State: api.StatePaused, Summary: "paused"},
 		}}, nil
-	}
+	})
 	if out := w.run(t, 0, "status"); !strings.Contains(out, "not on this node: music, photos; add one with: lockstep up --name music PATH") {
 		t.Errorf("%s", out)
 	}

@@ -65,7 +65,7 @@ func stopDaemon(ctx context.Context, home string) (res api.StopResult, _ error) 
 	for first := true; ; first = false {
 		var stopErr error
 		if res.PID == 0 { // a daemon that is starting or stopping holds the lock but has no socket
-			res, stopErr = client.Stop(ctx)
+			res, stopErr = api.OpStop.Call(ctx, client, api.StopRequest{})
 			if stopErr != nil && api.CodeOf(stopErr) != api.CodeNotRunning {
 				return res, stopErr
 			}

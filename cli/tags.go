@@ -56,7 +56,7 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 	if err != nil {
 		return err
 	}
-	t, err := svc.Tag(ctx, r)
+	t, err := api.OpTag.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func runTags(ctx context.Context, a *app, r api.TagsRequest) error {
 	if err != nil {
 		return err
 	}
-	list, err := svc.Tags(ctx, r)
+	list, err := api.OpTags.Call(ctx, svc, r)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -13,17 +14,19 @@ func TestTagsCommands(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var req api.TagRequest
-	w.fake.OnTag = func(r api.TagRequest) (api.Tag, error) {
+	api.OpTag.Handle(w.fake, func(_ context.Context, r api.TagRequest) (api.Tag, error) {
 		req = r
 		return api.Tag{Name: r.Name, Folder: "docs", Revision: 4, RevisionTime: commitTime}, nil
-	}
-	w.fake.OnFolders = func() ([]api.Folder, error) { return []api.Folder{{Name: "docs", Subscribed: true}}, nil }
-	w.fake.OnTags = func(r api.TagsRequest) ([]api.Tag, error) {
+	})
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
+		return []api.Folder{{Name: "docs", Subscribed: true}}, nil
+	})
+	api.OpTags.Handle(w.fake, func(_ context.Context, r api.TagsRequest) ([]api.Tag, error) {
 		if r.Folder == "none" {
 			return nil, nil
 		}
 		return []api.Tag{{Name: "v1", Folder: "docs", Revision: 4, Node: "a"}}, nil
-	}
+	})
 	if out := w.run(t, 0, "tag", "v1"); !strings.HasPrefix(out, "docs@v1 is revision 4, committed ") || req.Target.Folder != "docs" || req.Rev.Kind != api.RevHead {
 		t.Errorf("output %q, request %+v", out, req)
 	}

@@ -156,7 +156,7 @@ func isDigits(s string) bool {
 // onlyFolder returns the default folder for commands whose folder is optional. It fails unless
 // this node syncs exactly one.
 func onlyFolder(ctx context.Context, svc api.Service, verb string) (api.Target, error) {
-	list, err := svc.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return api.Target{}, err
 	}

@@ -45,7 +45,7 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 	if err != nil {
 		return err
 	}
-	login, err := api.NewClient(home).UILogin(ctx, r)
+	login, err := api.OpUILogin.Call(ctx, api.NewClient(home), r)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -234,7 +235,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 	if err := waitForJoin(ctx, u.app, u.state.home, u.state.join); err != nil {
 		return err
 	}
-	st, err := u.svc.Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, u.svc, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -331,7 +332,7 @@ func (u *upCommand) explainAddError(err error) error {
 // ensureFolder adds a folder, creating its directory if necessary. If the node already syncs
 // the directory, it changes nothing and sets known.
 func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (res api.FolderAddResult, known bool, err error) {
-	list, err := svc.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return res, false, err
 	}
@@ -356,7 +357,7 @@ func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 		return res, false, err
 	}
 	defer a.out.syncProgress(ctx, svc, "adding folder", r.Name)()
-	res, err = svc.FolderAdd(ctx, r)
+	res, err = api.OpFolderAdd.Call(ctx, svc, r)
 	return res, false, err
 }
 
@@ -423,7 +424,7 @@ func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
 // printOtherFolders lists the cluster's folders that this node does not sync. If no PATH was given and the
 // node syncs exactly one folder, it selects that folder for the join command.
 func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Service) error {
-	list, err := svc.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
 	if err != nil {
 		return err
 	}
@@ -449,7 +450,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 // invite builds the join command for the next machine. A failure is only a warning, because the
 // node is running.
 func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
-	inv, err := svc.Invite(ctx, api.InviteRequest{Role: "auto", TTL: upInviteTTL})
+	inv, err := api.OpInvite.Call(ctx, svc, api.InviteRequest{Role: "auto", TTL: upInviteTTL})
 	if err != nil {
 		fmt.Fprintf(a.out.stderr, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
 		return
@@ -551,12 +552,12 @@ func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc api.Serv
 // canceled.
 func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 	for {
-		st, err := svc.Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
 		if err != nil {
 			return nil // the daemon is stopping and reports its own error
 		}
 		for _, f := range st.Folders {
-			switch verdict := api.Summarize(f, st.Cluster, time.Time{})[0]; {
+			switch verdict := summary.Folder(f, st.Cluster, time.Time{})[0]; {
 			case f.Name != u.Name:
 			case f.State == api.StateHalted:
 				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
@@ -566,7 +567,7 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
 			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted), verdict.Is(reason.UpgradeThisNode), verdict.Is(reason.UpgradeOtherNodes):
 				return u.printLine("%s: %s", f.Name, printable(f.Summary))
-			case !api.IsInSync(verdict):
+			case !summary.IsInSync(verdict):
 			case f.HeadRevision == 0:
 				return u.printLine("%s is empty; files that you add to %s will be synced", f.Name, printable(f.Path))
 			default:

@@ -47,7 +47,7 @@ func newUpFixture(t *testing.T) *upFixture {
 		running = false
 		return nil
 	}
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) {
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		if !running {
 			return api.Status{}, api.Errorf(api.CodeNotRunning, "not running")
 		}
@@ -58,10 +58,10 @@ func newUpFixture(t *testing.T) *upFixture {
 			st.Folders = append(st.Folders, fs)
 		}
 		return st, nil
-	}
+	})
 	w.state = api.FolderStatus{State: api.StateIdle, HeadRevision: 3, AppliedRevision: 3, Files: 2, Bytes: 7}
-	w.fake.OnFolders = func() ([]api.Folder, error) { return w.folders, nil }
-	w.fake.OnFolderAdd = func(r api.FolderAddRequest) (api.FolderAddResult, error) {
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) { return w.folders, nil })
+	api.OpFolderAdd.Handle(w.fake, func(_ context.Context, r api.FolderAddRequest) (api.FolderAddResult, error) {
 		addStep("add " + strings.TrimPrefix(string(r.Path), w.wd) + " " + r.Name)
 		name := r.Name
 		if name == "" {
@@ -72,11 +72,11 @@ func newUpFixture(t *testing.T) *upFixture {
 		}
 		w.folders = append(w.folders, api.Folder{Name: name, Path: string(r.Path), Subscribed: true})
 		return api.FolderAddResult{Name: name, Path: string(r.Path)}, nil
-	}
-	w.fake.OnInvite = func(r api.InviteRequest) (api.Invite, error) {
+	})
+	api.OpInvite.Handle(w.fake, func(_ context.Context, r api.InviteRequest) (api.Invite, error) {
 		addStep("invite " + r.Role + " " + r.TTL.String())
 		return api.Invite{Token: "lockstep1-T", Expires: time.Date(2026, 11, 23, 11, 0, 0, 0, time.Local)}, nil
-	}
+	})
 	return w
 }
 
@@ -213,7 +213,7 @@ func TestUpWithRunningDaemon(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := api.NodeStatus{Name: "desk", Address: "127.0.0.1:7417", Listen: "127.0.0.1:7417"}
-	w.fake.OnStatus = func(api.StatusRequest) (api.Status, error) { return api.Status{Node: node}, nil }
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) { return api.Status{Node: node}, nil })
 	w.up(t, 0, "more", "--listen", ":1")
 	w.checkSteps(t, "add /more ", "invite auto 1h0m0s")
 	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise are ignored", "config.toml"} {
@@ -234,9 +234,9 @@ func TestUpWithRunningDaemon(t *testing.T) {
 		}
 	}
 	// Failing to create a token is only a warning.
-	w.fake.OnInvite = func(api.InviteRequest) (api.Invite, error) {
+	api.OpInvite.Handle(w.fake, func(context.Context, api.InviteRequest) (api.Invite, error) {
 		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "no quorum")
-	}
+	})
 	w.up(t, 0, "more")
 	if !strings.Contains(w.err.String(), "could not create a join command: no quorum; run `lockstep invite` later") {
 		t.Errorf("stderr %s", w.err.String())

@@ -51,7 +51,7 @@ func runVerify(ctx context.Context, a *app, r api.VerifyRequest) error {
 	}
 	doc := verifyJSON{Found: []api.VerifyProblem{}}
 	bar := a.out.progress("verify")
-	doc.VerifyResult, err = svc.Verify(ctx, r, func(it api.VerifyItem) error {
+	doc.VerifyResult, err = api.OpVerify.Call(ctx, svc, r, func(it api.VerifyItem) error {
 		if p := it.Progress; p != nil {
 			bar.set(position{bytes: p.Done, totalBytes: p.Total, detail: p.Phase})
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ func TestVerify(t *testing.T) {
 		OnPeers: []api.VerifyPeer{{Node: "b", Online: true, Versions: 3}},
 		Behind:  []api.VerifyBehind{{Folder: "docs", Paths: 2, OnDisk: 3, Head: 4}, {Folder: "pics", OnDisk: 5, Head: 9}}}
 	var found []api.VerifyProblem
-	w.fake.OnVerify = func(r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+	api.OpVerify.Handle(w.fake, func(_ context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
 		req = r
 		for _, p := range found {
 			if err := emit(api.VerifyItem{Progress: &api.VerifyProgress{Phase: "files of docs", Done: 1, Total: 2}}); err != nil {
@@ -28,7 +29,7 @@ func TestVerify(t *testing.T) {
 			}
 		}
 		return res, nil
-	}
+	})
 	out := w.run(t, 0, "verify")
 	for _, want := range []string{"checked 2 files (3.0 MiB), 1 pack (9 objects), 4 revisions, 5 versions\n", "skipped 1 file being modified", "node b has 3 old versions not fully stored on this node\n",
 		"\ndocs: 2 paths not synced yet (not corruption; see `lockstep status`)\n", "\npics: revision 9 not synced yet (not corruption; see `lockstep status`)\n", "no problems found\n"} {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func newWaitCommand(a *app) *cobra.Command {
@@ -62,7 +63,7 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 		return err
 	}
 	stop := a.out.syncProgress(ctx, svc, "wait", r.Folder)
-	res, err := svc.Wait(ctx, r)
+	res, err := api.OpWait.Call(ctx, svc, r)
 	stop()
 	if err != nil {
 		return err
@@ -104,5 +105,5 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 	if !all || len(f.Nodes) == 1 {
 		return fmt.Sprintf("in sync at revision %d on this node", f.Revision)
 	}
-	return render.Text(f.Summary()...)
+	return render.Text(summary.Wait(f)...)
 }

@@ -27,9 +27,9 @@ func TestWaitAllReportsNodesBehind(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	nodes := []api.FolderNode{{Name: "a", AppliedRevision: 7, Online: true}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8, Online: true}}
-	w.fake.OnWait = func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
 		return api.WaitResult{Folders: []api.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
-	}
+	})
 	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 nodes; \"b\" is offline (0s)\n" {
 		t.Errorf("%q", out)
 	}

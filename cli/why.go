@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func newWhyCommand(a *app) *cobra.Command {
@@ -32,7 +33,7 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	if err != nil {
 		return err
 	}
-	w, err := svc.Why(ctx, api.WhyRequest{Target: t})
+	w, err := api.OpWhy.Call(ctx, svc, api.WhyRequest{Target: t})
 	if err != nil {
 		return err
 	}
@@ -40,14 +41,14 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 		return printJSON(a.out.stdout, w)
 	}
 	now := a.env.now()
-	name, text := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
+	name, text := w.Folder+":"+w.Path, render.Text(summary.Path(w.WhyPath, now)...)
 	wholeFolder := w.Path == "" && w.Step == "in_sync"
 	if wholeFolder {
 		text = w.Summary
 	}
 	fmt.Fprintf(a.out.stdout, "%s  %s\n", printable(name), printable(text))
 	for _, b := range w.WaitingPaths {
-		fmt.Fprintf(a.out.stdout, "  %s  %s\n", printable(b.Path), printable(render.Text(b.Explain(now)...)))
+		fmt.Fprintf(a.out.stdout, "  %s  %s\n", printable(b.Path), printable(render.Text(summary.Path(b, now)...)))
 	}
 	if more := w.Waiting - len(w.WaitingPaths); more > 0 {
 		fmt.Fprintf(a.out.stdout, "  and %s more\n", count(uint64(more)))

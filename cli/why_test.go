@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -13,13 +14,13 @@ func TestWhy(t *testing.T) {
 	w := newFixture(t)
 	since := w.Now().Add(-2 * time.Minute)
 	var target api.Target
-	w.fake.OnWhy = func(r api.WhyRequest) (api.WhyResult, error) {
+	api.OpWhy.Handle(w.fake, func(_ context.Context, r api.WhyRequest) (api.WhyResult, error) {
 		target = r.Target
 		return api.WhyResult{
 			Folder: "docs", WhyPath: api.WhyPath{Path: "d", Step: "in_sync", Kind: "dir", Revision: 3, Node: "a"}, Waiting: 3,
 			WaitingPaths: []api.WhyPath{{Path: "d/x\n", Step: "queued", Since: &since}},
 		}, nil
-	}
+	})
 	const want = "docs:d  in sync at revision 3, committed by \"a\"\n  d/x\\n  the local change is queued; this started 2 min ago\n  and 2 more\n"
 	if got := w.run(t, 0, "why", "docs:d"); got != want || target.Folder != "docs" || target.Rel != "d" {
 		t.Errorf("got %q of %+v, want %q", got, target, want)

@@ -103,7 +103,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		for _, n := range r.cluster.Nodes {
 			r.printf("  lockstep --home %s status   # files are in %s\n", n.Home, n.Tree)
 		}
-		login, err := r.cluster.Nodes[0].Client().UILogin(ctx, api.UILoginRequest{})
+		login, err := api.OpUILogin.Call(ctx, r.cluster.Nodes[0].Client(), api.UILoginRequest{})
 		if err != nil {
 			return fmt.Errorf("demo: %w", err)
 		}

@@ -106,7 +106,7 @@ func (w *restorer) fetch(x *staged) error {
 		}
 	}
 	sum := blake3.New()
-	err := w.svc.Cat(w.ctx, api.CatRequest{
+	err := api.OpCat.Call(w.ctx, w.svc, api.CatRequest{
 		Target: api.Target{Folder: w.info.Folder, Rel: api.RawPath(x.from)}, Rev: revision(x.state.Revision), Lease: w.info.Lease,
 	}, func(api.CatInfo) io.Writer { return io.MultiWriter(x.h, sum, &progressWriter{w}) })
 	if err != nil {

@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,13 +27,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
-
-// Source is the part of api.Service that a restore reads from. Cat is called
-// concurrently, and while Tree is in progress.
-type Source interface {
-	Tree(context.Context, api.TreeRequest, func(api.TreeItem) error) error
-	Cat(context.Context, api.CatRequest, func(api.CatInfo) io.Writer) error
-}
 
 // Options configures Run. All the functions are required. They are never called
 // concurrently.
@@ -68,10 +60,10 @@ type Progress struct {
 // Run restores the tree that req selects. Failures of individual paths are recorded in the
 // result. An error, such as a full disk or a canceled context, means that the restore
 // stopped early; the result then describes what was done up to that point.
-func Run(ctx context.Context, src Source, req api.TreeRequest, opts Options) (Result, error) {
+func Run(ctx context.Context, src api.Service, req api.TreeRequest, opts Options) (Result, error) {
 	req.Lease = !opts.DryRun
 	w := newRestorer(ctx, src, opts)
-	err := w.finish(src.Tree(ctx, req, w.handleItem))
+	err := w.finish(api.OpTree.Call(ctx, src, req, w.handleItem))
 	err = errors.Join(err, w.closeArchives())
 	if w.fs != nil {
 		err = errors.Join(err, w.fs.Close())

@@ -27,7 +27,7 @@ import (
 // before. Build outputs must not survive: files get their original modification times, so make
 // would consider stale outputs up to date.
 type Scratch struct {
-	svc     Source
+	svc     api.Service
 	lock    io.Closer // held while dir is in use
 	dir     string
 	tree    string
@@ -45,7 +45,7 @@ type cachedHash struct {
 // NewScratch creates a scratch directory in parent and deletes any that killed processes left
 // there. root is the folder's local path, or empty if this node does not sync it. The caller
 // must call Close.
-func NewScratch(svc Source, parent, folder, root string) (s *Scratch, err error) {
+func NewScratch(svc api.Service, parent, folder, root string) (s *Scratch, err error) {
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return nil, fmt.Errorf("create scratch directory: %w", err)
 	}
@@ -123,7 +123,7 @@ func (s *Scratch) Checkout(ctx context.Context, folder string, rev uint64, progr
 	var items []api.TreeItem
 	want := make(map[id.Path]string)
 	r := api.TreeRequest{Target: api.Target{Folder: folder}, Rev: revision(rev), Lease: true}
-	return s.svc.Tree(ctx, r, func(it api.TreeItem) error {
+	return api.OpTree.Call(ctx, s.svc, r, func(it api.TreeItem) error {
 		switch {
 		case it.Info != nil:
 			info = *it.Info

@@ -38,7 +38,7 @@ const (
 // restorer writes a streamed tree listing under fs.
 type restorer struct {
 	ctx  context.Context
-	svc  Source
+	svc  api.Service
 	opts Options
 
 	fs          vfs.FS // nil in a dry run whose destination does not exist
@@ -80,7 +80,7 @@ type staged struct {
 	err     error
 }
 
-func newRestorer(ctx context.Context, svc Source, opts Options) *restorer {
+func newRestorer(ctx context.Context, svc api.Service, opts Options) *restorer {
 	return &restorer{
 		ctx:        ctx,
 		svc:        svc,

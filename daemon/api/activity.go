@@ -1,9 +1,6 @@
 package api
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // The default and maximum number of buckets in an Activity.
 const (
@@ -36,9 +33,4 @@ type ActivityBucket struct {
 	Start     time.Time `json:"start"`
 	End       time.Time `json:"end"`
 	Revisions uint64    `json:"revisions"`
-}
-
-// Activity implements Service.
-func (c *Client) Activity(ctx context.Context, r ActivityRequest) (v Activity, err error) {
-	return v, c.call(ctx, "POST", "/v1/activity", r, &v, c.Timeout)
 }

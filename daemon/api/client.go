@@ -12,25 +12,27 @@ import (
 	"net/url"
 	"syscall"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
 
-// requestTimeout is the default value of Client.Timeout.
-const requestTimeout = 30 * time.Second
+// maxLine is the maximum size of a single response or one line of a stream, in bytes. It allows a
+// status with 100,000 blocked paths.
+const maxLine = 64 << 20
 
-// scanTimeout limits requests that may scan a whole folder, such as FolderAdd.
-const scanTimeout = 10 * time.Minute
+// origin starts every URL. The host is a placeholder, because connections go to the socket.
+const origin = "http://lockstep"
 
-// storeTimeout limits requests that may copy or rewrite a whole folder, such as NodeRemove and
-// Rollback.
-const storeTimeout = 24 * time.Hour
+var (
+	errTruncated = errors.New("the connection to the daemon closed before the response was complete")
+	// errLastItem stops reading a stream that the daemon holds open. See Operation.HoldAfter.
+	errLastItem = errors.New("end of the stream")
+)
 
 // Client implements Service by calling a daemon. It is safe for concurrent use.
 type Client struct {
 	home string
 	http *http.Client
-	// Timeout limits ordinary requests. It does not apply to streams and long-running
-	// operations.
-	Timeout time.Duration
 }
 
 // NewClient returns a client for the daemon of the given home directory. Each request opens a
@@ -45,79 +47,124 @@ func NewClient(home string) *Client {
 		// rather than a broken pipe.
 		ExpectContinueTimeout: time.Minute,
 	}
-	return &Client{home: home, http: &http.Client{Transport: tr}, Timeout: requestTimeout}
+	return &Client{home: home, http: &http.Client{Transport: tr}}
 }
 
-// Home returns the daemon's home directory.
-func (c *Client) Home() string { return c.home }
+// Do implements Service.
+func (c *Client) Do(ctx context.Context, call *Call) error {
+	limit := call.Op.Timeout
+	if r, ok := call.Request.(timeoutAdjuster); ok {
+		limit = r.timeout(limit)
+	}
+	if limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, timeoutError(limit))
+		defer cancel()
+	}
+	err := c.exchange(ctx, call)
+	if call.Op.Live && ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
 
-// call sends a request and decodes a single JSON response into resp.
-func (c *Client) call(ctx context.Context, method, path string, req, resp any, limit time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, timeoutError(limit))
-	defer cancel()
-	r, err := c.send(ctx, method, path, req)
+// exchange sends a call's request and reads its response.
+func (c *Client) exchange(ctx context.Context, call *Call) error {
+	resp, err := c.send(ctx, call)
 	if err != nil {
 		return err
 	}
-	defer r.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(r.Body, maxLine+1))
+	defer resp.Body.Close()
+	switch call.Op.Form {
+	case FormStream:
+		return receiveStream(resp, call)
+	case FormCat:
+		return receiveCat(resp, call)
+	case FormBackup:
+		return receiveBackup(resp, call)
+	}
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxLine+1))
 	if err != nil {
 		return c.transportError(ctx, err)
 	}
 	if len(raw) > maxLine {
 		return fmt.Errorf("daemon response exceeds %d bytes", maxLine)
 	}
-	if err := json.Unmarshal(raw, resp); err != nil {
-		return fmt.Errorf("decode daemon response: %w", err)
-	}
-	if v, ok := resp.(renderable); ok {
-		v.renderText()
-	}
-	return nil
+	return unmarshal(raw, call.Result)
 }
 
-// list sends a request, passes each streamed item to emit, and decodes the final result into
-// end. A limit of zero means no timeout.
-func list[Item any](ctx context.Context, c *Client, path string, req any, emit func(Item) error, end any, limit time.Duration) error {
-	if limit > 0 {
-		var cancel func()
-		ctx, cancel = context.WithTimeoutCause(ctx, limit, timeoutError(limit))
-		defer cancel()
-	}
-	r, err := c.send(ctx, "POST", path, req)
-	if err != nil {
-		return err
-	}
-	defer r.Body.Close()
-	return readStream(r.Body, func(raw json.RawMessage) error {
-		var it Item
-		if err := json.Unmarshal(raw, &it); err != nil {
-			return fmt.Errorf("decode daemon response: %w", err)
-		}
-		return emit(it)
-	}, end)
-}
-
-// send encodes req as JSON and sends it with do.
-func (c *Client) send(ctx context.Context, method, path string, req any) (*http.Response, error) {
-	var body io.Reader
-	if req != nil {
-		raw, err := json.Marshal(req)
-		if err != nil {
-			return nil, err
-		}
-		body = bytes.NewReader(raw)
-	}
-	hr, err := http.NewRequestWithContext(ctx, method, "http://lockstep"+path, body)
+// send sends a call's request and returns a successful response.
+func (c *Client) send(ctx context.Context, call *Call) (*http.Response, error) {
+	request, err := json.Marshal(call.Request)
 	if err != nil {
 		return nil, err
 	}
-	hr.Header.Set("Content-Type", typeJSON)
-	return c.do(ctx, hr)
+	address := origin + wire.PathPrefix + call.Op.Name
+	if call.Op.Form == FormUpload {
+		return c.sendUpload(ctx, address, request, call.Body, call.Request.(uploadRequest).uploadSize())
+	}
+	hr, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(request))
+	if err != nil {
+		return nil, err
+	}
+	hr.Header.Set("Content-Type", wire.TypeJSON)
+	return c.roundTrip(ctx, hr)
 }
 
-// do sends hr. It converts any response other than 200 OK into an error.
-func (c *Client) do(ctx context.Context, hr *http.Request) (*http.Response, error) {
+// sendUpload sends request in a header, and size bytes of data as the body.
+func (c *Client) sendUpload(ctx context.Context, address string, request []byte, data io.Reader, size int64) (*http.Response, error) {
+	hr, err := http.NewRequestWithContext(ctx, http.MethodPost, address, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	hr.Header.Set(wire.RequestHeader, wire.ASCIIJSON(request))
+	hr.Header.Set("Content-Type", wire.TypeBytes)
+	source := &errorRecorder{r: data}
+	if size > 0 {
+		hr.Body = io.NopCloser(source)
+		hr.ContentLength = size
+		hr.Header.Set("Expect", "100-continue")
+	}
+	resp, err := c.roundTrip(ctx, hr)
+	if err != nil && source.err != nil {
+		return nil, source.err
+	}
+	return resp, err
+}
+
+// errorRecorder records a read error, which the HTTP transport would obscure.
+type errorRecorder struct {
+	r   io.Reader
+	err error
+}
+
+func (s *errorRecorder) Read(p []byte) (int, error) {
+	n, err := s.r.Read(p)
+	if err != nil && err != io.EOF {
+		s.err = err
+	}
+	return n, err
+}
+
+// Profile copies one of the daemon's pprof profiles ("heap", "goroutine", "allocs",
+// "profile?seconds=5", "block?seconds=5", "mutex?seconds=5"), or an execution trace
+// ("trace?seconds=1"), to w.
+func (c *Client) Profile(ctx context.Context, name string, w io.Writer) error {
+	hr, err := http.NewRequestWithContext(ctx, http.MethodGet, origin+wire.ProfilePath+name, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.roundTrip(ctx, hr)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	_, err = io.Copy(w, resp.Body)
+	return err
+}
+
+// roundTrip sends hr. It converts any response other than 200 OK into an error.
+func (c *Client) roundTrip(ctx context.Context, hr *http.Request) (*http.Response, error) {
 	resp, err := c.http.Do(hr)
 	if err != nil {
 		return nil, c.transportError(ctx, err)
@@ -134,7 +181,6 @@ func (c *Client) do(ctx context.Context, hr *http.Request) (*http.Response, erro
 	if json.Unmarshal(raw, e) != nil || e.Message == "" {
 		return nil, fmt.Errorf("unexpected response from the daemon: %s", resp.Status)
 	}
-	e.renderText()
 	return nil, e
 }
 
@@ -162,5 +208,3 @@ func timeoutError(limit time.Duration) *Error {
 	return Errorf(CodeTimeout, "the daemon did not respond within %s", limit).
 		WithHint("run `lockstep status` to check that the cluster has a quorum")
 }
-
-var _ Service = (*Client)(nil)

@@ -1,9 +1,9 @@
 package api
 
-import (
-	"context"
-	"time"
-)
+import "time"
+
+// NodesRequest asks for the members of the cluster.
+type NodesRequest struct{}
 
 // NodeRemoveRequest removes a node from the cluster. Name is the node's name or at least 8
 // digits of its ID.
@@ -86,35 +86,4 @@ type RecoverRequest struct {
 type RecoverResult struct {
 	Others []string `json:"others"`
 	DryRun bool     `json:"dry_run"`
-}
-
-// NodeRemove implements Service.
-func (c *Client) NodeRemove(ctx context.Context, r NodeRemoveRequest) (v NodeRemoveResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/node/rm", r, &v, storeTimeout)
-}
-
-// NodeSet implements Service.
-func (c *Client) NodeSet(ctx context.Context, r NodeSetRequest) (v NodeSetResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/node/set", r, &v, 2*c.Timeout)
-}
-
-// Recover implements Service.
-func (c *Client) Recover(ctx context.Context, r RecoverRequest) (v RecoverResult, err error) {
-	err = c.call(ctx, "POST", "/v1/recover", r, &v, c.Timeout)
-	return v, err
-}
-
-// NodeLead implements Service.
-func (c *Client) NodeLead(ctx context.Context, r NodeLeadRequest) (v NodeLeadResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/node/lead", r, &v, c.Timeout)
-}
-
-// Nodes implements Service.
-func (c *Client) Nodes(ctx context.Context) (v []ClusterMember, err error) {
-	return v, c.call(ctx, "GET", "/v1/node", nil, &v, c.Timeout)
-}
-
-// Invite implements Service.
-func (c *Client) Invite(ctx context.Context, r InviteRequest) (v Invite, err error) {
-	return v, c.call(ctx, "POST", "/v1/invite", r, &v, c.Timeout)
 }

@@ -1,12 +1,7 @@
 package api
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"time"
 )
 
@@ -68,6 +63,13 @@ type ResolveRequest struct {
 	With *WithFile `json:"with,omitempty"`
 }
 
+func (r ResolveRequest) uploadSize() int64 {
+	if r.With == nil {
+		return 0
+	}
+	return r.With.Size
+}
+
 // WithFile describes a file uploaded to resolve a conflict.
 type WithFile struct {
 	Size  int64  `json:"size"`
@@ -82,23 +84,6 @@ type ResolveResult struct {
 	Revision uint64 `json:"revision"`
 	// OnDisk is true if this node has applied Revision.
 	OnDisk bool `json:"on_disk"`
-}
-
-// requestHeader carries the JSON request when the body is file content.
-const requestHeader = "Lockstep-Request"
-
-// errorRecorder records a read error, which the HTTP transport would obscure.
-type errorRecorder struct {
-	r   io.Reader
-	err error
-}
-
-func (s *errorRecorder) Read(p []byte) (int, error) {
-	n, err := s.r.Read(p)
-	if err != nil && err != io.EOF {
-		s.err = err
-	}
-	return n, err
 }
 
 // ConflictsRequest lists conflicts.
@@ -125,62 +110,4 @@ type Conflict struct {
 	Time           time.Time `json:"time"`
 	ResolvedBy     string    `json:"resolved_by"`
 	Resolution     string    `json:"resolution"`
-}
-
-// ConflictShow implements Service.
-func (c *Client) ConflictShow(ctx context.Context, r ConflictRequest) (v ConflictDetail, err error) {
-	return v, c.call(ctx, "POST", "/v1/conflicts/show", r, &v, c.Timeout)
-}
-
-// ConflictResolve implements Service. It has no timeout because the upload may be large.
-func (c *Client) ConflictResolve(ctx context.Context, r ResolveRequest, with io.Reader) (v ResolveResult, err error) {
-	raw, err := json.Marshal(r)
-	if err != nil {
-		return v, err
-	}
-	src := &errorRecorder{r: with}
-	body := io.Reader(http.NoBody)
-	if r.With != nil && r.With.Size > 0 {
-		body = src
-	}
-	hr, err := http.NewRequestWithContext(ctx, "POST", "http://lockstep/v1/conflicts/resolve", body)
-	if err != nil {
-		return v, err
-	}
-	hr.Header.Set(requestHeader, asciiJSON(raw))
-	hr.Header.Set("Content-Type", typeBytes)
-	if body == src {
-		hr.ContentLength = r.With.Size
-		hr.Header.Set("Expect", "100-continue")
-	}
-	resp, err := c.do(ctx, hr)
-	if err != nil {
-		if src.err != nil {
-			return v, src.err
-		}
-		return v, err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxLine)).Decode(&v); err != nil {
-		return v, fmt.Errorf("decode daemon response: %w", err)
-	}
-	return v, nil
-}
-
-// Conflicts implements Service.
-func (c *Client) Conflicts(ctx context.Context, r ConflictsRequest, emit func(Conflict) error) error {
-	return list(ctx, c, "/v1/conflicts", r, emit, &struct{}{}, 0)
-}
-
-// resolve serves ConflictResolve.
-func (s *Server) resolve(w http.ResponseWriter, r *http.Request) {
-	dec := json.NewDecoder(bytes.NewReader([]byte(r.Header.Get(requestHeader))))
-	dec.DisallowUnknownFields()
-	var req ResolveRequest
-	if err := dec.Decode(&req); err != nil {
-		s.fail(w, Errorf(CodeUsage, "decode request %s: %w", r.URL.Path, err))
-		return
-	}
-	v, err := s.svc.ConflictResolve(r.Context(), req, r.Body)
-	s.reply(w, v, err)
 }

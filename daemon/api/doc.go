@@ -1,12 +1,22 @@
-// Package api implements the API through which local programs control a running node. It
-// defines the request and response types, the Service interface, a Server and a Client. The
-// JSON form of the responses is also the CLI's --json output, which is documented in
-// docs/reference/cli.md.
+// Package api defines the API through which local programs control a running node: its
+// operations, their request and result types, and a Client. The JSON form of the results is also
+// the CLI's --json output, which is documented in docs/reference/cli.md.
+//
+// # Operations
+//
+// Each operation is declared once, in operations.go. The client's call, the route on the control
+// socket and the web API's endpoint all follow from that declaration:
+//
+//	api.OpPurge.Handle(handlers, purger.Purge)       // in daemon/node
+//	res, err := api.OpPurge.Call(ctx, service, req)  // in a client
+//
+// To add an operation, declare it and bind its handler in daemon/node. A test there fails if a
+// handler is missing. A test of a client passes it Handlers in place of a Client.
 //
 // # Transport
 //
-// The API is HTTP over a Unix socket that only the node's user can open (see Listen). Most
-// requests are POST /v1/NAME with a JSON body of at most 1 MiB. A response takes one of three
+// The API is HTTP over a Unix socket that only the node's user can open (see wire.Listen).
+// Requests are POST /v1/NAME with a JSON body of at most 1 MiB. A response takes one of three
 // forms:
 //
 //   - A single value is a JSON document.

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // DoctorRequest asks for a check of this machine and its connections to other nodes.
 type DoctorRequest struct{}
 
@@ -46,15 +44,4 @@ func (r DoctorReport) Problems() int {
 		}
 	}
 	return n
-}
-
-// Doctor implements Service.
-func (c *Client) Doctor(ctx context.Context, r DoctorRequest) (v DoctorReport, err error) {
-	return v, c.call(ctx, "POST", "/v1/doctor", r, &v, c.Timeout)
-}
-
-func (s *Server) doctor(ctx context.Context, r DoctorRequest) (DoctorReport, error) {
-	v, err := s.svc.Doctor(ctx, r)
-	v.Findings = nonNil(v.Findings)
-	return v, err
 }

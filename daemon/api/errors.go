@@ -78,7 +78,11 @@ func (e *Error) WithHint(format string, args ...any) *Error {
 func (e *Error) WithPaths(paths []BlockedPath) *Error {
 	c := *e
 	c.Paths = paths
-	renderPaths(c.Paths)
+	for i, p := range paths {
+		if p.Cause != nil {
+			paths[i].Reason = render.Text(p.Cause)
+		}
+	}
 	return &c
 }
 

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-	"net/http"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -36,34 +34,4 @@ type Event struct {
 	Detail   string `json:"detail,omitempty"`
 	// Cause is set for a blocked path and for a halted folder.
 	Cause *reason.Reason `json:"cause,omitempty"`
-}
-
-// Events implements Service. It returns nil when ctx is done.
-func (c *Client) Events(ctx context.Context, r EventsRequest, emit func([]Event) error) error {
-	err := list(ctx, c, "/v1/events", r, func(e Event) error { return emit([]Event{e}) }, &struct{}{}, 0)
-	if ctx.Err() != nil {
-		return nil
-	}
-	return err
-}
-
-// events streams events and flushes after each batch.
-func (s *Server) events(w http.ResponseWriter, r *http.Request) {
-	req, ok := decode[EventsRequest](s, w, r)
-	if !ok {
-		return
-	}
-	out := newStreamWriter(w)
-	err := out.flush() // send the headers without waiting for an event
-	if err == nil {
-		err = s.svc.Events(r.Context(), req, func(list []Event) error {
-			for _, e := range list {
-				if err := out.item(e); err != nil {
-					return err
-				}
-			}
-			return out.flush()
-		})
-	}
-	out.finish(struct{}{}, err)
 }

@@ -1,9 +1,6 @@
 package api
 
-import (
-	"context"
-	"net/http"
-)
+import "time"
 
 // FolderAddRequest starts syncing a directory.
 type FolderAddRequest struct {
@@ -30,6 +27,9 @@ type FolderAddResult struct {
 	// Saved locates the local files replaced because of --prefer cluster.
 	Saved *SavedFiles `json:"saved,omitempty"`
 }
+
+// FoldersRequest asks for a list of folders.
+type FoldersRequest struct{}
 
 // Folder summarizes a folder of the cluster.
 type Folder struct {
@@ -206,6 +206,14 @@ type FolderSetRequest struct {
 	Set  map[string]string `json:"set,omitempty"`
 }
 
+// timeout allows a change of the history setting to copy the whole folder.
+func (r FolderSetRequest) timeout(declared time.Duration) time.Duration {
+	if _, ok := r.Set["history"]; ok {
+		return storeTimeout
+	}
+	return declared
+}
+
 // Scopes of a FolderSetting.
 const (
 	ScopeCluster = "cluster" // replicated: the same on every node
@@ -250,65 +258,4 @@ type Ignored struct {
 	RuleLine       int    `json:"rule_line"`
 	RulePattern    string `json:"rule_pattern"`
 	RulePatternB64 string `json:"rule_pattern_b64,omitempty"`
-}
-
-// FolderAdd implements Service.
-func (c *Client) FolderAdd(ctx context.Context, r FolderAddRequest) (v FolderAddResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/add", r, &v, scanTimeout)
-}
-
-// Folders implements Service.
-func (c *Client) Folders(ctx context.Context) (v []Folder, err error) {
-	return v, c.call(ctx, "GET", "/v1/folder", nil, &v, c.Timeout)
-}
-
-// FolderRemove implements Service.
-func (c *Client) FolderRemove(ctx context.Context, r FolderRemoveRequest) (v FolderRemoveResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/rm", r, &v, scanTimeout)
-}
-
-// FolderPause implements Service.
-func (c *Client) FolderPause(ctx context.Context, r FolderPauseRequest) (v FolderPauseResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/pause", r, &v, c.Timeout)
-}
-
-// FolderMove implements Service.
-func (c *Client) FolderMove(ctx context.Context, r FolderMoveRequest) (v FolderMoveResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/move", r, &v, scanTimeout)
-}
-
-// FolderAllow implements Service.
-func (c *Client) FolderAllow(ctx context.Context, r FolderAllowRequest) (v FolderAllowResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/allow", r, &v, scanTimeout)
-}
-
-// FolderRevert implements Service.
-func (c *Client) FolderRevert(ctx context.Context, r FolderRevertRequest) (v FolderRevertResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/revert", r, &v, scanTimeout)
-}
-
-// FolderForget implements Service.
-func (c *Client) FolderForget(ctx context.Context, r FolderForgetRequest) (v FolderForgetResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/forget", r, &v, scanTimeout)
-}
-
-// FolderSet implements Service.
-func (c *Client) FolderSet(ctx context.Context, r FolderSetRequest) (v FolderSettings, err error) {
-	limit := scanTimeout
-	if _, ok := r.Set["history"]; ok {
-		limit = storeTimeout
-	}
-	return v, c.call(ctx, "POST", "/v1/folder/set", r, &v, limit)
-}
-
-// Ignored implements Service.
-func (c *Client) Ignored(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) error {
-	return list(ctx, c, "/v1/ignored", r, emit, &struct{}{}, 0)
-}
-
-// ignored serves Service.Ignored.
-func (s *Server) ignored() http.HandlerFunc {
-	return stream(s, func(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) (struct{}, error) {
-		return struct{}{}, s.svc.Ignored(ctx, r, emit)
-	})
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"encoding/json"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -39,24 +38,6 @@ func FuzzLastRun(f *testing.F) {
 	})
 }
 
-func FuzzASCIIJSON(f *testing.F) {
-	f.Add("é𝄞\n\"")
-	f.Fuzz(func(t *testing.T, s string) {
-		raw, err := json.Marshal(s)
-		if err != nil {
-			t.Fatal(err) // any string can be encoded
-		}
-		var want, got string
-		if err := json.Unmarshal(raw, &want); err != nil {
-			t.Fatal(err)
-		}
-		esc := asciiJSON(raw)
-		if err := json.Unmarshal([]byte(esc), &got); err != nil || got != want {
-			t.Fatalf("%q -> %s -> %q, %v", s, esc, got, err)
-		}
-	})
-}
-
 // FuzzPaths checks that arbitrary bytes survive both path encodings.
 func FuzzPaths(f *testing.F) {
 	f.Add("a/é", `{"b64":"/w=="}`)
@@ -77,17 +58,13 @@ func FuzzPaths(f *testing.F) {
 }
 
 func TestTruncatedStreamIsNotAShortList(t *testing.T) {
-	rec := httptest.NewRecorder()
-	w := newStreamWriter(rec)
-	for i := range 3 {
-		if err := w.item(i); err != nil {
-			t.Fatal(err)
-		}
+	whole := []byte(`{"item":0}` + "\n" + `{"item":1}` + "\n" + `{"end":{}}` + "\n")
+	ignore := func(json.RawMessage) error { return nil }
+	if err := readStream(bytes.NewReader(whole), ignore, &struct{}{}); err != nil {
+		t.Fatal(err)
 	}
-	w.finish(struct{}{}, nil)
-	whole := rec.Body.Bytes()
 	for n := range whole {
-		err := readStream(bytes.NewReader(whole[:n]), func(json.RawMessage) error { return nil }, &struct{}{})
+		err := readStream(bytes.NewReader(whole[:n]), ignore, &struct{}{})
 		if err == nil && n < len(whole)-1 {
 			t.Fatalf("a stream truncated to %d of %d bytes was accepted", n, len(whole))
 		}

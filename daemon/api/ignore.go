@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // IgnoreRulesRequest asks for the ignore file in the root of a folder on this node.
 type IgnoreRulesRequest struct {
 	Folder string `json:"folder"`
@@ -21,14 +19,4 @@ type IgnoreRules struct {
 	Text string `json:"text"`
 	// Version is an opaque value that identifies Text. Both are empty if there is no file.
 	Version string `json:"version"`
-}
-
-// IgnoreRules implements Service.
-func (c *Client) IgnoreRules(ctx context.Context, r IgnoreRulesRequest) (v IgnoreRules, err error) {
-	return v, c.call(ctx, "POST", "/v1/ignore/get", r, &v, c.Timeout)
-}
-
-// SetIgnoreRules implements Service.
-func (c *Client) SetIgnoreRules(ctx context.Context, r SetIgnoreRulesRequest) (v IgnoreRules, err error) {
-	return v, c.call(ctx, "POST", "/v1/ignore/set", r, &v, c.Timeout)
 }

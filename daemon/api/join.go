@@ -1,10 +1,5 @@
 package api
 
-import (
-	"context"
-	"time"
-)
-
 // JoinRequest applies a token to an existing node. A member of the token's cluster reconnects to
 // it. A node that was removed from it, or that is alone in another cluster, joins as a new member
 // and keeps its folders.
@@ -43,13 +38,4 @@ type JoinResult struct {
 	Folders      []string `json:"folders,omitempty"`
 	// Paths maps each of Folders to its directory. It is set only in a dry run.
 	Paths map[string]string `json:"paths,omitempty"`
-}
-
-// joinTimeout allows for asking every member that a token lists.
-const joinTimeout = 3 * time.Minute
-
-// Join implements Service.
-func (c *Client) Join(ctx context.Context, r JoinRequest) (v JoinResult, err error) {
-	err = c.call(ctx, "POST", "/v1/join", r, &v, joinTimeout)
-	return v, err
 }

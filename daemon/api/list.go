@@ -1,9 +1,6 @@
 package api
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // MaxListLimit is the default and maximum number of entries in a ListPage.
 const MaxListLimit = 1000
@@ -101,14 +98,4 @@ type UndeleteResult struct {
 	// Local is true if the files were edited on this node, as happens without a quorum. Revision is
 	// then the newest revision afterwards, which may be queued.
 	Local bool `json:"local,omitempty"`
-}
-
-// List implements Service.
-func (c *Client) List(ctx context.Context, r ListRequest) (v ListPage, err error) {
-	return v, c.call(ctx, "POST", "/v1/list", r, &v, c.Timeout)
-}
-
-// Undelete implements Service.
-func (c *Client) Undelete(ctx context.Context, r UndeleteRequest, emit func(RollbackChange) error) (v UndeleteResult, err error) {
-	return v, list(ctx, c, "/v1/undelete", r, emit, &v, 0)
 }

@@ -1,24 +1,6 @@
 package api
 
-import (
-	"context"
-	"time"
-)
-
-// PurgeService destroys history, and restores folders that are not destroyed yet.
-type PurgeService interface {
-	// Purge removes the content of files from history. It returns once that is committed. Nodes and
-	// buckets then erase the data in the background.
-	Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error)
-	// Purges lists past purges, oldest first.
-	Purges(ctx context.Context, r PurgesRequest) ([]Purge, error)
-	// RemovedFolders lists the folders that can be restored, oldest removal first.
-	RemovedFolders(ctx context.Context) ([]RemovedFolder, error)
-	// FolderRestore undoes a removal from the cluster. It does not start syncing any directory.
-	FolderRestore(ctx context.Context, r RemovedFolderRequest) (RemovedFolder, error)
-	// FolderDestroy makes a removal final.
-	FolderDestroy(ctx context.Context, r RemovedFolderRequest) (RemovedFolder, error)
-}
+import "time"
 
 // PurgeRequest purges a file or directory.
 type PurgeRequest struct {
@@ -96,39 +78,4 @@ type RemovedFolder struct {
 	// Expires is the earliest time at which the folder is destroyed automatically.
 	Expires time.Time `json:"expires"`
 	DryRun  bool      `json:"dry_run,omitempty"`
-}
-
-// Purge implements Service.
-func (c *Client) Purge(ctx context.Context, r PurgeRequest) (v PurgeResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/purge", r, &v, scanTimeout)
-}
-
-// Purges implements Service.
-func (c *Client) Purges(ctx context.Context, r PurgesRequest) (v []Purge, err error) {
-	return v, c.call(ctx, "POST", "/v1/purges", r, &v, c.Timeout)
-}
-
-// RemovedFolders implements Service.
-func (c *Client) RemovedFolders(ctx context.Context) (v []RemovedFolder, err error) {
-	return v, c.call(ctx, "POST", "/v1/folders/removed", struct{}{}, &v, c.Timeout)
-}
-
-// FolderRestore implements Service.
-func (c *Client) FolderRestore(ctx context.Context, r RemovedFolderRequest) (v RemovedFolder, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/restore", r, &v, c.Timeout)
-}
-
-// FolderDestroy implements Service.
-func (c *Client) FolderDestroy(ctx context.Context, r RemovedFolderRequest) (v RemovedFolder, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/destroy", r, &v, c.Timeout)
-}
-
-func (s *Server) purgeRoutes() {
-	s.mux.HandleFunc("POST /v1/purge", unary(s, s.svc.Purge))
-	s.mux.HandleFunc("POST /v1/purges", unary(s, s.svc.Purges))
-	s.mux.HandleFunc("POST /v1/folder/restore", unary(s, s.svc.FolderRestore))
-	s.mux.HandleFunc("POST /v1/folder/destroy", unary(s, s.svc.FolderDestroy))
-	s.mux.HandleFunc("POST /v1/folders/removed", unary(s, func(ctx context.Context, _ struct{}) ([]RemovedFolder, error) {
-		return s.svc.RemovedFolders(ctx)
-	}))
 }

@@ -1,21 +1,10 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
-
-// RemoteService manages the buckets that store the cluster's history. Status.Remotes lists them.
-// Its messages hold secrets, so the web API does not expose it.
-type RemoteService interface {
-	// RemoteAdd checks access to a bucket and makes this node its writer. If the node already has
-	// this remote, it replaces the credentials.
-	RemoteAdd(ctx context.Context, r RemoteAddRequest) (RemoteAddResult, error)
-	// RemoteRemove stops using a bucket that this node writes. Its objects stay in place.
-	RemoteRemove(ctx context.Context, r RemoteRemoveRequest) (RemoteRemoveResult, error)
-}
 
 // RemoteAddRequest describes a bucket.
 type RemoteAddRequest struct {
@@ -83,27 +72,4 @@ type Remote struct {
 	// are zero if unknown.
 	Bytes int64     `json:"stored_bytes,omitempty"`
 	Saved time.Time `json:"saved,omitzero"`
-}
-
-// Problem returns the reason why r needs attention, or nil.
-func (r Remote) Problem() *reason.Reason {
-	if r.Cause == nil {
-		return nil
-	}
-	return &reason.Reason{Code: reason.RemoteProblem, Detail: r.Name, Nodes: []string{r.Writer}, Cause: r.Cause}
-}
-
-// Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
-func Superseded(remote string) *reason.Reason {
-	return &reason.Reason{Code: reason.ClusterSuperseded, Detail: remote}
-}
-
-// RemoteAdd implements Service.
-func (c *Client) RemoteAdd(ctx context.Context, r RemoteAddRequest) (v RemoteAddResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/remote/add", r, &v, scanTimeout)
-}
-
-// RemoteRemove implements Service.
-func (c *Client) RemoteRemove(ctx context.Context, r RemoteRemoveRequest) (v RemoteRemoveResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/remote/rm", r, &v, scanTimeout)
 }

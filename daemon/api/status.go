@@ -1,9 +1,6 @@
 package api
 
 import (
-	"context"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -32,7 +29,7 @@ type Status struct {
 	// Notices holds the text of each of NoticeReasons.
 	Notices []string    `json:"notices,omitempty"`
 	Scrub   ScrubStatus `json:"scrub"`
-	// Problems lists the conditions that need action. See the Problems function.
+	// Problems lists the conditions that need action. See summary.Problems.
 	Problems []*reason.Reason `json:"problems"`
 	// Change is a counter of state changes, for use in StatusRequest.After.
 	Change uint64 `json:"change"`
@@ -207,7 +204,7 @@ type FolderStatus struct {
 	Sources     []string `json:"sources"`
 	// Replication is nil while the node is halted.
 	Replication *Replication `json:"replication,omitempty"`
-	// Reasons describes the state. See Summarize.
+	// Reasons describes the state. See summary.Folder.
 	Reasons []*reason.Reason `json:"reasons"`
 }
 
@@ -235,6 +232,17 @@ type Held struct {
 	Cause   *reason.Reason `json:"cause,omitempty"`
 }
 
+// SyncState relates a node's copy of a folder to a revision.
+type SyncState string
+
+// Sync states.
+const (
+	SyncCurrent SyncState = "in_sync" // the node holds the part of the revision that it receives
+	SyncBehind  SyncState = "behind"
+	SyncBlocked SyncState = "blocked" // the node needs action from the user
+	SyncUnknown SyncState = "unknown" // the node is connected but has not reported its state
+)
+
 // FolderNode is one member's progress in syncing a folder.
 type FolderNode struct {
 	Name            string `json:"name"`
@@ -245,7 +253,7 @@ type FolderNode struct {
 	// BehindSince is when this node first saw the member lagging at AppliedRevision. It is nil
 	// if the member is up to date, offline or paused.
 	BehindSince *time.Time `json:"behind_since,omitempty"`
-	// State is the result of StateAt for the folder's revision.
+	// State is the result of summary.StateAt for the folder's revision.
 	State SyncState `json:"state"`
 	// Self is true for the node that serves the request.
 	Self bool `json:"self,omitempty"`
@@ -269,6 +277,9 @@ type FolderNode struct {
 	Paths []BlockedPath `json:"paths,omitempty"`
 }
 
+// Active reports whether the node is expected to keep up, because it is online and not paused.
+func (n FolderNode) Active() bool { return n.Online && !n.Paused }
+
 // WaitRequest waits until all local changes made before the call are committed and the
 // resulting revision is applied on this node. With All, it also waits for the members that are
 // online at the time of the call.
@@ -283,6 +294,16 @@ type WaitRequest struct {
 	// result then lists no folders.
 	Attempted bool `json:"attempted,omitempty"`
 }
+
+// Validate rejects a request that would never time out.
+func (r WaitRequest) Validate() error {
+	if r.Timeout <= 0 {
+		return Errorf(CodeUsage, "wait: the timeout must be positive, got %s", r.Timeout)
+	}
+	return nil
+}
+
+func (r WaitRequest) timeout(declared time.Duration) time.Duration { return r.Timeout + declared }
 
 // WaitResult describes a successful wait.
 type WaitResult struct {
@@ -323,74 +344,4 @@ type Step struct {
 	Time time.Time `json:"time"`
 	// Detail is optional context, such as a revision or peer.
 	Detail string `json:"detail,omitempty"`
-}
-
-// Status implements Service.
-func (c *Client) Status(ctx context.Context, r StatusRequest) (v Status, err error) {
-	return v, c.call(ctx, "POST", "/v1/status", r, &v, c.Timeout)
-}
-
-// Wait implements Service.
-func (c *Client) Wait(ctx context.Context, r WaitRequest) (v WaitResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/wait", r, &v, r.Timeout+2*waitGrace)
-}
-
-// Trace implements Service.
-func (c *Client) Trace(ctx context.Context, r TraceRequest) (v []Step, err error) {
-	q := url.Values{}
-	if r.Target.Folder != "" {
-		q.Set("folder", r.Target.Folder)
-		q.Set("path", string(r.Target.Rel))
-	} else {
-		q.Set("path", string(r.Target.Local))
-	}
-	return v, c.call(ctx, "GET", "/v1/debug/trace?"+q.Encode(), nil, &v, c.Timeout)
-}
-
-// completeStatus fills in the derived fields of st and replaces nil slices, so that lists are
-// never encoded as null.
-func completeStatus(st Status) Status {
-	now := time.Now()
-	st.Cluster.Nodes = nonNil(st.Cluster.Nodes)
-	st.Folders, st.Unsubscribed, st.Scrub.Found = nonNil(st.Folders), nonNil(st.Unsubscribed), nonNil(st.Scrub.Found)
-	for i := range st.Folders {
-		f := &st.Folders[i]
-		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
-		f.LocalOnly = nonNil(f.LocalOnly)
-		f.Reasons = Summarize(*f, st.Cluster, now)
-		f.InSync = IsInSync(f.Reasons[0])
-		completeNodes(f.Nodes, f.HeadRevision)
-	}
-	st.Cluster.Tolerance, st.Problems = Tolerance(st.Cluster), Problems(st, now)
-	st.renderText()
-	return st
-}
-
-func (s *Server) wait(ctx context.Context, r WaitRequest) (WaitResult, error) {
-	if r.Timeout <= 0 {
-		return WaitResult{}, Errorf(CodeUsage, "wait: the timeout must be positive, got %s", r.Timeout)
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout+waitGrace)
-	defer cancel()
-	v, err := s.svc.Wait(ctx, r)
-	v.Folders, v.Disconnected, v.Warnings = nonNil(v.Folders), nonNil(v.Disconnected), nonNil(v.Warnings)
-	for i := range v.Folders {
-		f := &v.Folders[i]
-		f.InSync = f.Caveat == nil && IsInSync(SyncVerdict(f.Revision, f.Nodes))
-		completeNodes(f.Nodes, f.Revision)
-	}
-	v.renderText()
-	return v, err
-}
-
-func (s *Server) trace(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
-	t := Target{Folder: q.Get("folder")}
-	if t.Folder != "" {
-		t.Rel = RawPath(q.Get("path"))
-	} else {
-		t.Local = RawPath(q.Get("path"))
-	}
-	v, err := s.svc.Trace(r.Context(), TraceRequest{Target: t})
-	s.reply(w, nonNil(v), err)
 }

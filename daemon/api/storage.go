@@ -1,9 +1,6 @@
 package api
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // SpaceRequest asks for the disk usage of folders.
 type SpaceRequest struct {
@@ -125,31 +122,4 @@ type GCResult struct {
 type NotApplied struct {
 	Folder string `json:"folder"`
 	Reason string `json:"reason"`
-}
-
-// Space implements Service. The first call can be slow if the history is long.
-func (c *Client) Space(ctx context.Context, r SpaceRequest) (v Space, err error) {
-	return v, c.call(ctx, "POST", "/v1/space", r, &v, scanTimeout)
-}
-
-// Retention implements Service.
-func (c *Client) Retention(ctx context.Context, r RetentionRequest, emit func(RevisionDecision) error) (v RetentionResult, err error) {
-	return v, list(ctx, c, "/v1/retention", r, emit, &v, 0)
-}
-
-// GC implements Service. It has no timeout; cancel ctx to stop it.
-func (c *Client) GC(ctx context.Context, r GCRequest) (v GCResult, err error) {
-	return v, list(ctx, c, "/v1/gc", r, func(struct{}) error { return nil }, &v, 0)
-}
-
-func (s *Server) space(ctx context.Context, r SpaceRequest) (Space, error) {
-	v, err := s.svc.Space(ctx, r)
-	v.Folders = nonNil(v.Folders)
-	return v, err
-}
-
-func (s *Server) gc(ctx context.Context, r GCRequest, _ func(struct{}) error) (GCResult, error) {
-	v, err := s.svc.GC(ctx, r)
-	v.Retention, v.NotApplied, v.Abandoned = nonNil(v.Retention), nonNil(v.NotApplied), nonNil(v.Abandoned)
-	return v, err
 }

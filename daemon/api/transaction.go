@@ -1,9 +1,6 @@
 package api
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // TransactionLockPattern matches the names of the lock files that identify transactions.
 const TransactionLockPattern = "transaction-*.lock"
@@ -20,6 +17,10 @@ type TransactionRequest struct {
 	Commit bool `json:"commit"`
 }
 
+func (r TransactionRequest) timeout(declared time.Duration) time.Duration {
+	return r.Timeout + declared
+}
+
 // TransactionResult is the outcome of a transaction.
 type TransactionResult struct {
 	Folder  string `json:"folder"`
@@ -34,14 +35,4 @@ type TransactionResult struct {
 	Conflict bool   `json:"conflict"`
 	// DiscardedDir is the absolute path of the directory that has the discarded files, if there are any.
 	DiscardedDir string `json:"discarded_dir,omitempty"`
-}
-
-// BeginTransaction implements Service.
-func (c *Client) BeginTransaction(ctx context.Context, r TransactionRequest) (v TransactionResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/transaction/begin", r, &v, r.Timeout+c.Timeout)
-}
-
-// EndTransaction implements Service.
-func (c *Client) EndTransaction(ctx context.Context, r TransactionRequest) (v TransactionResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/transaction/end", r, &v, r.Timeout+storeTimeout)
 }

@@ -1,10 +1,6 @@
 package api
 
-import (
-	"context"
-	"net/http"
-	"time"
-)
+import "time"
 
 // VerifyRequest checks the integrity of this node's data.
 type VerifyRequest struct {
@@ -117,18 +113,4 @@ type ScrubStatus struct {
 	// Problems counts unrepaired problems. Found lists the first few.
 	Problems int             `json:"problems"`
 	Found    []VerifyProblem `json:"found"`
-}
-
-// Verify implements Service.
-func (c *Client) Verify(ctx context.Context, r VerifyRequest, emit func(VerifyItem) error) (v VerifyResult, err error) {
-	return v, list(ctx, c, "/v1/verify", r, emit, &v, 0)
-}
-
-// verify serves Service.Verify.
-func (s *Server) verify() http.HandlerFunc {
-	return stream(s, func(ctx context.Context, r VerifyRequest, emit func(VerifyItem) error) (VerifyResult, error) {
-		v, err := s.svc.Verify(ctx, r, emit)
-		v.OnPeers, v.Behind, v.UnderReplicated = nonNil(v.OnPeers), nonNil(v.Behind), nonNil(v.UnderReplicated)
-		return v, err
-	})
 }

@@ -57,7 +57,7 @@ func NewService(m *Manager, opts ServiceOptions) *Service {
 }
 
 // Folders lists the cluster's folders, sorted by name.
-func (s *Service) Folders(ctx context.Context) ([]api.Folder, error) {
+func (s *Service) Folders(ctx context.Context, _ api.FoldersRequest) ([]api.Folder, error) {
 	s.manager.WaitKnown(ctx)
 	v := s.machine.View()
 	defer v.Close()

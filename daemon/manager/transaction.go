@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// BeginTransaction implements api.Service.
+// BeginTransaction handles api.OpBeginTransaction.
 func (s *Service) BeginTransaction(ctx context.Context, r api.TransactionRequest) (api.TransactionResult, error) {
 	s.manager.ResumeRemounted(ctx)
 	res, e, p, err := s.resolveTransaction(r)
@@ -38,7 +38,7 @@ func (s *Service) BeginTransaction(ctx context.Context, r api.TransactionRequest
 	return res, nil
 }
 
-// EndTransaction implements api.Service.
+// EndTransaction handles api.OpEndTransaction.
 func (s *Service) EndTransaction(ctx context.Context, r api.TransactionRequest) (api.TransactionResult, error) {
 	res, e, _, err := s.resolveTransaction(r)
 	if err != nil {

@@ -57,7 +57,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 		done <- nil
 		t.Fatalf("run: %v", err)
 	}
-	_, err = x.c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(x.root), Name: "docs"})
+	_, err = api.OpFolderAdd.Call(ctx, x.c, api.FolderAddRequest{Path: api.RawPath(x.root), Name: "docs"})
 	x.must(err)
 	x.f, err = x.n.folders.ByName("docs")
 	x.must(err)
@@ -73,7 +73,7 @@ func (x *conflictFixture) must(err error) {
 
 func (x *conflictFixture) wait() {
 	x.Helper()
-	_, err := x.c.Wait(x.ctx, api.WaitRequest{Timeout: time.Minute})
+	_, err := api.OpWait.Call(x.ctx, x.c, api.WaitRequest{Timeout: time.Minute})
 	x.must(err)
 }
 
@@ -103,7 +103,7 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 
 func (x *conflictFixture) show(n uint64) api.ConflictDetail {
 	x.Helper()
-	d, err := x.c.ConflictShow(x.ctx, api.ConflictRequest{Folder: "docs", Number: n})
+	d, err := api.OpConflictShow.Call(x.ctx, x.c, api.ConflictRequest{Folder: "docs", Number: n})
 	x.must(err)
 	return d
 }
@@ -111,13 +111,13 @@ func (x *conflictFixture) show(n uint64) api.ConflictDetail {
 func (x *conflictFixture) cat(s *api.ConflictSide) string {
 	x.Helper()
 	var buf bytes.Buffer
-	x.must(x.c.Cat(x.ctx, api.CatRequest{Target: api.Target{Folder: "docs", Rel: api.RawPath(s.Path)},
+	x.must(api.OpCat.Call(x.ctx, x.c, api.CatRequest{Target: api.Target{Folder: "docs", Rel: api.RawPath(s.Path)},
 		Rev: api.Rev{Kind: api.RevNumber, Number: s.Revision, Text: fmt.Sprint(s.Revision)}}, func(api.CatInfo) io.Writer { return &buf }))
 	return buf.String()
 }
 
 func (x *conflictFixture) resolve(n uint64, keep string, with *api.WithFile, r io.Reader) (api.ResolveResult, error) {
-	return x.c.ConflictResolve(x.ctx, api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: n}, Keep: keep, With: with}, r)
+	return api.OpConflictResolve.Call(x.ctx, x.c, api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: n}, Keep: keep, With: with}, r)
 }
 
 // listRoot returns the folder's files as name=content pairs.
@@ -159,7 +159,7 @@ func TestResolveConflictWithFile(t *testing.T) {
 		}
 	}
 	// A truncated body must be rejected.
-	if _, err := x.n.api().ConflictResolve(x.ctx, api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
+	if _, err := api.OpConflictResolve.Call(x.ctx, x.n.api(), api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
 		With: &api.WithFile{Size: 10}}, strings.NewReader("short")); err == nil || !strings.Contains(err.Error(), "received 5 bytes, expected 10") {
 		t.Errorf("%v", err)
 	}

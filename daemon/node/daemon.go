@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -17,6 +17,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/server"
+	"github.com/lockstep-sync/lockstep/daemon/server/webui"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -80,9 +82,9 @@ type daemon struct {
 	log        *slog.Logger
 	record     *status.RunRecord
 	diskErrors *status.DiskErrors
-	socket     *api.SharedListener // nil until listenControl is called
+	socket     *server.SharedListener // nil until listenControl is called
 	readyOnce  sync.Once
-	uiLogin    api.UILoginFunc // nil if the web UI is off
+	ui         *webui.Server // nil if the web UI is off
 }
 
 // run restarts the node for as long as it stops for a reason that can be repaired.
@@ -129,7 +131,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
 	err = diskguard.Run(d.home, func(fatal func(error)) error {
 		return rejoin.Run(ctx, d.home, rejoin.Options{
-			Log: d.log, Fatal: fatal, Ready: d.ready, Stop: d.opts.Stop, UILogin: d.uiLogin,
+			Log: d.log, Fatal: fatal, Ready: d.ready, Serve: d.serveAPI,
 			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
 		}, cause)
 	})
@@ -149,8 +151,8 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 	n := &node{
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
-		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal, stop: d.opts.Stop,
-		uiLogin: d.uiLogin,
+		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
+		serveAPI: d.serveAPI,
 	}
 	if d.opts.beforeRun != nil {
 		d.opts.beforeRun(n)
@@ -169,11 +171,11 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 // across restarts, and closes as soon as ctx is done so that new clients fail fast.
 func (d *daemon) listenControl(ctx context.Context) (net.Listener, error) {
 	if d.socket == nil {
-		l, err := api.Listen(string(d.home))
+		l, err := wire.Listen(string(d.home))
 		if err != nil {
 			return nil, err
 		}
-		d.socket = api.NewSharedListener(l)
+		d.socket = server.NewSharedListener(l)
 		context.AfterFunc(ctx, func() { _ = d.socket.Close() })
 	}
 	return d.socket.Listener(), nil

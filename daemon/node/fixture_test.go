@@ -77,7 +77,7 @@ func startWithFolder(t *testing.T) (h, root string, ctx context.Context, c *api.
 	root, ctx = mkdir(t, base, "docs"), testContext(t)
 	c = api.NewClient(h)
 	stop = startNode(t, ctx, h)
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	return h, root, ctx, c, stop
@@ -90,7 +90,7 @@ func commitEach(t *testing.T, ctx context.Context, c *api.Client, file string, t
 		if err := os.WriteFile(file, text, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
+		if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -127,7 +127,7 @@ func voterCluster(b testing.TB) []*node {
 			err = Init(InitOptions{Home: h, Name: "n0", Listen: "127.0.0.1:0"})
 		} else {
 			var inv api.Invite
-			if inv, err = nodes[0].api().Invite(ctx, api.InviteRequest{Role: "auto"}); err == nil {
+			if inv, err = api.OpInvite.Call(ctx, nodes[0].api(), api.InviteRequest{Role: "auto"}); err == nil {
 				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: "127.0.0.1:0"})
 			}
 		}
@@ -172,7 +172,7 @@ func sharedByTwo(t *testing.T, ctx context.Context) (a, b *node, root string) {
 	for _, s := range []*node{a, b} {
 		root, err := filepath.EvalSymlinks(t.TempDir())
 		if err == nil {
-			_, err = s.api().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root), Name: "docs"})
+			_, err = api.OpFolderAdd.Call(ctx, s.api(), api.FolderAddRequest{Path: api.RawPath(root), Name: "docs"})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -49,7 +49,7 @@ func (r *joinFixture) ok(_ api.FolderAddResult, err error) {
 }
 
 func (r *joinFixture) add(dir, prefer string, dryRun bool) (api.FolderAddResult, error) {
-	return r.c.FolderAdd(r.ctx, api.FolderAddRequest{Path: api.RawPath(dir), Name: "docs", Prefer: prefer, DryRun: dryRun})
+	return api.OpFolderAdd.Call(r.ctx, r.c, api.FolderAddRequest{Path: api.RawPath(dir), Name: "docs", Prefer: prefer, DryRun: dryRun})
 }
 
 func (r *joinFixture) write(dir, p, text string) {
@@ -73,7 +73,7 @@ func (r *joinFixture) remove(dir, p string) {
 // waitSynced waits until the folder is in sync.
 func (r *joinFixture) waitSynced() {
 	r.t.Helper()
-	if _, err := r.c.Wait(r.ctx, api.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
+	if _, err := api.OpWait.Call(r.ctx, r.c, api.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -82,14 +82,14 @@ func (r *joinFixture) waitSynced() {
 func (r *joinFixture) removeFolder() {
 	r.t.Helper()
 	r.waitSynced()
-	if _, err := r.c.FolderRemove(r.ctx, api.FolderRemoveRequest{Name: "docs"}); err != nil {
+	if _, err := api.OpFolderRemove.Call(r.ctx, r.c, api.FolderRemoveRequest{Name: "docs"}); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
 func (r *joinFixture) folder() api.FolderStatus {
 	r.t.Helper()
-	st, err := r.c.Status(r.ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(r.ctx, r.c, api.StatusRequest{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func (r *joinFixture) folder() api.FolderStatus {
 
 func (r *joinFixture) head() uint64 {
 	r.t.Helper()
-	all, err := r.c.Folders(r.ctx)
+	all, err := api.OpFolders.Call(r.ctx, r.c, api.FoldersRequest{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func (r *joinFixture) cat(p string, rev uint64) string {
 	var out strings.Builder
 	target := api.Target{Folder: "docs", Rel: api.RawPath(p)}
 	q := api.CatRequest{Target: target, Rev: api.Rev{Kind: api.RevNumber, Number: rev, Text: fmt.Sprint(rev)}}
-	err := r.c.Cat(r.ctx, q, func(api.CatInfo) io.Writer { return &out })
+	err := api.OpCat.Call(r.ctx, r.c, q, func(api.CatInfo) io.Writer { return &out })
 	if err != nil {
 		r.t.Fatalf("cat %s@%d: %v", p, rev, err)
 	}
@@ -241,7 +241,7 @@ func TestJoinFolderWithOldCopy(t *testing.T) {
 	if _, err := os.Lstat(filepath.Join(r.joining, id.ReservedName)); err == nil {
 		t.Error("a dry run marked the directory")
 	}
-	if st, err := r.c.Status(r.ctx, api.StatusRequest{}); err != nil || len(st.Folders) != 0 {
+	if st, err := api.OpStatus.Call(r.ctx, r.c, api.StatusRequest{}); err != nil || len(st.Folders) != 0 {
 		t.Errorf("a dry run added the folder: %+v, %v", st.Folders, err)
 	}
 	res, err := r.add(r.joining, "", false)
@@ -266,7 +266,7 @@ func TestJoinFolderWithOldCopy(t *testing.T) {
 		t.Errorf("%d conflicts, want 1", f.ConflictsOpen)
 	}
 	changes := uint64(0)
-	_, err = r.c.Log(r.ctx, api.LogRequest{Target: api.Target{Folder: "docs"}}, func(e api.LogEntry) error {
+	_, err = api.OpLog.Call(r.ctx, r.c, api.LogRequest{Target: api.Target{Folder: "docs"}}, func(e api.LogEntry) error {
 		if e.Commit != nil && e.Commit.Revision > before {
 			changes += e.Commit.Changes
 		}

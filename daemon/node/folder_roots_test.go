@@ -33,7 +33,7 @@ func TestParallelAdds(t *testing.T) {
 		var added []string
 		for _, p := range []string{out, out, in, out, in} {
 			wg.Go(func() {
-				r, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(p)})
+				r, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(p)})
 				mu.Lock()
 				defer mu.Unlock()
 				if err == nil {
@@ -54,7 +54,7 @@ func TestParallelAdds(t *testing.T) {
 			}
 		}
 	}
-	list, err := c.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, c, api.FoldersRequest{})
 	if err != nil || len(list) != 5 {
 		t.Errorf("%d folders in the cluster, want 5: %+v, %v", len(list), list, err)
 	}
@@ -70,7 +70,7 @@ func TestNestedRoots(t *testing.T) {
 	c := api.NewClient(h)
 	docs := mkdir(t, base, "docs")
 	mkdir(t, docs, "sub")
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(docs)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(docs)}); err != nil {
 		t.Fatal(err)
 	}
 	// A folder that another node syncs.
@@ -95,19 +95,19 @@ func TestNestedRoots(t *testing.T) {
 		"inside, by symlink":  {filepath.Join(link, "sub"), docs},
 		"unclean path":        {docs + "/sub/.." + "//", docs},
 	} {
-		_, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(tc.path), Name: "x"})
+		_, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(tc.path), Name: "x"})
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %v, want an error containing %s", name, err, tc.want)
 		}
 	}
-	if list, err := c.Folders(ctx); err != nil || len(list) != 1 {
+	if list, err := api.OpFolders.Call(ctx, c, api.FoldersRequest{}); err != nil || len(list) != 1 {
 		t.Errorf("refused adds left folders: %+v, %v", list, err)
 	}
 	// Without the marker, the path is accepted.
 	if err := os.Remove(folder.MarkerPath(foreign)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(filepath.Join(base, "other"))}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(filepath.Join(base, "other"))}); err != nil {
 		t.Errorf("after the marker is gone: %v", err)
 	}
 }
@@ -131,12 +131,12 @@ func TestGitIgnoresMarker(t *testing.T) {
 	ctx := testContext(t)
 	c := api.NewClient(home)
 	stop := startNode(t, ctx, home)
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
 	stop()
 	defer startNode(t, ctx, home)() // existing folders get the .gitignore at startup
-	if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	git := func(args ...string) string {
@@ -175,14 +175,14 @@ func TestFolderRemoveLeavesForeignMarker(t *testing.T) {
 	ctx := testContext(t)
 	defer startNode(t, ctx, home)()
 	c := api.NewClient(home)
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root), Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
 	other := id.NewFolder().String() + "\n"
 	if err := os.WriteFile(folder.MarkerPath(root), []byte(other), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderRemove(ctx, api.FolderRemoveRequest{Name: "f"}); err != nil {
+	if _, err := api.OpFolderRemove.Call(ctx, c, api.FolderRemoveRequest{Name: "f"}); err != nil {
 		t.Fatal(err)
 	}
 	if data, err := os.ReadFile(folder.MarkerPath(root)); err != nil || string(data) != other {

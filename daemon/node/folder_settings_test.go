@@ -29,16 +29,16 @@ func TestFolderOperations(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(root, "f"), []byte("0"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	wait := func() error {
-		_, err := c.Wait(ctx, api.WaitRequest{Folder: "docs", Timeout: time.Minute})
+		_, err := api.OpWait.Call(ctx, c, api.WaitRequest{Folder: "docs", Timeout: time.Minute})
 		return err
 	}
 	status := func() api.FolderStatus {
 		t.Helper()
-		st, err := c.Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{})
 		if err != nil || len(st.Folders) != 1 {
 			t.Fatalf("status: %+v, %v", st, err)
 		}
@@ -49,26 +49,26 @@ func TestFolderOperations(t *testing.T) {
 	}
 	rev := status().AppliedRevision
 
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "receive", "colour": "red"}}); api.CodeOf(err) != api.CodeUsage {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "receive", "colour": "red"}}); api.CodeOf(err) != api.CodeUsage {
 		t.Errorf("unknown setting: %v", err)
 	}
 	if st := status(); st.Mode != "both" {
 		t.Errorf("a refused set left mode %s", st.Mode)
 	}
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "receive", "conflicts": "copy"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "receive", "conflicts": "copy"}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := wait(); err != nil { // the restarted engine rescans
 		t.Fatal(err)
 	}
 	for _, name := range []string{"docs", "nothing"} {
-		_, err := c.FolderAllow(ctx, api.FolderAllowRequest{Name: name})
-		_, err2 := c.FolderRevert(ctx, api.FolderRevertRequest{Name: name})
+		_, err := api.OpFolderAllow.Call(ctx, c, api.FolderAllowRequest{Name: name})
+		_, err2 := api.OpFolderRevert.Call(ctx, c, api.FolderRevertRequest{Name: name})
 		if err == nil || err2 == nil {
 			t.Errorf("allow and revert of %s with nothing held: %v, %v", name, err, err2)
 		}
 	}
-	if _, err := c.FolderPause(ctx, api.FolderPauseRequest{Name: "docs", Paused: true}); err != nil {
+	if _, err := api.OpFolderPause.Call(ctx, c, api.FolderPauseRequest{Name: "docs", Paused: true}); err != nil {
 		t.Fatal(err)
 	}
 	for start := range 2 {
@@ -82,7 +82,7 @@ func TestFolderOperations(t *testing.T) {
 		stop()
 		stop = startNode(t, ctx, h)
 	}
-	list, err := c.Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, c, api.FoldersRequest{})
 	if err != nil || len(list) != 1 || list[0].Settings["mode"] != "receive" || list[0].State != api.StatePaused {
 		t.Errorf("folders: %+v, %v", list, err)
 	}
@@ -90,7 +90,7 @@ func TestFolderOperations(t *testing.T) {
 	// Moving a paused folder is reconciled when it resumes.
 	moved := filepath.Join(base, "moved")
 	for name, p := range map[string]string{"nowhere": moved, "current root": root, "unmarked": mkdir(t, base, "other"), "parent of home": base, "inside": mkdir(t, root, "in")} {
-		if r, err := c.FolderMove(ctx, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(p)}); err == nil {
+		if r, err := api.OpFolderMove.Call(ctx, c, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(p)}); err == nil {
 			t.Errorf("moved to %s: %+v", name, r)
 		}
 	}
@@ -100,7 +100,7 @@ func TestFolderOperations(t *testing.T) {
 	if err := os.Remove(filepath.Join(moved, "f")); err != nil {
 		t.Fatal(err)
 	}
-	r, err := c.FolderMove(ctx, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(moved)})
+	r, err := api.OpFolderMove.Call(ctx, c, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(moved)})
 	if err != nil || r.Path != moved || r.Previous != root || r.PreviousExists {
 		t.Errorf("move: %+v, %v", r, err)
 	}
@@ -109,10 +109,10 @@ func TestFolderOperations(t *testing.T) {
 	if st := status(); st.State != api.StatePaused || st.Path != moved {
 		t.Errorf("after the move: %+v", st)
 	}
-	if _, err := c.FolderPause(ctx, api.FolderPauseRequest{Name: "docs"}); err != nil {
+	if _, err := api.OpFolderPause.Call(ctx, c, api.FolderPauseRequest{Name: "docs"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "both"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "both"}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := wait(); err != nil {
@@ -134,38 +134,38 @@ func TestFolderOperations(t *testing.T) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	if _, err := c.FolderMove(ctx, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(disk)}); err == nil || !strings.Contains(err.Error(), "root is "+again) {
+	if _, err := api.OpFolderMove.Call(ctx, c, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(disk)}); err == nil || !strings.Contains(err.Error(), "root is "+again) {
 		t.Errorf("moved to the directory above: %v", err)
 	}
-	if _, err := c.FolderMove(ctx, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(again)}); err != nil {
+	if _, err := api.OpFolderMove.Call(ctx, c, api.FolderMoveRequest{Name: "docs", Path: api.RawPath(again)}); err != nil {
 		t.Fatal(err)
 	}
 	if err := wait(); err != nil {
 		t.Error(err)
 	}
 	// Removing a folder discards its local settings.
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.FolderRemove(ctx, api.FolderRemoveRequest{Name: "docs"}); err != nil {
+	if _, err := api.OpFolderRemove.Call(ctx, c, api.FolderRemoveRequest{Name: "docs"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Lstat(folder.MarkerPath(again)); !os.IsNotExist(err) {
 		t.Errorf("the marker after rm: %v", err)
 	}
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err == nil || !strings.Contains(err.Error(), "not on this node") {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err == nil || !strings.Contains(err.Error(), "not on this node") {
 		t.Errorf("FolderSet on a removed folder: %v", err)
 	}
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(again), Name: "docs"}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(again), Name: "docs"}); err != nil {
 		t.Fatal(err)
 	}
 	if st := status(); st.Mode != "both" {
 		t.Errorf("a folder that is added again has mode %s", st.Mode)
 	}
-	if _, err := c.FolderRemove(ctx, api.FolderRemoveRequest{Name: "docs", Everywhere: true}); err != nil {
+	if _, err := api.OpFolderRemove.Call(ctx, c, api.FolderRemoveRequest{Name: "docs", Everywhere: true}); err != nil {
 		t.Fatal(err)
 	}
-	if list, err := c.Folders(ctx); err != nil || len(list) != 0 {
+	if list, err := api.OpFolders.Call(ctx, c, api.FoldersRequest{}); err != nil || len(list) != 0 {
 		t.Errorf("after rm --everywhere: %+v, %v", list, err)
 	}
 	if _, err := os.Stat(filepath.Join(again, "f")); err != nil {
@@ -196,10 +196,10 @@ func TestWideningOnlyWaitsForReconciliation(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(file, []byte("second version"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Wait(ctx, api.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
-	err = c.Conflicts(ctx, api.ConflictsRequest{}, func(x api.Conflict) error {
+	err = api.OpConflicts.Call(ctx, c, api.ConflictsRequest{}, func(x api.Conflict) error {
 		t.Errorf("conflict %+v", x)
 		return nil
 	})
@@ -244,14 +244,14 @@ func folderWithBig(t *testing.T, ctx context.Context) (c *api.Client, file strin
 	}
 	t.Cleanup(startNode(t, ctx, h))
 	c = api.NewClient(h)
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	return c, file
 }
 
 func setOnly(ctx context.Context, c *api.Client, only string) error {
-	_, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"only": only}})
+	_, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"only": only}})
 	return err
 }
 
@@ -262,7 +262,7 @@ func TestRollbackOnSendOnlyNode(t *testing.T) {
 	defer startNode(t, ctx, h)()
 	c := api.NewClient(h)
 	root := mkdir(t, base, "docs")
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	write := func(text string) uint64 {
@@ -270,7 +270,7 @@ func TestRollbackOnSendOnlyNode(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(root, "f"), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		res, err := c.Wait(ctx, api.WaitRequest{Folder: "docs", Timeout: time.Minute})
+		res, err := api.OpWait.Call(ctx, c, api.WaitRequest{Folder: "docs", Timeout: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -278,11 +278,11 @@ func TestRollbackOnSendOnlyNode(t *testing.T) {
 	}
 	first := write("0")
 	write("1")
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
 		t.Fatal(err)
 	}
 	write("2")
-	res, err := c.Rollback(ctx, api.RollbackRequest{Target: api.Target{Folder: "docs"}, Rev: api.Rev{Kind: api.RevNumber, Number: first}}, nil)
+	res, err := api.OpRollback.Call(ctx, c, api.RollbackRequest{Target: api.Target{Folder: "docs"}, Rev: api.Rev{Kind: api.RevNumber, Number: first}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,32 +55,32 @@ func TestGCWithLostManifest(t *testing.T) {
 	}
 
 	defer startNode(t, ctx, h)()
-	if _, err := c.GC(ctx, api.GCRequest{}); err == nil || !strings.Contains(err.Error(), "docs:big@1") || !strings.Contains(err.Error(), "--accept-loss") {
+	if _, err := api.OpGC.Call(ctx, c, api.GCRequest{}); err == nil || !strings.Contains(err.Error(), "docs:big@1") || !strings.Contains(err.Error(), "--accept-loss") {
 		t.Errorf("GC with a lost manifest: got %v, want an error naming the version and --accept-loss", err)
 	}
-	inv, err := c.Invite(ctx, api.InviteRequest{Role: "learner"})
+	inv, err := api.OpInvite.Call(ctx, c, api.InviteRequest{Role: "learner"})
 	if err == nil {
 		err = tokenJoin(ctx, filepath.Dir(h), "offline", inv)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.GC(ctx, api.GCRequest{AcceptLoss: true}); err == nil || !strings.Contains(err.Error(), "offline may have") {
+	if _, err := api.OpGC.Call(ctx, c, api.GCRequest{AcceptLoss: true}); err == nil || !strings.Contains(err.Error(), "offline may have") {
 		t.Errorf("GC with an offline member: got %v, want a refusal", err)
 	}
-	if _, err := c.NodeRemove(ctx, api.NodeRemoveRequest{Name: "offline", Force: true}); err != nil {
+	if _, err := api.OpNodeRemove.Call(ctx, c, api.NodeRemoveRequest{Name: "offline", Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	for _, dry := range []bool{true, false} {
-		res, err := c.GC(ctx, api.GCRequest{AcceptLoss: true, DryRun: dry})
+		res, err := api.OpGC.Call(ctx, c, api.GCRequest{AcceptLoss: true, DryRun: dry})
 		if err != nil || !slices.Equal(res.Abandoned, []string{"docs:big@1"}) || res.Freed < int64(len(old)) {
 			t.Errorf("GC accepting loss, dry run %v: %+v, %v", dry, res, err)
 		}
 	}
-	if _, err := c.Verify(ctx, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil }); err != nil {
+	if _, err := api.OpVerify.Call(ctx, c, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if res, err := c.GC(ctx, api.GCRequest{}); err != nil || len(res.Abandoned) > 0 {
+	if res, err := api.OpGC.Call(ctx, c, api.GCRequest{}); err != nil || len(res.Abandoned) > 0 {
 		t.Errorf("subsequent GC: %+v, %v", res, err)
 	}
 }
@@ -93,28 +93,28 @@ func TestGCOfRemovedFolder(t *testing.T) {
 	old := make([]byte, 700_000)
 	rand.NewChaCha8([32]byte{1}).Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "big"), old, []byte("now"))
-	if _, err := c.FolderRemove(ctx, api.FolderRemoveRequest{Name: "docs", Everywhere: true}); err != nil {
+	if _, err := api.OpFolderRemove.Call(ctx, c, api.FolderRemoveRequest{Name: "docs", Everywhere: true}); err != nil {
 		t.Fatal(err)
 	}
 	space := func(want int) {
 		t.Helper()
-		s, err := c.Space(ctx, api.SpaceRequest{})
+		s, err := api.OpSpace.Call(ctx, c, api.SpaceRequest{})
 		if err != nil || len(s.Folders) != want || want > 0 && (!s.Folders[0].Removed || s.Folders[0].Stored < int64(len(old))) {
 			t.Errorf("%+v, %v", s, err)
 		}
 	}
 	space(1)
-	if res, err := c.GC(ctx, api.GCRequest{}); err != nil || res.Needed < int64(len(old)) {
+	if res, err := api.OpGC.Call(ctx, c, api.GCRequest{}); err != nil || res.Needed < int64(len(old)) {
 		t.Errorf("plain GC must keep the history: %+v, %v", res, err)
 	}
 	space(1)
 	for _, dry := range []bool{true, false} {
-		if res, err := c.GC(ctx, api.GCRequest{DestroyRemoved: true, DryRun: dry}); err != nil || res.Freed < int64(len(old)) {
+		if res, err := api.OpGC.Call(ctx, c, api.GCRequest{DestroyRemoved: true, DryRun: dry}); err != nil || res.Freed < int64(len(old)) {
 			t.Errorf("dry run %v: %+v, %v", dry, res, err)
 		}
 	}
 	space(0)
-	if res, err := c.GC(ctx, api.GCRequest{}); err != nil || res.Freed > 0 {
+	if res, err := api.OpGC.Call(ctx, c, api.GCRequest{}); err != nil || res.Freed > 0 {
 		t.Errorf("subsequent GC: %+v, %v", res, err)
 	}
 }
@@ -130,14 +130,14 @@ func TestGCDryRunIncludesPruning(t *testing.T) {
 		rand.NewChaCha8([32]byte{byte(i)}).Read(texts[i])
 	}
 	commitEach(t, ctx, c, filepath.Join(root, "file"), texts...)
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=2"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=2"}}); err != nil {
 		t.Fatal(err)
 	}
-	dryRun, err := c.GC(ctx, api.GCRequest{DryRun: true})
+	dryRun, err := api.OpGC.Call(ctx, c, api.GCRequest{DryRun: true})
 	if err != nil || len(dryRun.Retention) != 1 || dryRun.Freed < 2*50_000 {
 		t.Errorf("dry run: %+v, %v", dryRun, err)
 	}
-	done, err := c.GC(ctx, api.GCRequest{})
+	done, err := api.OpGC.Call(ctx, c, api.GCRequest{})
 	if err != nil || done.Objects != dryRun.Objects || done.Needed != dryRun.Needed || done.Freed-dryRun.Freed > 100 || done.Freed < dryRun.Freed { // a pack header is freed as well
 		t.Errorf("GC = %+v, %v; dry run predicted %+v", done, err, dryRun)
 	}
@@ -149,7 +149,7 @@ func TestSpace(t *testing.T) {
 	h, root, ctx, c, stop := startWithFolder(t)
 	defer stop()
 	other := mkdir(t, filepath.Dir(h), "other")
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(other)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(other)}); err != nil {
 		t.Fatal(err)
 	}
 	photo, old := make([]byte, 700_000), make([]byte, 300_000)
@@ -181,7 +181,7 @@ func TestSpace(t *testing.T) {
 	if err != nil || packed == 0 || packed > 1000 {
 		t.Fatalf("%d repetitive bytes compressed to %d: %v", len(words), packed, err)
 	}
-	got, err := c.Space(ctx, api.SpaceRequest{})
+	got, err := api.OpSpace.Call(ctx, c, api.SpaceRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -117,10 +117,10 @@ func (x *historyNode) subscribe(t *testing.T) {
 			}
 		}
 	}
-	if _, err := x.Client().FolderAdd(t.Context(), api.FolderAddRequest{Path: api.RawPath(x.Tree), Name: "docs"}); err != nil {
+	if _, err := api.OpFolderAdd.Call(t.Context(), x.Client(), api.FolderAddRequest{Path: api.RawPath(x.Tree), Name: "docs"}); err != nil {
 		t.Fatal(err)
 	}
-	r, err := x.Client().Wait(t.Context(), api.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute})
+	r, err := api.OpWait.Call(t.Context(), x.Client(), api.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute})
 	if err != nil || len(r.Folders) != 1 || r.Folders[0].Revision != x.head {
 		t.Fatalf("%+v, %v: want the head unchanged at revision %d", r, err, x.head)
 	}
@@ -149,7 +149,7 @@ func (x *historyNode) measureStartup(t *testing.T) {
 		}
 		cpu = append(cpu, u.CPU-before.CPU)
 		// Include the initial scan in the peak memory.
-		if _, err := x.Client().Wait(t.Context(), api.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute}); err != nil {
+		if _, err := api.OpWait.Call(t.Context(), x.Client(), api.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 		if u, err = x.Usage(); err != nil {
@@ -207,12 +207,12 @@ var historyQueries = []struct {
 }
 
 func (x *historyNode) log(ctx context.Context, r api.LogRequest) (n int, err error) {
-	_, err = x.Client().Log(ctx, r, func(api.LogEntry) error { n++; return nil })
+	_, err = api.OpLog.Call(ctx, x.Client(), r, func(api.LogEntry) error { n++; return nil })
 	return n, err
 }
 
 func (x *historyNode) tree(ctx context.Context, path string, r api.Rev) (n int, err error) {
-	err = x.Client().Tree(ctx, api.TreeRequest{Target: docs(path), Rev: r}, func(it api.TreeItem) error {
+	err = api.OpTree.Call(ctx, x.Client(), api.TreeRequest{Target: docs(path), Rev: r}, func(it api.TreeItem) error {
 		if it.Info == nil {
 			n++
 		}
@@ -223,7 +223,7 @@ func (x *historyNode) tree(ctx context.Context, path string, r api.Rev) (n int, 
 
 func (x *historyNode) diff(ctx context.Context, path string, old, next uint64) (n int, err error) {
 	r := api.DiffRequest{Old: docs(path), New: docs(path), OldRev: number(old), NewRev: number(next)}
-	err = x.Client().Diff(ctx, r, func(it api.DiffItem) error {
+	err = api.OpDiff.Call(ctx, x.Client(), r, func(it api.DiffItem) error {
 		if it.Change != nil {
 			n++
 		}
@@ -255,7 +255,7 @@ func newHistoryNode(t *testing.T, binary string, dirs int) *historyNode {
 		t.Fatal(err)
 	}
 	for r, to := range map[uint64]*api.LogCommit{x.head / 2: &x.mid, x.head - 4: &x.last} {
-		err := x.Client().Show(t.Context(), api.ShowRequest{Target: docs(""), Rev: number(r)}, func(it api.ShowItem) error {
+		err := api.OpShow.Call(t.Context(), x.Client(), api.ShowRequest{Target: docs(""), Rev: number(r)}, func(it api.ShowItem) error {
 			if it.Commit != nil {
 				*to = it.Commit.LogCommit
 			}

@@ -18,10 +18,10 @@ func TestEditIgnoreRules(t *testing.T) {
 	defer stop()
 	file := filepath.Join(root, ".lockstepignore")
 	get := func() (api.IgnoreRules, error) {
-		return c.IgnoreRules(ctx, api.IgnoreRulesRequest{Folder: "docs"})
+		return api.OpIgnoreRules.Call(ctx, c, api.IgnoreRulesRequest{Folder: "docs"})
 	}
 	set := func(text, version string) (api.IgnoreRules, error) {
-		return c.SetIgnoreRules(ctx, api.SetIgnoreRulesRequest{Folder: "docs", Text: text, Version: version})
+		return api.OpSetIgnoreRules.Call(ctx, c, api.SetIgnoreRulesRequest{Folder: "docs", Text: text, Version: version})
 	}
 	if got, err := get(); err != nil || got != (api.IgnoreRules{File: ".lockstepignore"}) {
 		t.Fatalf("without a file: %+v, %v", got, err)
@@ -31,7 +31,7 @@ func TestEditIgnoreRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	commitEach(t, ctx, c, filepath.Join(root, "main.o"), []byte("ignored"))
-	if page, err := c.List(ctx, api.ListRequest{Target: docs("")}); err != nil || len(page.List) != 1 || page.List[0].Path != saved.File {
+	if page, err := api.OpList.Call(ctx, c, api.ListRequest{Target: docs("")}); err != nil || len(page.List) != 1 || page.List[0].Path != saved.File {
 		t.Errorf("committed %+v, %v; want only the ignore file", page.List, err)
 	}
 
@@ -87,8 +87,8 @@ func TestIgnoreRulesRefuseUnsafeFiles(t *testing.T) {
 			if err := prepare(filepath.Join(root, ".lockstepignore")); err != nil {
 				t.Fatal(err)
 			}
-			_, errGet := c.IgnoreRules(ctx, api.IgnoreRulesRequest{Folder: "docs"})
-			_, errSet := c.SetIgnoreRules(ctx, api.SetIgnoreRulesRequest{Folder: "docs", Text: "a\n"})
+			_, errGet := api.OpIgnoreRules.Call(ctx, c, api.IgnoreRulesRequest{Folder: "docs"})
+			_, errSet := api.OpSetIgnoreRules.Call(ctx, c, api.SetIgnoreRulesRequest{Folder: "docs", Text: "a\n"})
 			if !strings.Contains(fmt.Sprint(errGet), want) || !strings.Contains(fmt.Sprint(errSet), want) {
 				t.Errorf("read: %v; save: %v", errGet, errSet)
 			}

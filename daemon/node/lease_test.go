@@ -19,36 +19,36 @@ func TestLeaseProtectsPrunedRevision(t *testing.T) {
 	defer stop()
 	file := filepath.Join(root, "file")
 	commitEach(t, ctx, c, file, []byte("dropped"))
-	st, err := c.Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	rev := number(st.Folders[0].HeadRevision)
 	commitEach(t, ctx, c, file, []byte("kept"))
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
 		t.Fatal(err)
 	}
 	read := func(hold string) (string, error) {
 		var got bytes.Buffer
-		err := c.Cat(ctx, api.CatRequest{Target: docs("file"), Rev: rev, Lease: hold}, func(api.CatInfo) io.Writer { return &got })
+		err := api.OpCat.Call(ctx, c, api.CatRequest{Target: docs("file"), Rev: rev, Lease: hold}, func(api.CatInfo) io.Writer { return &got })
 		return got.String(), err
 	}
 	var hold string
 	var first api.GCResult
 	collected := make(chan error, 1)
-	err = c.Tree(ctx, api.TreeRequest{Target: docs(""), Rev: rev, Lease: true}, func(it api.TreeItem) error {
+	err = api.OpTree.Call(ctx, c, api.TreeRequest{Target: docs(""), Rev: rev, Lease: true}, func(it api.TreeItem) error {
 		if it.Info != nil {
 			hold = it.Info.Lease
 		}
 		if !it.End {
 			return nil
 		}
-		if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Pruned == 0 {
+		if res, err := api.OpRetention.Call(ctx, c, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Pruned == 0 {
 			t.Errorf("%+v, %v", res, err)
 		}
 		go func() {
 			var err error
-			first, err = c.GC(ctx, api.GCRequest{})
+			first, err = api.OpGC.Call(ctx, c, api.GCRequest{})
 			collected <- err
 		}()
 		if _, err := read(""); err == nil || !strings.Contains(err.Error(), "was pruned") {
@@ -73,7 +73,7 @@ func TestLeaseProtectsPrunedRevision(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Chunks read during the first collection may survive until the second.
-	if next, err := c.GC(ctx, api.GCRequest{}); err != nil || first.Objects+next.Objects == 0 {
+	if next, err := api.OpGC.Call(ctx, c, api.GCRequest{}); err != nil || first.Objects+next.Objects == 0 {
 		t.Errorf("%+v, %+v, %v", first, next, err)
 	}
 	if _, err := read(hold); err == nil || !strings.Contains(err.Error(), "has expired") {

@@ -54,7 +54,7 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 		})
 		switch {
 		case err == nil:
-			d.uiLogin = ui.Login
+			d.ui = ui
 			wg.Go(func() {
 				if err := ui.Run(monitorCtx); err != nil {
 					d.log.Error("the web UI is no longer served", "error", err)

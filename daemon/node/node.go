@@ -64,8 +64,8 @@ type node struct {
 	failed  signal[error]                    // stops it in order
 	corrupt signal[*quarantine.CorruptError] // also quarantines a store
 	fatal   func(error)                      // abandons it; see diskguard.Run
-	stop    func()                           // see RunOptions.Stop
-	uiLogin api.UILoginFunc                  // nil if the web UI is off
+
+	serveAPI func(context.Context, net.Listener, api.Handlers) error
 
 	// Stores.
 	stores    []io.Closer // those that are open, in dependency order
@@ -192,7 +192,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	trimmer := &memory.Trimmer{
 		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.remotes.ReleaseMemory, Log: n.log,
 	}
-	controlServer := api.NewServer(n.api(), n.log).WithStop(n.stop).WithUI(n.uiLogin)
+	handlers := n.api()
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
@@ -209,7 +209,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		status.NewConnectionLog(n.reporter.Cluster, n.log).Run,
 		n.reporter.Cluster.Interruptions.Run,
 		trimmer.Run,
-		func(ctx context.Context) error { return controlServer.Run(ctx, socket) },
+		func(ctx context.Context) error { return n.serveAPI(ctx, socket, handlers) },
 	)
 	ready()
 

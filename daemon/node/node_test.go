@@ -36,12 +36,12 @@ func TestNodeRuns(t *testing.T) {
 	for start := range 2 {
 		stop := startNode(t, ctx, h)
 		if start == 0 {
-			if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+			if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 				t.Fatal(err)
 			}
 			for name, p := range map[string]string{"itself": root, "inside": filepath.Join(root, "x"), "above": base, "the home": h, "missing": root + "2"} {
 				_ = os.MkdirAll(filepath.Join(root, "x"), 0o755)
-				if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(p), Name: "other"}); err == nil {
+				if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(p), Name: "other"}); err == nil {
 					t.Errorf("a folder at %s (%s) was added", p, name)
 				}
 			}
@@ -49,10 +49,10 @@ func TestNodeRuns(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
+		if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
 			t.Fatal(err)
 		}
-		st, err := c.Status(ctx, api.StatusRequest{Linearizable: true})
+		st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{Linearizable: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func TestFoldersVisibleWhenReady(t *testing.T) {
 	const folders = 12
 	end := startNode(t, ctx, h)
 	for i := range folders {
-		if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(mkdir(t, base, fmt.Sprintf("f%d", i)))}); err != nil {
+		if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(mkdir(t, base, fmt.Sprintf("f%d", i)))}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,10 +91,10 @@ func TestFoldersVisibleWhenReady(t *testing.T) {
 		go func() {
 			done <- Run(rctx, RunOptions{Home: h, Ready: func(string) {
 				defer close(asked)
-				if list, err := c.Folders(ctx); err != nil || len(list) != folders || !list[folders-1].Subscribed {
+				if list, err := api.OpFolders.Call(ctx, c, api.FoldersRequest{}); err != nil || len(list) != folders || !list[folders-1].Subscribed {
 					t.Errorf("%d folders listed, %v", len(list), err)
 				}
-				st, err := c.Status(ctx, api.StatusRequest{})
+				st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{})
 				if err != nil || len(st.Folders) != folders {
 					t.Errorf("%d folders in status, %v", len(st.Folders), err)
 				}
@@ -103,7 +103,7 @@ func TestFoldersVisibleWhenReady(t *testing.T) {
 						t.Errorf("a folder without its name: %+v", f)
 					}
 				}
-				if r, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil || len(r.Folders) != folders {
+				if r, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil || len(r.Folders) != folders {
 					t.Errorf("waited for %d folders, %v", len(r.Folders), err)
 				}
 			}})
@@ -131,19 +131,17 @@ func TestFirstCommitIsAnEvent(t *testing.T) {
 	ctx := testContext(t)
 	defer startNode(t, ctx, h)()
 	c := api.NewClient(h)
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var kinds []string
 	since := uint64(0)
-	err := c.Events(ctx, api.EventsRequest{Since: &since}, func(list []api.Event) error {
-		for _, e := range list {
-			kinds = append(kinds, e.Kind)
-			if e.Kind == "applied" {
-				cancel()
-			}
+	err := api.OpEvents.Call(ctx, c, api.EventsRequest{Since: &since}, func(e api.Event) error {
+		kinds = append(kinds, e.Kind)
+		if e.Kind == "applied" {
+			cancel()
 		}
 		return nil
 	})

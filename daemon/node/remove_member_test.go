@@ -32,18 +32,18 @@ func TestRemoveMemberCommittingDuringHandover(t *testing.T) {
 	}
 	defer failpoint.Set("node/handover", nil)
 	failpoint.Set("node/handover", write)
-	if _, err := b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
+	if _, err := api.OpNodeRemove.Call(ctx, b.api(), api.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that keeps committing: %v", err)
 	}
 	failpoint.Set("node/handover", nil)
 	defer failpoint.Set("node/removing", nil)
 	failpoint.Set("node/removing", write)
-	if _, err := b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
+	if _, err := api.OpNodeRemove.Call(ctx, b.api(), api.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
 		t.Fatalf("removing a node that commits at the last moment: %v", err)
 	}
 	failpoint.Set("node/removing", nil)
 	failpoint.Set("node/handover", sync.OnceValue(write))
-	if _, err := b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"}); err != nil {
+	if _, err := api.OpNodeRemove.Call(ctx, b.api(), api.NodeRemoveRequest{Name: "n0"}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range files.Load() {
@@ -73,7 +73,7 @@ func TestRemoveMemberPreservesOldVersions(t *testing.T) {
 	}
 	pause := func(paused bool) {
 		t.Helper()
-		_, err := b.api().FolderPause(ctx, api.FolderPauseRequest{Name: "docs", Paused: paused})
+		_, err := api.OpFolderPause.Call(ctx, b.api(), api.FolderPauseRequest{Name: "docs", Paused: paused})
 		must(err)
 	}
 	write(1)
@@ -92,11 +92,11 @@ func TestRemoveMemberPreservesOldVersions(t *testing.T) {
 		return err
 	})
 	defer failpoint.Set("node/remove", nil)
-	_, err = b.api().NodeRemove(ctx, api.NodeRemoveRequest{Name: "n0"})
+	_, err = api.OpNodeRemove.Call(ctx, b.api(), api.NodeRemoveRequest{Name: "n0"})
 	must(err)
 	for i := 1; i <= 4; i++ {
 		var got bytes.Buffer
-		err := b.api().Cat(ctx, api.CatRequest{Target: docs("x"), Rev: number(uint64(i))}, func(api.CatInfo) io.Writer { return &got })
+		err := api.OpCat.Call(ctx, b.api(), api.CatRequest{Target: docs("x"), Rev: number(uint64(i))}, func(api.CatInfo) io.Writer { return &got })
 		if err != nil || got.String() != strconv.Itoa(i) {
 			t.Errorf("revision %d is %q: %v", i, &got, err)
 		}

@@ -19,7 +19,7 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
 	preview := func() api.RollbackRequest {
 		r := api.RollbackRequest{Target: docs("f"), Rev: number(1), DryRun: true}
-		res, err := c.Rollback(ctx, r, func(api.RollbackChange) error { return nil })
+		res, err := api.OpRollback.Call(ctx, c, r, func(api.RollbackChange) error { return nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 	if err := os.WriteFile(file, []byte("unseen"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Rollback(ctx, r, nil); err == nil || !strings.Contains(err.Error(), "f changed in revision") {
+	if _, err := api.OpRollback.Call(ctx, c, r, nil); err == nil || !strings.Contains(err.Error(), "f changed in revision") {
 		t.Errorf("rollback after an edit: %v", err)
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "unseen" {
@@ -38,11 +38,11 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 	}
 	r = preview()
 	commitEach(t, ctx, c, filepath.Join(root, "f2"), []byte("outside the target"))
-	if res, err := c.Rollback(ctx, r, nil); err != nil || res.Changes != 1 || res.Notice != "" {
+	if res, err := api.OpRollback.Call(ctx, c, r, nil); err != nil || res.Changes != 1 || res.Notice != "" {
 		t.Errorf("rollback after an unrelated edit: %+v, %v", res, err)
 	}
 	r.IfUnchangedSince = 1000
-	if _, err := c.Rollback(ctx, r, nil); err == nil || !strings.Contains(err.Error(), "no revision 1000") {
+	if _, err := api.OpRollback.Call(ctx, c, r, nil); err == nil || !strings.Contains(err.Error(), "no revision 1000") {
 		t.Errorf("rollback with a future preview: %v", err)
 	}
 }
@@ -63,7 +63,7 @@ func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 	root, ctx, c := mkdir(t, base, "docs"), testContext(t), api.NewClient(h)
 	var n *node
 	defer startNode(t, ctx, h, func(x *node) { n = x })()
-	if _, err := c.FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
+	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(root, "f")
@@ -76,10 +76,10 @@ func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 	if err != nil || !strings.Contains(res.Notice, "f changed in revision") {
 		t.Errorf("rollback: %+v, %v", res, err)
 	}
-	if _, err := c.Rollback(ctx, api.RollbackRequest{Target: docs(""), Rev: number(res.Previous)}, nil); err != nil {
+	if _, err := api.OpRollback.Call(ctx, c, api.RollbackRequest{Target: docs(""), Rev: number(res.Previous)}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "concurrent" {

@@ -42,7 +42,7 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		for !until(n.scrubber.Status()) && ctx.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
-		if st, err := c.Status(ctx, api.StatusRequest{}); err != nil || !st.Scrub.Running || st.Scrub.Last != nil {
+		if st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{}); err != nil || !st.Scrub.Running || st.Scrub.Last != nil {
 			t.Errorf("status during the scrub: %+v, %v", st.Scrub, err)
 		}
 		cancel()
@@ -65,11 +65,11 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 	if err := n.scrubber.ScrubNow(ctx); err != nil {
 		t.Error(err)
 	}
-	st, err := c.Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{})
 	if err != nil || st.Scrub.Running || st.Scrub.Last == nil || st.Scrub.Next == nil || st.Scrub.Problems != 0 {
 		t.Errorf("status after the scrub: %+v, %v", st.Scrub, err)
 	}
-	res, err := c.Verify(ctx, api.VerifyRequest{}, func(api.VerifyItem) error { return nil })
+	res, err := api.OpVerify.Call(ctx, c, api.VerifyRequest{}, func(api.VerifyItem) error { return nil })
 	if err != nil || res.Files != 301 || res.Packs == 0 || res.Revisions == 0 || res.Versions < 301 || res.Problems != 0 || res.HeadersOnly != 0 {
 		t.Errorf("Verify = %+v, %v", res, err)
 	}
@@ -90,7 +90,7 @@ func TestScrubFindsCorruption(t *testing.T) {
 		if err := n.scrubber.ScrubNow(ctx); err != nil {
 			t.Fatal(err)
 		}
-		st, err := c.Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}

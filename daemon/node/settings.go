@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
@@ -56,7 +56,7 @@ type PathSet struct {
 func Paths(dir string) PathSet {
 	h := home.Dir(dir)
 	return PathSet{
-		Home: dir, Config: h.SettingsFile(), Node: h.ConfigFile(), Identity: h.IdentityDir(), Socket: api.SocketPath(dir),
+		Home: dir, Config: h.SettingsFile(), Node: h.ConfigFile(), Identity: h.IdentityDir(), Socket: wire.SocketPath(dir),
 		Metadata: h.MetaDir(), Raft: h.RaftDir(), Local: h.LocalDir(), Chunks: h.PacksDir(),
 		LogFile: h.Path(home.LogFile), CrashLog: h.Path(home.CrashLogFile),
 	}

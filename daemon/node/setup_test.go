@@ -102,7 +102,7 @@ func TestJoinRetry(t *testing.T) {
 	ctx := testContext(t)
 	defer startNode(t, ctx, h)()
 	c := api.NewClient(h)
-	inv, err := c.Invite(ctx, api.InviteRequest{})
+	inv, err := api.OpInvite.Call(ctx, c, api.InviteRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,12 +131,12 @@ func TestJoinRetry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes, err := c.Nodes(ctx)
+	nodes, err := api.OpNodes.Call(ctx, c, api.NodesRequest{})
 	if err != nil || len(nodes) != 2 || nodes[1].Name != "b" || nodes[1].Address != second.Advertise || second.Advertise == first.Advertise {
 		t.Errorf("members %+v, %v; want b at %s, not at %s", nodes, err, second.Advertise, first.Advertise)
 	}
 	defer startNode(t, ctx, string(b))()
-	if _, err := api.NewClient(string(b)).Status(ctx, api.StatusRequest{Linearizable: true}); err != nil {
+	if _, err := api.OpStatus.Call(ctx, api.NewClient(string(b)), api.StatusRequest{Linearizable: true}); err != nil {
 		t.Errorf("the node that joined again: %v", err)
 	}
 
@@ -314,7 +314,7 @@ func TestUnfinishedJoins(t *testing.T) {
 	startOnce := func(dir string) {
 		t.Helper()
 		defer startNode(t, ctx, filepath.Join(base, dir))()
-		if _, err := api.NewClient(filepath.Join(base, dir)).Status(ctx, api.StatusRequest{Linearizable: true}); err != nil {
+		if _, err := api.OpStatus.Call(ctx, api.NewClient(filepath.Join(base, dir)), api.StatusRequest{Linearizable: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

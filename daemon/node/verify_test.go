@@ -41,7 +41,7 @@ func TestVerifyOneFolder(t *testing.T) {
 
 	defer startNode(t, ctx, h)()
 	var found []api.VerifyProblem
-	res, err := c.Verify(ctx, api.VerifyRequest{Folder: "docs"}, func(x api.VerifyItem) error {
+	res, err := api.OpVerify.Call(ctx, c, api.VerifyRequest{Folder: "docs"}, func(x api.VerifyItem) error {
 		if x.Problem != nil {
 			found = append(found, *x.Problem)
 		}
@@ -96,10 +96,10 @@ func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 	t.Parallel()
 	h, root, ctx, c, stop := startWithFolder(t)
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("dropped"), []byte("kept"))
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
 		t.Fatal(err)
 	}
-	if res, err := c.Retention(ctx, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Pruned == 0 {
+	if res, err := api.OpRetention.Call(ctx, c, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Pruned == 0 {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	stop()
@@ -107,11 +107,11 @@ func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer startNode(t, ctx, h)()
-	res, err := c.Verify(ctx, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
+	res, err := api.OpVerify.Call(ctx, c, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
 	if err != nil || res.Unrepaired != 0 {
 		t.Errorf("%+v, %v", res, err)
 	}
-	if st, err := c.Status(ctx, api.StatusRequest{}); err != nil || strings.Contains(fmt.Sprint(st.Notices), "not on any online member") {
+	if st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{}); err != nil || strings.Contains(fmt.Sprint(st.Notices), "not on any online member") {
 		t.Errorf("status: %v, %v", st.Notices, err)
 	}
 }
@@ -123,7 +123,7 @@ func TestVerifyReportsOutdatedFiles(t *testing.T) {
 	defer stop()
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("one"), []byte("two"))
 	verify := func() []api.VerifyBehind {
-		res, err := c.Verify(ctx, api.VerifyRequest{Folder: "docs"}, func(api.VerifyItem) error { return nil })
+		res, err := api.OpVerify.Call(ctx, c, api.VerifyRequest{Folder: "docs"}, func(api.VerifyItem) error { return nil })
 		if err != nil || res.Problems != 0 {
 			t.Fatalf("%+v, %v", res, err)
 		}
@@ -132,18 +132,18 @@ func TestVerifyReportsOutdatedFiles(t *testing.T) {
 	if got := verify(); len(got) != 0 {
 		t.Errorf("in sync: %+v", got)
 	}
-	if _, err := c.FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err != nil {
 		t.Fatal(err)
 	}
-	st, err := c.Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, c, api.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := api.RollbackRequest{Target: api.Target{Folder: "docs"}, Rev: number(st.Folders[0].HeadRevision - 1)}
-	if _, err := c.Rollback(ctx, r, nil); err != nil {
+	if _, err := api.OpRollback.Call(ctx, c, r, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Wait(ctx, api.WaitRequest{Timeout: time.Minute}); err != nil {
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	if got := verify(); len(got) != 1 || got[0].Paths != 1 {
@@ -166,12 +166,12 @@ func TestRepairMultipleChunks(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			must(b.api().FolderSet(ctx, api.FolderSetRequest{Name: "docs", Set: map[string]string{"history": "thin"}}))
+			must(api.OpFolderSet.Call(ctx, b.api(), api.FolderSetRequest{Name: "docs", Set: map[string]string{"history": "thin"}}))
 			old := make([]byte, 2<<20)
 			rand.Read(old)
 			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
 			must(a.waiter.Wait(ctx, api.WaitRequest{All: true}))
-			must(b.api().FolderPause(ctx, api.FolderPauseRequest{Name: "docs", Paused: true}))
+			must(api.OpFolderPause.Call(ctx, b.api(), api.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
 			must(a.waiter.Wait(ctx, api.WaitRequest{}))
 			must(a.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(context.Context, *chunks.Marker) error { return nil }}))
@@ -180,7 +180,7 @@ func TestRepairMultipleChunks(t *testing.T) {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}
 			}
-			res, err := a.api().Verify(ctx, api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
+			res, err := api.OpVerify.Call(ctx, a.api(), api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
 			if err != nil || (res.Unrepaired == 0) != complete {
 				t.Fatalf("%+v, %v", res, err)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
@@ -17,9 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
-	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
-	"github.com/lockstep-sync/lockstep/daemon/node/service"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
@@ -287,36 +284,4 @@ func (n *node) folderService() *manager.Service {
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
 		Detach: n.keepers.Detach, WaitError: n.waiter.WaitError,
 	})
-}
-
-// api routes control requests to the components.
-func (n *node) api() api.Service {
-	folderService := n.folderService()
-	memberAdmin := admin.New(admin.Options{
-		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
-		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
-		Keepers: n.keepers,
-	})
-	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
-	return &service.Service{
-		FolderService:   folderService,
-		HistoryService:  n.history,
-		ConflictService: n.conflicts,
-		Reporter:        n.reporter,
-		Waiter:          n.waiter,
-		Tracer:          folderService,
-		EventSource:     n.observer,
-		Diagnostics:     n.diagnostics,
-		MemberLister:    n.reporter.Cluster,
-		Joiner:          rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.failed.send),
-		Inviter:         n.admission,
-		MemberAdmin:     memberAdmin,
-		UsageReporter:   n.usage,
-		Pruner:          n.pruner,
-		PurgeService:    n.purger,
-		Collector:       storage,
-		Verifier:        storage,
-		RemoteService:   n.remotes,
-		BackupWriter:    n.backup,
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -37,8 +38,8 @@ type ClusterReporter struct {
 	Superseded func() string
 }
 
-// Nodes implements api.Service.
-func (c *ClusterReporter) Nodes(context.Context) ([]api.ClusterMember, error) {
+// Nodes handles api.OpNodes.
+func (c *ClusterReporter) Nodes(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
 	return c.snapshot().Nodes, nil
 }
 
@@ -96,14 +97,14 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 
 	switch missing := c.Quorum.MissingVoters(); {
 	case st.Superseded != "":
-		st.Reasons = []*reason.Reason{api.Superseded(st.Superseded)}
+		st.Reasons = []*reason.Reason{summary.Superseded(st.Superseded)}
 	case st.Removed:
 		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
-		if upgrade := st.UpgradeNeeded(); upgrade != nil {
+		if upgrade := summary.UpgradeNeeded(st); upgrade != nil {
 			st.Reasons = append(st.Reasons, upgrade)
-		} else if advice := api.QuorumAdvice(st); advice != nil {
+		} else if advice := summary.QuorumAdvice(st); advice != nil {
 			st.Reasons = append(st.Reasons, advice)
 		}
 	default:
@@ -144,7 +145,7 @@ func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
 // progress returns the state of a folder on this node and on each member that syncs it. It
 // includes connected members that have not said which folders they sync.
 func (c *ClusterReporter) progress(f id.Folder, local api.FolderStatus) []api.FolderNode {
-	nodes := []api.FolderNode{local.LocalNode(c.Members.Name(c.Members.Self()))}
+	nodes := []api.FolderNode{summary.LocalNode(local, c.Members.Name(c.Members.Self()))}
 	for _, m := range c.Members.Nodes() {
 		name, online := c.Members.Name(m), c.Peers.Online(m)
 		h, _ := c.Peers.Last(m)
@@ -166,7 +167,7 @@ func peerNode(name string, online bool, st peers.FolderState) api.FolderNode {
 		Paused: st.Paused, Partial: st.Subset, Halted: st.Halted, Error: p.Error,
 		Blocked: p.Blocked, NeverSynced: p.NeverSynced, LocalOnly: p.LocalOnly, Held: p.Held, Skipped: p.Skipped,
 	}
-	if len(n.Obstacles()) == 0 {
+	if len(summary.Obstacles(n)) == 0 {
 		n.Blocked = max(st.Blocked, 0) // a local change was in the way, and the retry is still to come
 	}
 	for _, x := range p.Sample {

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -111,7 +112,7 @@ func (l *ConnectionLog) observe(c api.ClusterStatus, now time.Time) {
 	}
 	l.routes = routes
 
-	advice := api.QuorumAdvice(c)
+	advice := summary.QuorumAdvice(c)
 	switch {
 	case advice == nil && !c.HasQuorum: // an election is in progress, or this node was removed
 	case !l.advice.update(render.Message(advice), now):

@@ -33,7 +33,7 @@ type Diagnostics struct {
 	Remotes func() ([]api.Remote, error)
 }
 
-// Doctor implements api.Service.
+// Doctor handles api.OpDoctor.
 func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.DoctorReport, error) {
 	_, settingsErr := conf.Load(string(d.Home)) // reload the file that the next start will use
 	f := doctor.Facts{

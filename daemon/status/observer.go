@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/status/events"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -186,7 +187,7 @@ func (o *Observer) snapshot() (cur snapshot, err error) {
 			return cur, err
 		}
 		synced = synced && st.State == api.StateIdle
-		local := st.LocalNode("")
+		local := summary.LocalNode(st, "")
 		cur.unsynced += local.Blocked + local.LocalOnly
 		o.reporter.lag.update(f, st.HeadRevision, st.Nodes, time.Now())
 		snap := folderSnapshot{
@@ -346,8 +347,8 @@ func sortedFolders(m map[id.Folder]folderSnapshot) []id.Folder {
 	})
 }
 
-// Events implements api.Service.
-func (o *Observer) Events(ctx context.Context, r api.EventsRequest, emit func([]api.Event) error) error {
+// Events handles api.OpEvents.
+func (o *Observer) Events(ctx context.Context, r api.EventsRequest, emit func(api.Event) error) error {
 	cursor := o.events.Newest()
 	if r.Since != nil {
 		cursor = events.Cursor{Epoch: r.Epoch, Seq: *r.Since}
@@ -363,7 +364,6 @@ func (o *Observer) Events(ctx context.Context, r api.EventsRequest, emit func([]
 		if err != nil {
 			return nil // cancellation is the normal end of the stream
 		}
-		out := make([]api.Event, 0, len(list))
 		for _, e := range list {
 			v := api.Event{
 				Seq: e.Seq, Epoch: e.Epoch, Time: e.Time, Kind: e.Kind, Folder: e.Folder, Node: e.Node,
@@ -372,10 +372,9 @@ func (o *Observer) Events(ctx context.Context, r api.EventsRequest, emit func([]
 			if e.Path != "" {
 				v.Path, v.PathB64 = api.EncodePath(e.Path)
 			}
-			out = append(out, v)
-		}
-		if err := emit(out); err != nil {
-			return err
+			if err := emit(v); err != nil {
+				return err
+			}
 		}
 		cursor = next
 		if r.NoFollow {

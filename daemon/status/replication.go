@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -143,7 +144,7 @@ func (w *Waiter) waitCopies(ctx context.Context, f id.Folder, rev id.Revision, n
 			}
 			causes := state.Reasons[1:]
 			if c := w.cluster.snapshot(); !c.HasQuorum {
-				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: api.QuorumCause(c)}}
+				causes = []*reason.Reason{{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}}
 			} else if len(causes) == 0 && n > configured {
 				causes = []*reason.Reason{{Code: reason.CopiesTooLow, Folder: name, Count: configured, Total: n}}
 			}

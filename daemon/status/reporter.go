@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -71,7 +72,7 @@ type Reporter struct {
 	lag lagTracker
 }
 
-// Status implements api.Service.
+// Status handles api.OpStatus.
 func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Status, error) {
 	if err := r.awaitChange(ctx, req.After); err != nil {
 		return api.Status{}, err
@@ -126,6 +127,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		}
 	}
 	slices.Sort(st.Unsubscribed)
+	summary.CompleteStatus(&st, time.Now())
 	return st, err
 }
 
@@ -224,7 +226,7 @@ func notLocalError(folderName string) error {
 	return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
 }
 
-// Why implements api.Service.
+// Why handles api.OpWhy.
 func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResult, err error) {
 	rec, e, path, err := r.Folders.Resolve(req.Target)
 	if err != nil {
@@ -243,11 +245,12 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	res.Folder = rec.Name
 	res.State = st.State
-	res.Reasons = api.Summarize(st, c, time.Now())
+	res.Reasons = summary.Folder(st, c, time.Now())
 	if st.State == api.StateHalted || st.State == api.StatePaused {
 		res.Path, res.PathB64 = api.EncodePath(string(path))
 		res.Step = string(folder.Stuck)
 		res.Cause = res.Reasons[0]
+		summary.CompleteWhy(&res, time.Now())
 		return res, nil
 	}
 	target, below, waiting, err := e.Why(path)
@@ -259,7 +262,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	if res.Step == "in_sync" || res.Step == "unknown" {
 		res.PeerReasons = pathOnPeers(path, res.Revision, st.Nodes)
-		if caveat := c.HeadUnknown(); caveat != nil {
+		if caveat := summary.HeadUnknown(c); caveat != nil {
 			res.PeerReasons = append(res.PeerReasons, caveat)
 		}
 	}
@@ -274,6 +277,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	for _, step := range e.Trace(path) {
 		res.Steps = append(res.Steps, api.Step{Name: step.Name, Time: step.Time})
 	}
+	summary.CompleteWhy(&res, time.Now())
 	return res, nil
 }
 
@@ -297,7 +301,7 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, x
 	}
 	switch {
 	case x.Step == folder.Queued && !c.HasQuorum:
-		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: api.QuorumCause(c)}
+		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}
 	case x.Step == folder.Receiving && x.Head.Entry.Kind != entry.Absent:
 		w.Sources = r.Cluster.sources(rec.ID)
 	case x.Step == folder.Missing:

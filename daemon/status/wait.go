@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -39,7 +40,7 @@ func NewWaiter(r *Reporter, flush flushFunc) *Waiter {
 	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders, flush: flush}
 }
 
-// Wait implements api.Service.
+// Wait handles api.OpWait.
 func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitResult, err error) {
 	start := time.Now()
 	if req.Timeout > 0 {
@@ -75,7 +76,7 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
 		return res, api.NewError(api.CodeFailed, reason.New(reason.NodeRemoved))
 	}
-	if upgrade := w.cluster.connectivity().UpgradeNeeded(); upgrade != nil && req.All {
+	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && req.All {
 		return res, api.NewError(api.CodeFailed, upgrade)
 	}
 	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
@@ -103,13 +104,14 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(res.Disconnected)
 	res.Disconnected = slices.Compact(res.Disconnected)
+	summary.CompleteWait(&res)
 	res.ElapsedS = time.Since(start).Seconds()
 	return res, w.checkSuperseded() // The node may have found out during the wait.
 }
 
 func (w *Waiter) checkSuperseded() error {
 	if remote := w.cluster.Superseded(); remote != "" {
-		return api.NewError(api.CodeFailed, api.Superseded(remote))
+		return api.NewError(api.CodeFailed, summary.Superseded(remote))
 	}
 	return nil
 }
@@ -172,10 +174,10 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	local := api.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
 	out := api.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
 	connectivity := w.cluster.connectivity()
-	if upgrade := connectivity.UpgradeNeeded(); upgrade != nil {
+	if upgrade := summary.UpgradeNeeded(connectivity); upgrade != nil {
 		out.Caveat = upgrade
 	} else if _, known := w.cluster.leaderIndex(); !known {
-		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: api.QuorumCause(connectivity)}
+		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(connectivity)}
 	}
 	if copies > 0 {
 		if out.Replication, err = w.waitCopies(ctx, f, rev, copies); err != nil {
@@ -246,13 +248,13 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) (done bool, obstacle *reason.Reason) {
 	st, syncs := folderState(h, f)
 	n := peerNode(name, true, st)
-	switch state := n.StateAt(uint64(rev)); {
+	switch state := summary.StateAt(n, uint64(rev)); {
 	case !syncs, state == api.SyncCurrent:
 		return true, nil
 	case st.Paused && !st.Halted:
 		return false, &reason.Reason{Code: reason.PeerPaused, Nodes: []string{name}}
 	case state == api.SyncBlocked && (st.Applied >= rev || st.Suspended()): // otherwise rev may unblock it
-		return false, n.Obstacles()[0]
+		return false, summary.Obstacles(n)[0]
 	}
 	return false, nil
 }
@@ -300,7 +302,7 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	defer v.Close()
 	timeout := api.Errorf(api.CodeTimeout, "timed out waiting for folder %q", name)
 	if st, err := w.reporter.folderStatus(v, f, e, c.HasQuorum); err == nil && st.State != api.StateIdle {
-		timeout = waitTimedOut(name, api.Summarize(st, c, time.Now())[0])
+		timeout = waitTimedOut(name, summary.Folder(st, c, time.Now())[0])
 	}
 	info, err := e.Info()
 	if err != nil || !c.HasQuorum {

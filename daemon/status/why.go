@@ -3,6 +3,7 @@ package status
 import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -23,12 +24,12 @@ func pathOnPeers(path id.Path, rev uint64, nodes []api.FolderNode) (out []*reaso
 			}
 		}
 		unlisted := n.Halted || n.Held > 0 || n.Blocked+n.NeverSynced+n.LocalOnly > len(n.Paths)
-		switch state := n.StateAt(rev); {
+		switch state := summary.StateAt(n, rev); {
 		case listed:
 		case state == api.SyncUnknown:
 			out = append(out, &reason.Reason{Code: reason.NodesUnknown, Nodes: name})
 		case state == api.SyncBlocked && unlisted:
-			out = append(out, &reason.Reason{Code: reason.PathUnconfirmed, Cause: n.Obstacles()[0]})
+			out = append(out, &reason.Reason{Code: reason.PathUnconfirmed, Cause: summary.Obstacles(n)[0]})
 		case n.AppliedRevision < rev:
 			out = append(out, &reason.Reason{Code: reason.NodesBehind, Nodes: name})
 		}

@@ -131,7 +131,7 @@ func growCluster(ctx context.Context, c *harness.Cluster, size int) error {
 		if err != nil {
 			return err
 		}
-		if _, err := n.Client().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(n.Tree), Name: folderName}); err != nil {
+		if _, err := api.OpFolderAdd.Call(ctx, n.Client(), api.FolderAddRequest{Path: api.RawPath(n.Tree), Name: folderName}); err != nil {
 			return fmt.Errorf("add the folder on node %s: %w", n.Name, err)
 		}
 	}

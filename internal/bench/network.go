@@ -77,7 +77,7 @@ func startWAN(ctx context.Context, c *harness.Cluster, route api.Route) error {
 
 // checkRoute returns an error unless node 0 is the leader and reaches node 1 by route.
 func checkRoute(ctx context.Context, c *harness.Cluster, route api.Route) error {
-	st, err := c.Nodes[0].Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, c.Nodes[0].Client(), api.StatusRequest{})
 	if err != nil {
 		return err
 	}

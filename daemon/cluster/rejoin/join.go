@@ -131,7 +131,7 @@ type joinAttempt struct {
 	cfg   home.Config // with config.toml applied
 }
 
-// Join implements api.Service. If the cluster refuses the token, nothing changes.
+// Join handles api.OpJoin. If the cluster refuses the token, nothing changes.
 func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResult, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -35,10 +36,8 @@ type Options struct {
 	Listen func() (net.Listener, error)
 	// Ready is called with the node's listen address once the socket is served.
 	Ready func(addr string)
-	// Stop, if set, is called when a client asks the daemon to exit.
-	Stop func()
-	// UILogin gives access to the web UI. It is nil if that is off.
-	UILogin api.UILoginFunc
+	// Serve serves the handlers on l until ctx is done.
+	Serve func(ctx context.Context, l net.Listener, handlers api.Handlers) error
 }
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
@@ -82,14 +81,14 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 	}
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
-	go func() { served <- api.NewHalted(n, o.Log).WithStop(o.Stop).WithUI(o.UILogin).Run(serving, ctl) }()
+	go func() { served <- o.Serve(serving, ctl, n.handlers()) }()
 	o.Ready(n.cfg.Listen)
 	err = n.run(ctx, c)
 	stop()
 	return errors.Join(err, <-served)
 }
 
-// stoppedNode applies remedies while the node is not running. It implements api.Halted.
+// stoppedNode applies remedies while the node is not running.
 type stoppedNode struct {
 	clusterState
 	home      home.Dir
@@ -227,8 +226,22 @@ func (n *stoppedNode) notice() *reason.Reason {
 	return n.status
 }
 
-// Status implements api.Halted.
-func (n *stoppedNode) Status() api.Status {
+// handlers returns the part of the API that works while the node is stopped. All other operations
+// fail with the error from Why.
+func (n *stoppedNode) handlers() api.Handlers {
+	h := api.Handlers{}
+	for _, op := range api.Operations() {
+		h[op] = func(context.Context, *api.Call) error { return n.Why() }
+	}
+	api.OpStatus.Handle(h, n.Status)
+	api.OpRecover.Handle(h, n.Recover)
+	api.OpJoin.Handle(h, n.Join)
+	api.OpNodeSet.Handle(h, n.NodeSet)
+	return h
+}
+
+// Status handles api.OpStatus.
+func (n *stoppedNode) Status(context.Context, api.StatusRequest) (api.Status, error) {
 	st := api.Status{
 		Node: api.NodeStatus{
 			ID: n.self.String(), Name: n.cfg.Name, Version: version.Version, Address: n.cfg.Advertise, Listen: n.cfg.Listen,
@@ -241,7 +254,8 @@ func (n *stoppedNode) Status() api.Status {
 		f.Error = "the node is not running"
 		st.Folders = append(st.Folders, f)
 	}
-	return st
+	summary.CompleteStatus(&st, time.Now())
+	return st, nil
 }
 
 // Why returns the error for unavailable commands. Its code marks the failure as temporary
@@ -254,7 +268,7 @@ func (n *stoppedNode) Why() error {
 	return reason.Because(code, n.notice())
 }
 
-// Recover implements api.Halted.
+// Recover handles api.OpRecover.
 func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
 	if n.remedy == cluster.Halt { // another daemon is using this key
 		return api.RecoverResult{}, n.Why()
@@ -267,7 +281,7 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 	return res, nil
 }
 
-// Join implements api.Halted.
+// Join handles api.OpJoin.
 func (n *stoppedNode) Join(ctx context.Context, r api.JoinRequest) (api.JoinResult, error) {
 	if n.remedy == cluster.Halt {
 		return api.JoinResult{}, n.Why()
@@ -275,7 +289,7 @@ func (n *stoppedNode) Join(ctx context.Context, r api.JoinRequest) (api.JoinResu
 	return n.joiner.Join(ctx, r)
 }
 
-// NodeSet implements api.Halted. It can only set addresses, which a rejoin may need.
+// NodeSet handles api.OpNodeSet. It can only set addresses, which a rejoin may need.
 func (n *stoppedNode) NodeSet(_ context.Context, r api.NodeSetRequest) (none api.NodeSetResult, _ error) {
 	if r.Vote != "" || r.Addresses == nil {
 		return none, n.Why()

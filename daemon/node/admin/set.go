@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// NodeSet implements api.Service.
+// NodeSet handles api.OpNodeSet.
 func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.NodeSetResult, _ error) {
 	rec, err := s.findMember("configure node", r.Name)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/internal/version"
 )
 
@@ -68,7 +69,7 @@ func collectFolderState(ch chan<- prometheus.Metric, f api.FolderStatus) {
 }
 
 func collectFolderTotals(ch chan<- prometheus.Metric, f api.FolderStatus) {
-	s, local := sink{ch, prometheus.Labels{"folder": f.Name}}, f.LocalNode("")
+	s, local := sink{ch, prometheus.Labels{"folder": f.Name}}, summary.LocalNode(f, "")
 	s.gauge("folder_head_revision", "The newest revision known to this node.", float64(f.HeadRevision))
 	s.gauge("folder_applied_revision", "The revision on this node's disk.", float64(f.AppliedRevision))
 	s.gauge("folder_files", "The number of files in the newest revision.", float64(f.Files))

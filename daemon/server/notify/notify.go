@@ -72,7 +72,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			return
 		case <-time.After(pause):
 		}
-		st, err := n.node.Status(ctx, api.StatusRequest{After: after})
+		st, err := api.OpStatus.Call(ctx, n.node, api.StatusRequest{After: after})
 		pause, after = checkInterval, 0
 		if err != nil { // the node is starting or restarting
 			n.log.Debug("cannot read the status for notifications", "error", err)
@@ -122,7 +122,7 @@ func (n *Notifier) newConflicts(ctx context.Context, st api.Status) (out []event
 			continue
 		}
 		var open []api.Conflict
-		err := n.node.Conflicts(ctx, api.ConflictsRequest{Folder: f.Name}, func(c api.Conflict) error {
+		err := api.OpConflicts.Call(ctx, n.node, api.ConflictsRequest{Folder: f.Name}, func(c api.Conflict) error {
 			open = append(open, c)
 			return nil
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func TestConflictsAreReportedOnce(t *testing.T) {
@@ -59,7 +60,7 @@ func TestErrorsAreReportedOncePerCause(t *testing.T) {
 			f.Blocked = append(f.Blocked, api.BlockedPath{Cause: reason.New(code)})
 		}
 		st := api.Status{Folders: []api.FolderStatus{f}} // neither the pause nor the lost quorum is an error
-		st.Problems, now = api.Problems(st, now), now.Add(errorDelay)
+		st.Problems, now = summary.Problems(st, now), now.Add(errorDelay)
 		if got := tr.update(st, now)[kindError]; len(got) != step.want {
 			t.Errorf("%s: got %+v, want %d events", step.name, got, step.want)
 		}

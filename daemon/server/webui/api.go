@@ -2,6 +2,7 @@ package webui
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"reflect"
 	"strings"
@@ -22,44 +23,22 @@ func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator) *hum
 	web := newAPI(mux, auth)
 	h := handlers{node, auth}
 
+	// These operations exist only on the web.
 	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)
-	post(web, "status", "Get the state of the node; with after, wait for it to change", h.status)
-	post(web, "doctor", "Check this machine and its connections", node.Doctor)
-
-	post(web, "folders", "List the cluster's folders", h.folders)
-	post(web, "folder/add", "Start syncing a directory, creating it if its parent exists", h.folderAdd)
-	post(web, "folder/rm", "Stop syncing a folder", node.FolderRemove)
-	post(web, "folders/removed", "List the removed folders that can be restored", h.removedFolders)
-	post(web, "folder/restore", "Undo the removal of a folder from the cluster", node.FolderRestore)
-	post(web, "folder/destroy", "Erase the history of a removed folder", node.FolderDestroy)
-	post(web, "folder/set", "Read or change a folder's settings", node.FolderSet)
-	post(web, "folder/pause", "Pause or resume a folder on this node", node.FolderPause)
-	post(web, "folder/move", "Record that a folder's directory has moved", h.folderMove)
-	post(web, "folder/allow", "Approve a held mass deletion", h.folderAllow)
-	post(web, "folder/revert", "Undo held deletions and local-only changes", node.FolderRevert)
-	post(web, "ignore/get", "Read the ignore file in a folder's root", node.IgnoreRules)
-	post(web, "ignore/set", "Replace a folder's ignore file, unless it has changed since it was read", node.SetIgnoreRules)
 	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
-
-	post(web, "invite", "Create a single-use token for joining the cluster", node.Invite)
-	post(web, "node/rm", "Remove a node from the cluster", node.NodeRemove)
-	post(web, "node/set", "Change a node's settings", node.NodeSet)
-
-	post(web, "list", "List a directory's existing or deleted entries at a revision", node.List)
-	post(web, "log", "List a folder's commits or a path's versions, newest first", h.log)
-	post(web, "activity", "Count a folder's revisions by time", node.Activity)
-	post(web, "show", "Get a commit and its changes", h.show)
-	post(web, "tags", "List tags", h.tags)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "link", "Create a download link for one version, valid for ten minutes", h.link)
-	post(web, "rollback", "Restore an earlier state as a new revision, or preview that", withChanges(node.Rollback))
-	post(web, "undelete", "Recover deleted paths, or preview that", withChanges(node.Undelete))
-	post(web, "purge", "Erase a path's content from all history, or preview that", node.Purge)
-	post(web, "purges", "List past purges", h.purges)
 
-	post(web, "conflicts", "List conflicts", h.conflicts)
-	post(web, "conflicts/show", "Get a conflict and its versions", node.ConflictShow)
-	post(web, "conflicts/resolve", "Resolve a conflict; keep is current, other or both", h.resolve)
+	adapters := h.adapters()
+	for _, op := range api.Operations() {
+		switch register := adapters[op]; {
+		case !op.Web:
+		case register != nil:
+			register(web, op)
+		default:
+			forward(web, op, node)
+		}
+	}
 
 	content := operation(http.MethodGet, "content", "Download the version that a link refers to", withoutToken)
 	content.Path += "/{ticket}"
@@ -70,6 +49,35 @@ func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator) *hum
 
 	allowNullObjects(web.OpenAPI().Components.Schemas)
 	return web.OpenAPI()
+}
+
+// adapter registers an operation whose web form differs from its declaration.
+type adapter func(huma.API, *api.Operation)
+
+func adapt[In, Out any](do func(context.Context, In) (Out, error)) adapter {
+	return func(web huma.API, op *api.Operation) { post(web, op.Name, op.Summary, do) }
+}
+
+// forward registers an operation that passes its request to node and returns the result unchanged.
+func forward(web huma.API, op *api.Operation, node api.Service) {
+	if op.Form != api.FormUnary || op.Result.Kind() != reflect.Struct {
+		panic("webui: the operation " + op.Name + " needs an adapter that limits its response")
+	}
+	content := func(t reflect.Type) map[string]*huma.MediaType {
+		return map[string]*huma.MediaType{"application/json": {Schema: web.OpenAPI().Components.Schemas.Schema(t, true, "")}}
+	}
+	withSchemas := func(o *huma.Operation) {
+		o.RequestBody = &huma.RequestBody{Content: content(op.Request)}
+		o.Responses = map[string]*huma.Response{"200": {Content: content(op.Result)}}
+	}
+	post(web, op.Name, op.Summary, func(ctx context.Context, request json.RawMessage) (any, error) {
+		call := api.NewCall(op)
+		if err := json.Unmarshal(request, call.Request); err != nil {
+			return nil, huma.Error422UnprocessableEntity("validation failed", err)
+		}
+		err := node.Do(ctx, call)
+		return call.Result, err
+	}, withSchemas)
 }
 
 // newAPI returns an API whose operations require the token unless they use withoutToken.
@@ -146,7 +154,12 @@ func allowNullObjects(schemas huma.Registry) {
 	for name, schema := range schemas.Map() {
 		for _, f := range reflect.VisibleFields(schemas.TypeFromRef("#/components/schemas/" + name)) {
 			key := f.Tag.Get("json") // matches no property if it includes omitempty
-			if p := schema.Properties[key]; p != nil && (f.Type.Kind() == reflect.Map || f.Type.Kind() == reflect.Pointer && p.Ref != "") {
+			p := schema.Properties[key]
+			if p == nil {
+				continue
+			}
+			pointsToStruct := f.Type.Kind() == reflect.Pointer && p.Ref != ""
+			if pointsToStruct || f.Type.Kind() == reflect.Map {
 				schema.Properties[key] = &huma.Schema{AnyOf: []*huma.Schema{p, {Type: "null"}}}
 			}
 		}

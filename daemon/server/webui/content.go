@@ -39,7 +39,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 func (h handlers) read(ctx context.Context, v fileVersion, limit int64) (info api.CatInfo, content string, _ error) {
 	var buf strings.Builder
 	v.Rev.Kind = cmp.Or(v.Rev.Kind, api.RevHead)
-	err := h.node.Cat(ctx, api.CatRequest{Target: v.Target, Rev: v.Rev}, func(i api.CatInfo) io.Writer {
+	err := api.OpCat.Call(ctx, h.node, api.CatRequest{Target: v.Target, Rev: v.Rev}, func(i api.CatInfo) io.Writer {
 		if info = i; info.Size > limit {
 			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
 		}
@@ -61,7 +61,7 @@ type linkResponse struct {
 
 func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error) {
 	if v.Rev.Kind != api.RevNumber {
-		page, err := h.node.List(ctx, api.ListRequest{Target: v.Target, Rev: v.Rev, Limit: 1})
+		page, err := api.OpList.Call(ctx, h.node, api.ListRequest{Target: v.Target, Rev: v.Rev, Limit: 1})
 		if err != nil {
 			return linkResponse{}, err
 		}
@@ -100,7 +100,7 @@ func (h handlers) download(ctx context.Context, w http.ResponseWriter, g grant) 
 	var started bool
 	// Cat can fail after its last write. Staying one write behind keeps such a download incomplete.
 	var pending []byte
-	err := h.node.Cat(ctx, api.CatRequest{Target: g.Version.Target, Rev: g.Version.Rev}, func(info api.CatInfo) io.Writer {
+	err := api.OpCat.Call(ctx, h.node, api.CatRequest{Target: g.Version.Target, Rev: g.Version.Rev}, func(info api.CatInfo) io.Writer {
 		if started = info.Content == g.Content; !started {
 			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
 		}

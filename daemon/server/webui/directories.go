@@ -41,7 +41,7 @@ func (h handlers) folderAdd(ctx context.Context, r api.FolderAddRequest) (res ap
 		return res, api.Errorf(api.CodeFailed, "create the folder's directory: %w", err).
 			WithHint("choose an existing directory, or a new name inside one")
 	}
-	res, err = h.node.FolderAdd(ctx, r)
+	res, err = api.OpFolderAdd.Call(ctx, h.node, r)
 	if created && (err != nil || r.DryRun) {
 		_ = os.Remove(string(r.Path)) // fails if it is no longer empty
 	}
@@ -52,7 +52,7 @@ func (h handlers) folderMove(ctx context.Context, r api.FolderMoveRequest) (res 
 	if r.Path, err = localPath(r.Path); err != nil {
 		return res, err
 	}
-	return h.node.FolderMove(ctx, r)
+	return api.OpFolderMove.Call(ctx, h.node, r)
 }
 
 type directoriesRequest struct {

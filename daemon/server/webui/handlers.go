@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 const (
@@ -41,13 +42,10 @@ func newList[T any](limit int) *list[T] {
 	return &list[T]{Items: []T{}, limit: limit}
 }
 
-func listOf[T any](all []T) *list[T] {
-	return &list[T]{Items: append([]T{}, all[:min(len(all), maxItems)]...), More: len(all) > maxItems}
-}
-
 // add appends item, or returns errEnough if the list is full.
 func (l *list[T]) add(item T) error {
-	if l.More = len(l.Items) >= l.limit; l.More {
+	if len(l.Items) >= l.limit {
+		l.More = true
 		return errEnough
 	}
 	l.Items = append(l.Items, item)
@@ -58,6 +56,35 @@ func (l *list[T]) add(item T) error {
 type handlers struct {
 	node api.Service
 	auth *authenticator
+}
+
+// adapters returns the web form of each operation that cannot be forwarded unchanged.
+func (h handlers) adapters() map[*api.Operation]adapter {
+	return map[*api.Operation]adapter{
+		api.OpStatus.Operation:          adapt(h.status),
+		api.OpFolders.Operation:         asList(h.node, api.OpFolders),
+		api.OpRemovedFolders.Operation:  asList(h.node, api.OpRemovedFolders),
+		api.OpFolderAdd.Operation:       adapt(h.folderAdd),
+		api.OpFolderMove.Operation:      adapt(h.folderMove),
+		api.OpFolderAllow.Operation:     adapt(h.folderAllow),
+		api.OpLog.Operation:             adapt(h.log),
+		api.OpShow.Operation:            adapt(h.show),
+		api.OpTags.Operation:            asList(h.node, api.OpTags),
+		api.OpRollback.Operation:        withChanges(h.node, api.OpRollback),
+		api.OpUndelete.Operation:        withChanges(h.node, api.OpUndelete),
+		api.OpPurges.Operation:          asList(h.node, api.OpPurges),
+		api.OpConflicts.Operation:       adapt(h.conflicts),
+		api.OpConflictResolve.Operation: adapt(h.resolve),
+	}
+}
+
+// asList adapts an operation whose result is a slice.
+func asList[In, Item any](node api.Service, op api.Unary[In, []Item]) adapter {
+	return adapt(func(ctx context.Context, r In) (*list[Item], error) {
+		all, err := op.Call(ctx, node, r)
+		first := append([]Item{}, all[:min(len(all), maxItems)]...)
+		return &list[Item]{Items: first, More: len(all) > maxItems}, err
+	})
 }
 
 type loginRequest struct {
@@ -111,13 +138,13 @@ func textsOf(reasons []*reason.Reason) []*text {
 }
 
 func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusResponse, error) {
-	st, err := h.node.Status(ctx, r)
+	st, err := api.OpStatus.Call(ctx, h.node, r)
 	if err != nil {
 		return statusResponse{}, err
 	}
 	messages := statusMessages{
 		Problems: textsOf(st.Problems), Tolerance: textOf(st.Cluster.Tolerance),
-		QuorumAdvice: textOf(api.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
+		QuorumAdvice: textOf(summary.QuorumAdvice(st.Cluster)), Folders: map[string][]*text{},
 	}
 	for i := range st.Folders {
 		f := &st.Folders[i]
@@ -128,40 +155,18 @@ func (h handlers) status(ctx context.Context, r api.StatusRequest) (statusRespon
 	return statusResponse{st, messages}, nil
 }
 
-type foldersRequest struct{}
-
-func (h handlers) folders(ctx context.Context, _ foldersRequest) (*list[api.Folder], error) {
-	folders, err := h.node.Folders(ctx)
-	return listOf(folders), err
-}
-
 func (h handlers) folderAllow(ctx context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 	r.User = ""
 	if u, err := user.Current(); err == nil {
 		r.User = u.Username
 	}
-	return h.node.FolderAllow(ctx, r)
-}
-
-func (h handlers) removedFolders(ctx context.Context, _ foldersRequest) (*list[api.RemovedFolder], error) {
-	folders, err := h.node.RemovedFolders(ctx)
-	return listOf(folders), err
-}
-
-func (h handlers) purges(ctx context.Context, r api.PurgesRequest) (*list[api.Purge], error) {
-	purges, err := h.node.Purges(ctx, r)
-	return listOf(purges), err
-}
-
-func (h handlers) tags(ctx context.Context, r api.TagsRequest) (*list[api.Tag], error) {
-	tags, err := h.node.Tags(ctx, r)
-	return listOf(tags), err
+	return api.OpFolderAllow.Call(ctx, h.node, r)
 }
 
 func (h handlers) log(ctx context.Context, r api.LogRequest) (*list[api.LogEntry], error) {
 	entries := newList[api.LogEntry](r.Limit)
 	r.Limit = entries.limit + 1
-	_, err := h.node.Log(ctx, r, entries.add)
+	_, err := api.OpLog.Call(ctx, h.node, r, entries.add)
 	return entries, ignoreEnough(err)
 }
 
@@ -175,7 +180,7 @@ func (h handlers) show(ctx context.Context, r api.ShowRequest) (showResponse, er
 	var commit api.ShowCommit
 	changes := newList[api.PathChange](r.Limit)
 	r.Limit = changes.limit + 1
-	err := h.node.Show(ctx, r, func(item api.ShowItem) error {
+	err := api.OpShow.Call(ctx, h.node, r, func(item api.ShowItem) error {
 		if item.Commit != nil {
 			commit = *item.Commit
 			return nil
@@ -192,18 +197,19 @@ type changesWith[T any] struct {
 }
 
 // withChanges adapts Rollback or Undelete.
-func withChanges[In, Out any](do func(context.Context, In, func(api.RollbackChange) error) (Out, error)) func(context.Context, In) (changesWith[Out], error) {
-	return func(ctx context.Context, r In) (changesWith[Out], error) {
+func withChanges[In, Out any](node api.Service, op api.Stream[In, api.RollbackChange, Out]) adapter {
+	return adapt(func(ctx context.Context, r In) (changesWith[Out], error) {
 		changes := newList[api.RollbackChange](0)
 		// The result follows the changes, so all of them must be read.
-		result, err := do(ctx, r, func(c api.RollbackChange) error { return ignoreEnough(changes.add(c)) })
+		result, err := op.Call(ctx, node, r, func(c api.RollbackChange) error { return ignoreEnough(changes.add(c)) })
 		return changesWith[Out]{result, changes.Items, changes.More}, err
-	}
+	})
 }
 
 func (h handlers) conflicts(ctx context.Context, r api.ConflictsRequest) (*list[api.Conflict], error) {
 	conflicts := newList[api.Conflict](0)
-	return conflicts, ignoreEnough(h.node.Conflicts(ctx, r, conflicts.add))
+	err := api.OpConflicts.Call(ctx, h.node, r, conflicts.add)
+	return conflicts, ignoreEnough(err)
 }
 
 func (h handlers) resolve(ctx context.Context, r api.ResolveRequest) (api.ResolveResult, error) {
@@ -211,5 +217,5 @@ func (h handlers) resolve(ctx context.Context, r api.ResolveRequest) (api.Resolv
 		return api.ResolveResult{}, api.Errorf(api.CodeUsage, "this API does not accept uploads").
 			WithHint("set keep to current, other or both")
 	}
-	return h.node.ConflictResolve(ctx, r, nil)
+	return api.OpConflictResolve.Call(ctx, h.node, r, nil)
 }

@@ -52,6 +52,10 @@ var staticTypes = map[string]string{
 	".png":  "image/png",
 }
 
+// ErrOff answers a request to sign in if there is no Server.
+var ErrOff = api.Errorf(api.CodeFailed, "the web UI is off").
+	WithHint("check ui_listen with `lockstep config`, and restart the daemon")
+
 // Options configures a Server.
 type Options struct {
 	// Listen is HOST:PORT. If it is empty, the server uses DefaultPort on the loopback interface,
@@ -116,7 +120,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Login is a api.UILoginFunc. It fails if the token file cannot be written.
+// Login handles api.OpUILogin. It fails if the token file cannot be written.
 func (s *Server) Login(_ context.Context, r api.UILoginRequest) (api.UILogin, error) {
 	token, code, err := s.auth.issue(r.ResetToken)
 	if err != nil {

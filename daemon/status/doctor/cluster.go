@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func checkReachability(f Facts) []api.Finding {
@@ -48,7 +49,7 @@ func unreachable(m Member) api.Finding {
 		seen = render.Duration(time.Since(m.LastSeen)) + " ago"
 	}
 	x := note("it is unreachable: %s (last seen: %s; addresses: %s)", render.Message(m.Connection.Cause), seen, cmp.Or(join(m.Addresses), "none"))
-	if upgrade := m.Connection.UpgradeNeeded(m.Name); upgrade != nil {
+	if upgrade := summary.MemberUpgradeNeeded(m.Name, m.Connection); upgrade != nil {
 		return withFix(x, "%s", render.Hint(upgrade))
 	}
 	if m.Connection.Cause.Is(reason.NotRecognized) {
@@ -106,7 +107,7 @@ func nodes(n int) string {
 func checkVersion(f Facts) []api.Finding {
 	var out []api.Finding
 	for _, m := range f.Members {
-		if upgrade := m.Connection.UpgradeNeeded(m.Name); upgrade != nil {
+		if upgrade := summary.MemberUpgradeNeeded(m.Name, m.Connection); upgrade != nil {
 			out = append(out, about(m.Name, withFix(problem("%s", render.Message(m.Connection.Cause)), "%s", render.Hint(upgrade))))
 		} else if m.Version != "" && m.Version != f.Node.Version {
 			x := note("it runs version %s, but this node runs version %s", m.Version, f.Node.Version)
@@ -130,7 +131,7 @@ func checkQuorum(f Facts) []api.Finding {
 		return []api.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:
 		return []api.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
-			"%s", render.Message(api.VotersNeeded(n.VotersOnline, n.Offline)))}
+			"%s", render.Message(summary.VotersNeeded(n.VotersOnline, n.Offline)))}
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []api.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), "lockstep invite")}
 	case n.Voters == 1 && len(f.Members) > 1:

@@ -6,11 +6,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
 
 func checkRemotes(f Facts) (out []api.Finding) {
 	if name := f.Node.Superseded; name != "" {
-		r := api.Superseded(name)
+		r := summary.Superseded(name)
 		out = append(out, about(name, withFix(problem("%s", render.Message(r)), "%s", render.Hint(r))))
 	}
 	for _, r := range f.Remotes {

@@ -45,7 +45,7 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-// Service implements api.PurgeService. It is safe for concurrent use.
+// Service handles the operations that destroy history. It is safe for concurrent use.
 type Service struct {
 	opts   Options
 	notice atomic.Pointer[reason.Reason]
@@ -65,7 +65,7 @@ func (s *Service) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Purge implements api.PurgeService. Even a dry run commits local changes first, and needs a quorum.
+// Purge handles api.OpPurge. Even a dry run commits local changes first, and needs a quorum.
 func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeResult, err error) {
 	f, e, p, err := s.opts.Folders.Resolve(r.Target)
 	if err != nil {
@@ -190,7 +190,7 @@ func identical(ctx context.Context, v *meta.View, purged id.Folder, plan meta.Pu
 	return list, nil
 }
 
-// Purges implements api.PurgeService.
+// Purges handles api.OpPurges.
 func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, error) {
 	if r.Folder != "" {
 		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {

@@ -21,8 +21,8 @@ const (
 	removalsNote   = "removals" // local note: removals
 )
 
-// RemovedFolders implements api.PurgeService.
-func (s *Service) RemovedFolders(context.Context) ([]api.RemovedFolder, error) {
+// RemovedFolders handles api.OpRemovedFolders.
+func (s *Service) RemovedFolders(context.Context, api.FoldersRequest) ([]api.RemovedFolder, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
@@ -77,7 +77,7 @@ func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedF
 	return all[0], res, err
 }
 
-// FolderRestore implements api.PurgeService.
+// FolderRestore handles api.OpFolderRestore.
 func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest) (api.RemovedFolder, error) {
 	const action = "restore folder"
 	f, res, err := s.findRemoved(ctx, action, r)
@@ -97,7 +97,7 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 	return res, s.commit(ctx, action, meta.FolderCmd{Op: meta.FolderRestore, ID: f.ID, Name: res.Name})
 }
 
-// FolderDestroy implements api.PurgeService.
+// FolderDestroy handles api.OpFolderDestroy.
 func (s *Service) FolderDestroy(ctx context.Context, r api.RemovedFolderRequest) (api.RemovedFolder, error) {
 	f, res, err := s.findRemoved(ctx, "destroy folder", r)
 	if err != nil || r.DryRun {

@@ -77,7 +77,7 @@ func (s *Service) replace(run context.Context, old *remote, add ...Config) error
 	return nil
 }
 
-// RemoteAdd implements api.Service.
+// RemoteAdd handles api.OpRemoteAdd.
 func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
 	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
@@ -171,7 +171,7 @@ func connectError(c Config, err error) error {
 	return reason.Errorf(code, "add %s: %w", c.URL, err)
 }
 
-// RemoteRemove implements api.Service.
+// RemoteRemove handles api.OpRemoteRemove.
 func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest) (res api.RemoteRemoveResult, err error) {
 	const action = "remove the remote"
 	err = s.administer(ctx, func(ctx, run context.Context) error {

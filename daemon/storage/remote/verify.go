@@ -8,14 +8,23 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/node/service"
 )
+
+// Collector collects the node's garbage.
+type Collector interface {
+	GC(ctx context.Context, r api.GCRequest) (api.GCResult, error)
+}
+
+// Verifier verifies the node's data.
+type Verifier interface {
+	Verify(ctx context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error)
+}
 
 // Storage extends the node's gc and verify commands to the buckets that it writes.
 type Storage struct {
 	Remotes   *Service
-	Collector service.Collector
-	Verifier  service.Verifier
+	Collector Collector
+	Verifier  Verifier
 }
 
 // GC collects the node's garbage, and then that of the buckets in the background.

@@ -19,7 +19,7 @@ type rule struct {
 
 // testSupport lists the packages that exist for tests and benchmarks.
 var testSupport = []string{
-	"internal/test", "internal/bench", "internal/vfs/vfstest", "daemon/api/apitest", "meta/rules/rulestest",
+	"internal/test", "internal/bench", "internal/vfs/vfstest", "meta/rules/rulestest",
 }
 
 var layers = []rule{

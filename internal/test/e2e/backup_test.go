@@ -299,7 +299,7 @@ func TestBackupOfLateJoiner(t *testing.T) {
 	must(t, r.Start(ctx))
 	addFolder(t, ctx, r, "--all")
 	must(t, c.WaitEqual(ctx))
-	if nodes, err := a.Client().Nodes(ctx); err != nil || len(nodes) != 3 {
+	if nodes, err := api.OpNodes.Call(ctx, a.Client(), api.NodesRequest{}); err != nil || len(nodes) != 3 {
 		t.Errorf("unexpected members: %+v, %v", nodes, err)
 	}
 	must(t, harness.Until(ctx, "the backup's redundant metadata to be removed", func() error {

@@ -32,13 +32,13 @@ type expectedVersions map[string][][]byte
 func (r expectedVersions) check(ctx context.Context, n *harness.Node) error {
 	for path, want := range r {
 		i, target := len(want), api.Target{Folder: folderName, Rel: api.RawPath(path)}
-		_, err := n.Client().Log(ctx, api.LogRequest{Target: target}, func(e api.LogEntry) error {
+		_, err := api.OpLog.Call(ctx, n.Client(), api.LogRequest{Target: target}, func(e api.LogEntry) error {
 			if i--; i < 0 {
 				return fmt.Errorf("%s has more than %d versions", path, len(want))
 			}
 			rev := api.Rev{Kind: api.RevNumber, Number: e.Version.Revision}
 			var got bytes.Buffer
-			if err := n.Client().Cat(ctx, api.CatRequest{Target: target, Rev: rev}, func(api.CatInfo) io.Writer { return &got }); err != nil {
+			if err := api.OpCat.Call(ctx, n.Client(), api.CatRequest{Target: target, Rev: rev}, func(api.CatInfo) io.Writer { return &got }); err != nil {
 				return fmt.Errorf("%s@%d: %w", path, e.Version.Revision, err)
 			}
 			if !bytes.Equal(got.Bytes(), want[i]) {

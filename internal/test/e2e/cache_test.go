@@ -114,7 +114,7 @@ func TestCacheBoundsDiskUse(t *testing.T) {
 func waitEvicted(t *testing.T, ctx context.Context, n *harness.Node, bytes int64) {
 	t.Helper()
 	must(t, harness.Until(ctx, "an eviction", func() error {
-		r, err := n.Client().GC(ctx, api.GCRequest{})
+		r, err := api.OpGC.Call(ctx, n.Client(), api.GCRequest{})
 		if err == nil && r.Needed > bytes {
 			err = fmt.Errorf("%s needs %d bytes", n.Name, r.Needed)
 		}

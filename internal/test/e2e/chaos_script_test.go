@@ -99,7 +99,7 @@ func (m *conflictScript) checkQueued(ctx context.Context) error {
 		if a == actMove {
 			p += ".second"
 		}
-		w, err := m.offline.n.Client().Why(ctx, api.WhyRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(p)}})
+		w, err := api.OpWhy.Call(ctx, m.offline.n.Client(), api.WhyRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(p)}})
 		if err != nil {
 			return err
 		}

@@ -208,7 +208,7 @@ func (h *historyIndex) read(ctx context.Context, n *harness.Node, head uint64) e
 		r := api.ShowRequest{Target: api.Target{Folder: folderName}, Rev: api.Rev{Kind: api.RevNumber, Number: h.seen + 1}}
 		made := map[string]*api.PathState{}
 		h.changes[h.seen+1] = made
-		err := n.Client().Show(ctx, r, func(i api.ShowItem) error {
+		err := api.OpShow.Call(ctx, n.Client(), r, func(i api.ShowItem) error {
 			if i.Change == nil || i.Change.New == nil {
 				return nil
 			}
@@ -267,7 +267,7 @@ func (s *chaos) checkRestorable(ctx context.Context) (bad []string) {
 		fetched++
 		n, r := s.c.Nodes[s.rnd.IntN(len(s.c.Nodes))], s.history.byHash[sum]
 		var got bytes.Buffer
-		if err := n.Client().Cat(ctx, r, func(api.CatInfo) io.Writer { return &got }); err != nil || hexSum(got.Bytes()) != sum {
+		if err := api.OpCat.Call(ctx, n.Client(), r, func(api.CatInfo) io.Writer { return &got }); err != nil || hexSum(got.Bytes()) != sum {
 			bad = append(bad, fmt.Sprintf("%s@%d on %s: %v, content %s, want %s", r.Target.Rel, r.Rev.Number, n.Name, err, hexSum(got.Bytes()), sum))
 		}
 	}
@@ -316,7 +316,7 @@ func (s *chaos) allowDeletions(ctx context.Context) {
 		if err != nil || len(f.Held) == 0 {
 			continue
 		}
-		r, err := n.Client().FolderAllow(ctx, api.FolderAllowRequest{Name: folderName, User: "chaos"})
+		r, err := api.OpFolderAllow.Call(ctx, n.Client(), api.FolderAllowRequest{Name: folderName, User: "chaos"})
 		s.t.Logf("  %s holds %+v; allowed %d: %v", n.Name, f.Held, r.Deletes, err)
 	}
 }

@@ -24,7 +24,7 @@ func TestClusterGrowth(t *testing.T) {
 		t.Helper()
 		must(t, harness.Until(ctx, fmt.Sprint("roles ", want), func() error {
 			for _, n := range c.Nodes {
-				nodes, err := n.Client().Nodes(ctx)
+				nodes, err := api.OpNodes.Call(ctx, n.Client(), api.NodesRequest{})
 				if err != nil {
 					return err
 				}
@@ -54,7 +54,7 @@ func TestClusterGrowth(t *testing.T) {
 	must(t, c.WaitVoters(ctx, 3))
 	var ids []string
 	for _, n := range c.Nodes {
-		st, err := n.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 		must(t, err)
 		ids = append(ids, st.Cluster.ID)
 	}
@@ -81,7 +81,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "kept", []byte("over a restart"))
 	waitSynced(t, ctx, c, a)
-	before, err := a.Client().Status(ctx, api.StatusRequest{})
+	before, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	must(t, c.Stop(ctx))
 
@@ -93,7 +93,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 		must(t, n.Start(ctx))
 	}
 	must(t, c.WaitVoters(ctx, 3))
-	after, err := a.Client().Status(ctx, api.StatusRequest{})
+	after, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	if after.Node.Listen != before.Node.Listen || after.Node.ID != before.Node.ID {
 		t.Errorf("node %s on %s became %s on %s", before.Node.ID, before.Node.Listen, after.Node.ID, after.Node.Listen)
@@ -191,13 +191,13 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	must(t, b.Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
 	lockstep(t, ctx, a, 0, "status", "--linearizable") // Any pending proposal has now been committed.
-	list, err := a.Client().Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, a.Client(), api.FoldersRequest{})
 	must(t, err)
 	if len(list) != 1 || list[0].Name != folderName {
 		t.Errorf("folders %+v: a refused command was carried out", list)
 	}
 	names := func() (out []string) {
-		nodes, err := a.Client().Nodes(ctx)
+		nodes, err := api.OpNodes.Call(ctx, a.Client(), api.NodesRequest{})
 		must(t, err)
 		for _, n := range nodes {
 			out = append(out, n.Name)

@@ -75,7 +75,7 @@ const killedNotice = "the previous daemon was killed"
 // memberID returns n's node ID, which changes when it rejoins.
 func memberID(t *testing.T, ctx context.Context, n *harness.Node) string {
 	t.Helper()
-	st, err := n.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 	must(t, err)
 	return st.Node.ID
 }
@@ -135,7 +135,7 @@ func TestCorruptHome(t *testing.T) {
 					wantText = cmp.Or(k.noticeIfDeleted, k.notice)
 				}
 				must(t, harness.Until(ctx, "status to report the corruption", func() error {
-					st, err := b.Client().Status(ctx, api.StatusRequest{}) // A corrupt table is detected only when it is read.
+					st, err := api.OpStatus.Call(ctx, b.Client(), api.StatusRequest{}) // A corrupt table is detected only when it is read.
 					if err != nil {
 						return err
 					}
@@ -214,7 +214,7 @@ func TestCorruptSnapshot(t *testing.T) {
 		must(t, n.Kill())
 	}
 	must(t, harness.Until(ctx, "no quorum", func() error {
-		st, err := a.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 		if err == nil && st.Cluster.HasQuorum {
 			err = errors.New("the node still has a quorum")
 		}

@@ -129,7 +129,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 	lockstep(t, ctx, a, 0, "folder", "pause", folderName)
 	writeFile(t, a, "f", []byte("edited there"))
 	writeFile(t, a, "new", []byte("made there"))
-	before, err := a.Client().Status(ctx, api.StatusRequest{})
+	before, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	if before.Cluster.Leader != "a" || before.Cluster.Notice != "" {
 		t.Fatalf("leader = %s, notice = %q; want a and no notice", before.Cluster.Leader, before.Cluster.Notice)
@@ -139,7 +139,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 	waitNotice(t, ctx, a, "diverged from that of most voters")
 	for _, n := range c.Nodes[1:] {
 		must(t, harness.Until(ctx, "another leader", func() error {
-			st, err := n.Client().Status(ctx, api.StatusRequest{})
+			st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 			if err == nil && (!st.Cluster.HasQuorum || st.Cluster.Leader == "" || st.Cluster.Leader == "a") {
 				err = fmt.Errorf("%s reports leader %q", n.Name, st.Cluster.Leader)
 			}
@@ -147,7 +147,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 		}))
 	}
 	waitNotice(t, ctx, a, "rejoined as a new member")
-	after, err := a.Client().Status(ctx, api.StatusRequest{})
+	after, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	if after.Node.ID == before.Node.ID {
 		t.Errorf("a kept its node ID %s after rejoining", after.Node.ID)

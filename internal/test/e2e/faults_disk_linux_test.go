@@ -280,7 +280,7 @@ func (f *faultRunner) waitFailover(ctx context.Context, leader *harness.Node) er
 	return harness.Until(waitCtx, "a leader other than "+leader.Name, func() error {
 		for _, n := range others {
 			callCtx, stop := context.WithTimeout(waitCtx, time.Second)
-			st, err := n.Client().Status(callCtx, api.StatusRequest{})
+			st, err := api.OpStatus.Call(callCtx, n.Client(), api.StatusRequest{})
 			stop()
 			if err != nil {
 				return err

@@ -129,7 +129,7 @@ func (f *faultRunner) waitDiskFull(ctx context.Context, n *harness.Node, text st
 			f.current.What = "the daemon exited"
 			return nil
 		}
-		st, err := n.Client().Status(waitCtx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(waitCtx, n.Client(), api.StatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (f *faultRunner) waitDiskFull(ctx context.Context, n *harness.Node, text st
 // waitSnapshotNoticeCleared waits until n no longer reports that it cannot take a snapshot.
 func (f *faultRunner) waitSnapshotNoticeCleared(ctx context.Context, n *harness.Node) error {
 	return harness.Until(ctx, "the snapshot notice to clear", func() error {
-		st, err := n.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 		if i := slices.IndexFunc(st.Notices, func(s string) bool { return strings.Contains(s, noSnapshot) }); i >= 0 {
 			err = errors.New(st.Notices[i])
 		}
@@ -194,7 +194,7 @@ func createFirstSnapshot(ctx context.Context, n *harness.Node) error {
 		return err
 	}
 	return harness.Until(ctx, "the single node to recover", func() error {
-		st, err := n.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 		if err == nil && (st.Cluster.Halted || !st.Cluster.HasQuorum) {
 			err = errors.New(st.Cluster.Notice)
 		}
@@ -223,7 +223,7 @@ func forceSnapshot(ctx context.Context, f *faultRunner, n *harness.Node, d *faul
 
 // rescan makes n scan its folder and retry blocked paths now, which is a side effect of Wait.
 func (f *faultRunner) rescan(ctx context.Context, n *harness.Node) {
-	_, _ = n.Client().Wait(ctx, api.WaitRequest{Folder: folderName, Timeout: 10 * time.Second}) // finishRound waits for any remaining work.
+	_, _ = api.OpWait.Call(ctx, n.Client(), api.WaitRequest{Folder: folderName, Timeout: 10 * time.Second}) // finishRound waits for any remaining work.
 }
 
 // fill exhausts the disk's "space" or "inodes".

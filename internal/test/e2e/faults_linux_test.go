@@ -192,7 +192,7 @@ func (f *faultRunner) startCluster(ctx context.Context, nodes int, prepare func(
 		}
 		args := []string{"init"}
 		if i > 0 {
-			inv, err := c.Nodes[0].Client().Invite(ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
+			inv, err := api.OpInvite.Call(ctx, c.Nodes[0].Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
 			must(t, err)
 			args = []string{"join", inv.Token}
 		}

@@ -145,7 +145,7 @@ func (s *namespaces) linksOf(name string) (pairs [][2]string) {
 func (f *faultRunner) waitDemoted(ctx context.Context, n *harness.Node) error {
 	other := f.c.Nodes[(slices.Index(f.c.Nodes, n)+1)%len(f.c.Nodes)]
 	return harness.Until(ctx, n.Name+" to lose its vote", func() error {
-		members, err := other.Client().Nodes(ctx)
+		members, err := api.OpNodes.Call(ctx, other.Client(), api.NodesRequest{})
 		if slices.ContainsFunc(members, func(m api.ClusterMember) bool { return m.Name == n.Name && m.Role == "voter" }) {
 			return errors.New("still a voter")
 		}
@@ -204,7 +204,7 @@ func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, mode he
 	f.startCluster(ctx, 5, s.add)
 	if mode != healOnceReplaced {
 		for _, n := range f.c.Nodes {
-			_, err := n.Client().NodeSet(ctx, api.NodeSetRequest{Name: n.Name, Vote: "always"})
+			_, err := api.OpNodeSet.Call(ctx, n.Client(), api.NodeSetRequest{Name: n.Name, Vote: "always"})
 			must(f.t, err)
 		}
 		must(f.t, f.c.WaitVoters(ctx, 5))
@@ -319,7 +319,7 @@ func (f *faultRunner) healWhenDetected(ctx context.Context, s *namespaces, pairs
 // checkConnected returns nil if n sees both its leader and a majority online or, when want is
 // false, neither.
 func checkConnected(ctx context.Context, n *harness.Node, want bool) error {
-	st, err := n.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -382,7 +382,7 @@ func (h *registers) write(ctx context.Context, client int, n *harness.Node, stop
 			return err
 		}
 		err := harness.Until(ctx, "the register of "+n.Name+" to be committed", func() error {
-			_, err := n.Client().Wait(ctx, api.WaitRequest{Folder: folderName, Timeout: 5 * time.Second})
+			_, err := api.OpWait.Call(ctx, n.Client(), api.WaitRequest{Folder: folderName, Timeout: 5 * time.Second})
 			return err
 		})
 		if err != nil {
@@ -405,7 +405,7 @@ func (h *registers) read(ctx context.Context, client int, n *harness.Node, stop 
 		call, got := time.Now(), ""
 		callCtx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		r := api.LogRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(register)}, Limit: 1, Linearizable: true}
-		_, err := n.Client().Log(callCtx, r, func(e api.LogEntry) error {
+		_, err := api.OpLog.Call(callCtx, n.Client(), r, func(e api.LogEntry) error {
 			if e.Version != nil {
 				got = e.Version.Content
 			}

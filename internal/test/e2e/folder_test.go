@@ -294,7 +294,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 	text := func(i, version int) []byte {
 		return bytes.Repeat(fmt.Appendf(nil, "%d of %d;", version, i), 4096)[:4096]
 	}
-	_, err := a.Client().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(a.Tree), Name: folderName})
+	_, err := api.OpFolderAdd.Call(ctx, a.Client(), api.FolderAddRequest{Path: api.RawPath(a.Tree), Name: folderName})
 	must(t, err)
 	start := time.Now()
 	for i := range n {

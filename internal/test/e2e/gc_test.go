@@ -104,7 +104,7 @@ func TestGCImmediatelyAfterRestart(t *testing.T) {
 		head := waitIdle(t, ctx, c).HeadRevision
 		must(t, b.Kill())
 		must(t, b.Start(ctx))
-		got, err := b.Client().GC(ctx, api.GCRequest{})
+		got, err := api.OpGC.Call(ctx, b.Client(), api.GCRequest{})
 		must(t, err)
 		if len(got.Retention) != 1 || got.Retention[0].Head != head || got.Retention[0].Kept != 2 {
 			t.Errorf("round %d: %+v; want 2 revisions kept, up to %d", i, got, head)
@@ -130,11 +130,11 @@ func startGCLoop(t *testing.T, ctx context.Context, n *harness.Node) *gcLoop {
 				return
 			default:
 			}
-			if _, err := n.Client().Retention(ctx, api.RetentionRequest{Folder: folderName, Apply: true}, nil); err != nil {
+			if _, err := api.OpRetention.Call(ctx, n.Client(), api.RetentionRequest{Folder: folderName, Apply: true}, nil); err != nil {
 				t.Errorf("apply the policy on %s: %v", n.Name, err)
 				return
 			}
-			res, err := n.Client().GC(ctx, api.GCRequest{})
+			res, err := api.OpGC.Call(ctx, n.Client(), api.GCRequest{})
 			if err != nil {
 				t.Errorf("gc on %s: %v", n.Name, err)
 				return
@@ -272,7 +272,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 	file := api.Target{Folder: folderName, Rel: "file"}
 	cat := func(ctx context.Context, c *api.Client, r api.CatRequest, hook func()) error {
 		var got bytes.Buffer
-		err := c.Cat(ctx, r, func(api.CatInfo) io.Writer { return hookWriter{&got, hook} })
+		err := api.OpCat.Call(ctx, c, r, func(api.CatInfo) io.Writer { return hookWriter{&got, hook} })
 		if err == nil && !bytes.Equal(got.Bytes(), old) {
 			err = errors.New("read wrong content")
 		}
@@ -284,7 +284,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 		},
 		"restore": func(ctx context.Context, c *api.Client, rev api.Rev, hook func()) error {
 			hold := ""
-			return c.Tree(ctx, api.TreeRequest{Target: file, Rev: rev, Lease: true}, func(it api.TreeItem) error {
+			return api.OpTree.Call(ctx, c, api.TreeRequest{Target: file, Rev: rev, Lease: true}, func(it api.TreeItem) error {
 				if it.Info != nil {
 					hold = it.Info.Lease
 				}
@@ -296,7 +296,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 			})
 		},
 		"backup": func(ctx context.Context, c *api.Client, _ api.Rev, hook func()) error {
-			res, err := c.Backup(ctx, api.BackupRequest{}, func(api.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
+			res, err := api.OpBackup.Call(ctx, c, api.BackupRequest{}, func(api.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
 			if err == nil && res.Incomplete > 0 {
 				err = fmt.Errorf("the backup is missing %q", res.IncompleteNames)
 			}

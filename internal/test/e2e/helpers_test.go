@@ -113,7 +113,7 @@ func checkRestore(t *testing.T, ctx context.Context, n *harness.Node, tag string
 
 // notices returns the notices in n's status, one per line.
 func notices(ctx context.Context, n *harness.Node) (string, error) {
-	st, err := n.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 	return strings.Join(append(st.Notices, st.Cluster.Notice), "\n"), err
 }
 
@@ -281,7 +281,7 @@ func waitQueued(t *testing.T, n *harness.Node, path string, t0 time.Time) {
 	t.Helper()
 	ctx := testContext(t, time.Minute)
 	must(t, harness.Until(ctx, "the change to be queued", func() error {
-		steps, err := n.Client().Trace(ctx, api.TraceRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(path)}})
+		steps, err := api.OpTrace.Call(ctx, n.Client(), api.TraceRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(path)}})
 		if err != nil {
 			return err
 		}
@@ -298,7 +298,7 @@ func waitQueued(t *testing.T, n *harness.Node, path string, t0 time.Time) {
 func waitNotice(t *testing.T, ctx context.Context, n *harness.Node, what string) {
 	t.Helper()
 	must(t, harness.Until(ctx, n.Name+" to report "+what, func() error {
-		st, err := n.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, what) {
 			err = fmt.Errorf("status is %q", st.Cluster.Notice)
 		}
@@ -331,7 +331,7 @@ func waitDisplacedPacked(t *testing.T, ctx context.Context, n *harness.Node) {
 
 // checkOnline returns an error unless n sees at least want members online.
 func checkOnline(ctx context.Context, n *harness.Node, want int) error {
-	all, err := n.Client().Nodes(ctx)
+	all, err := api.OpNodes.Call(ctx, n.Client(), api.NodesRequest{})
 	online := 0
 	for _, m := range all {
 		if m.Online {

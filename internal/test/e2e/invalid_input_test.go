@@ -110,7 +110,7 @@ func TestInvalidFolderArguments(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{"before the folder's first revision"}, "cat", folderName+":inner/file@2020-01-01")
 	checkFails(t, ctx, a, 1, []string{"not a readable directory"}, "demo", filepath.Join(other, "missing"))
 
-	list, err := a.Client().Folders(ctx)
+	list, err := api.OpFolders.Call(ctx, a.Client(), api.FoldersRequest{})
 	must(t, err)
 	if len(list) != 2 || list[0].Name != folderName || list[1].Name != "inner2" {
 		t.Errorf("folders %+v", list)
@@ -135,7 +135,7 @@ func TestInvalidHomesAndAddresses(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{a.Home}, "join", token)
 	lockstep(t, ctx, a, 0, "status") // The first daemon is unaffected.
 
-	st, err := a.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	must(t, err)
 	b, err := c.NewNode("b")
 	must(t, err)
@@ -148,7 +148,7 @@ func TestInvalidHomesAndAddresses(t *testing.T) {
 	// The port is free during init but in use when the daemon starts.
 	must(t, b.Init(ctx, "init"))
 	must(t, b.Start(ctx))
-	st, err = b.Client().Status(ctx, api.StatusRequest{})
+	st, err = api.OpStatus.Call(ctx, b.Client(), api.StatusRequest{})
 	must(t, err)
 	must(t, b.Stop(ctx))
 	l, err := net.Listen("tcp", st.Node.Listen)

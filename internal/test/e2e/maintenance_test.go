@@ -83,7 +83,7 @@ var maintenanceTasks = []maintenanceTask{
 
 func prepareGC(ctx context.Context, m *maintenanceTest, _ *rand.Rand, n *harness.Node) taskRun {
 	collect := func(ctx context.Context) (res api.GCResult, err error) {
-		res, err = n.Client().GC(ctx, api.GCRequest{})
+		res, err = api.OpGC.Call(ctx, n.Client(), api.GCRequest{})
 		if err == nil && len(res.NotApplied) > 0 {
 			err = fmt.Errorf("retention policies were not applied: %+v", res.NotApplied)
 		}
@@ -128,7 +128,7 @@ func displacedPaths(t *testing.T, n *harness.Node) (all []string) {
 func preparePrune(ctx context.Context, m *maintenanceTest, _ *rand.Rand, n *harness.Node) taskRun {
 	want := m.revisions(ctx, m.other(n), true)
 	return taskRun{func(ctx context.Context) error {
-		_, err := n.Client().Retention(ctx, api.RetentionRequest{Folder: folderName, Apply: true}, nil)
+		_, err := api.OpRetention.Call(ctx, n.Client(), api.RetentionRequest{Folder: folderName, Apply: true}, nil)
 		return err
 	}, "", func() error {
 		if got := m.revisions(ctx, n, false); !slices.Equal(got, want) {
@@ -149,7 +149,7 @@ func prepareRepair(ctx context.Context, m *maintenanceTest, r *rand.Rand, n *har
 	}
 	return taskRun{func(ctx context.Context) error {
 		left := ""
-		_, err := n.Client().Verify(ctx, api.VerifyRequest{Repair: true}, func(x api.VerifyItem) error {
+		_, err := api.OpVerify.Call(ctx, n.Client(), api.VerifyRequest{Repair: true}, func(x api.VerifyItem) error {
 			if x.Problem != nil && !x.Problem.Repaired {
 				left += fmt.Sprintf("\n%+v", *x.Problem)
 			}
@@ -205,7 +205,7 @@ func prepareRestoreBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand,
 		defer m.c.Heal()
 		must(m.t, s.Start(ctx))
 		must(m.t, harness.Until(ctx, "the restored node to form its own cluster", func() error {
-			_, err := s.Client().GC(ctx, api.GCRequest{DryRun: true})
+			_, err := api.OpGC.Call(ctx, s.Client(), api.GCRequest{DryRun: true})
 			return err
 		}))
 		addFolder(m.t, ctx, s)
@@ -244,7 +244,7 @@ func (m *maintenanceTest) edit(ctx context.Context, r *rand.Rand, revisions int)
 // revisions lists the recorded revisions that n has. If retainedOnly is set, it omits those
 // that the policy would prune.
 func (m *maintenanceTest) revisions(ctx context.Context, n *harness.Node, retainedOnly bool) (all []uint64) {
-	_, err := n.Client().Retention(ctx, api.RetentionRequest{Folder: folderName, List: true}, func(x api.RevisionDecision) error {
+	_, err := api.OpRetention.Call(ctx, n.Client(), api.RetentionRequest{Folder: folderName, List: true}, func(x api.RevisionDecision) error {
 		if _, ok := m.trees[x.Revision]; ok && (!retainedOnly || len(x.KeptBy) > 0) {
 			all = append(all, x.Revision)
 		}
@@ -266,7 +266,7 @@ func (m *maintenanceTest) check(ctx context.Context, n *harness.Node, revisions 
 			}
 			read[version] = true
 			var got bytes.Buffer
-			err := n.Client().Cat(ctx, api.CatRequest{
+			err := api.OpCat.Call(ctx, n.Client(), api.CatRequest{
 				Target: api.Target{Folder: folderName, Rel: api.RawPath(path)},
 				Rev:    api.Rev{Kind: api.RevNumber, Number: rev, Text: fmt.Sprint(rev)},
 			}, func(api.CatInfo) io.Writer { return &got })

@@ -20,7 +20,7 @@ import (
 func waitRoles(t *testing.T, ctx context.Context, n *harness.Node, want map[string]string) {
 	t.Helper()
 	must(t, harness.Until(ctx, fmt.Sprintf("the members of %s to be %v", n.Name, want), func() error {
-		nodes, err := n.Client().Nodes(ctx)
+		nodes, err := api.OpNodes.Call(ctx, n.Client(), api.NodesRequest{})
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	waitRoles(t, ctx, b, map[string]string{"b": "voter"})
 
 	must(t, harness.Until(ctx, "a to report its removal", func() error {
-		st, err := a.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, "removed from the cluster") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
 		}
@@ -100,7 +100,7 @@ func TestRemoveOfflineNode(t *testing.T) {
 		t.Errorf("node rm does not say that one voter remains: %q", r.Stdout)
 	}
 	must(t, harness.Until(ctx, "one voter and one learner", func() error {
-		m, err := b.Client().Nodes(ctx)
+		m, err := api.OpNodes.Call(ctx, b.Client(), api.NodesRequest{})
 		if err == nil && (len(m) != 2 || m[0].Role == m[1].Role) {
 			err = fmt.Errorf("%+v", m)
 		}
@@ -108,7 +108,7 @@ func TestRemoveOfflineNode(t *testing.T) {
 	}))
 	must(t, gone.Start(ctx))
 	must(t, harness.Until(ctx, "the removed node to report its removal", func() error {
-		st, err := gone.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, gone.Client(), api.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, "removed from the cluster") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
 		}
@@ -139,7 +139,7 @@ func TestRemoveNodeWhileVoterIsOffline(t *testing.T) {
 	offline, out := others[0], others[1]
 	must(t, offline.Kill())
 	must(t, harness.Until(ctx, offline.Name+" to be seen as offline", func() error {
-		nodes, err := out.Client().Nodes(ctx)
+		nodes, err := api.OpNodes.Call(ctx, out.Client(), api.NodesRequest{})
 		for _, m := range nodes {
 			if m.Name == offline.Name && m.Online {
 				err = fmt.Errorf("still online")
@@ -163,7 +163,7 @@ func TestPromoteDemoteAndTransfer(t *testing.T) {
 	c := startCluster(t, ctx, 4)
 	must(t, c.WaitVoters(ctx, 3))
 	a, d := c.Nodes[0], c.Nodes[3]
-	nodes, err := a.Client().Nodes(ctx)
+	nodes, err := api.OpNodes.Call(ctx, a.Client(), api.NodesRequest{})
 	must(t, err)
 	var voter, learner *harness.Node
 	for i, m := range nodes {
@@ -221,7 +221,7 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 		}
 		return errors.Join(err, errors.New("no refusal logged"))
 	}))
-	st, err := successor.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, successor.Client(), api.StatusRequest{})
 	must(t, err)
 	if st.Cluster.Removed || st.Cluster.Notice != "" {
 		t.Errorf("removed %v, notice %q", st.Cluster.Removed, st.Cluster.Notice)

@@ -165,7 +165,7 @@ func (w *testNetwork) create(h netHost, args ...string) {
 // join adds h to the inviter's cluster and to the test folder.
 func (w *testNetwork) join(h, inviter netHost) {
 	w.t.Helper()
-	invite, err := inviter.Client().Invite(w.ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
+	invite, err := api.OpInvite.Call(w.ctx, inviter.Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
 	must(w.t, err)
 	w.create(h, "join", invite.Token)
 	w.share(h)
@@ -205,7 +205,7 @@ func (w *testNetwork) wake(h netHost) {
 func (w *testNetwork) waitOffline(observer, h netHost) {
 	w.t.Helper()
 	eventually(w.t, w.ctx, h.Name+" to be offline", func() bool {
-		st, err := observer.Client().Status(w.ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(w.ctx, observer.Client(), api.StatusRequest{})
 		must(w.t, err)
 		for _, m := range st.Cluster.Nodes {
 			if m.Name == h.Name {

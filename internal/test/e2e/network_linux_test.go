@@ -144,7 +144,7 @@ func TestNetworkSleepingVoters(t *testing.T) {
 	w.sleep(a)
 	w.checkSync("one laptop sleeps", desktop, nas)
 	eventually(t, w.ctx, "the sleeping laptop to lose its vote", func() bool {
-		st, err := nas.Client().Status(w.ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(w.ctx, nas.Client(), api.StatusRequest{})
 		must(t, err)
 		for _, m := range st.Cluster.Nodes {
 			if (m.Role == "voter") == (m.Name == a.Name) {
@@ -253,7 +253,7 @@ func TestNetworkDefaultPort(t *testing.T) {
 	b, c := w.newHost("second", a.namespace), w.newHost("third", a.namespace)
 	listen := func(h netHost, wantDefault bool) string {
 		t.Helper()
-		st, err := h.Client().Status(w.ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(w.ctx, h.Client(), api.StatusRequest{})
 		must(t, err)
 		if strings.HasSuffix(st.Node.Listen, ":7417") != wantDefault {
 			t.Errorf("%s listens on %s", h.Name, st.Node.Listen)

@@ -199,7 +199,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 	}
 	must(t, waitExit(ctx, a))
 	must(t, a.Kill()) // Kill reaps the exited process.
-	st, err := b.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, b.Client(), api.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 3 {
 		t.Errorf("members after the kill: %+v, %v", st.Cluster.Nodes, err)
 	}
@@ -209,7 +209,7 @@ func testKillDuringNodeRemoval(t *testing.T, point string) {
 	waitSynced(t, ctx, c, gone)
 	lockstep(t, ctx, a, 0, "node", "rm", gone.Name)
 	must(t, gone.Kill())
-	st, err = a.Client().Status(ctx, api.StatusRequest{})
+	st, err = api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 2 {
 		t.Errorf("members at the end: %+v, %v", st.Cluster.Nodes, err)
 	}

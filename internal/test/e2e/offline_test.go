@@ -17,7 +17,7 @@ func waitSave(t *testing.T, ctx context.Context, n *harness.Node, path, action, 
 	t.Helper()
 	must(t, harness.Until(ctx, "a queued save of "+path, func() error {
 		r := api.LogRequest{Target: api.Target{Folder: folderName, Rel: api.RawPath(path)}, Limit: 1}
-		_, err := n.Client().Log(ctx, r, func(e api.LogEntry) error { v = *e.Version; return nil })
+		_, err := api.OpLog.Call(ctx, n.Client(), r, func(e api.LogEntry) error { v = *e.Version; return nil })
 		if err == nil && (v.Queued == "" || v.Action != action || content != "" && v.Content != hexSum([]byte(content))) {
 			err = fmt.Errorf("the newest version is %+v", v)
 		}

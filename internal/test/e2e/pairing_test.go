@@ -141,7 +141,7 @@ func newToken(t *testing.T, ctx context.Context, n *harness.Node) string {
 
 func checkMemberNames(t *testing.T, ctx context.Context, n *harness.Node, want ...string) {
 	t.Helper()
-	members, err := n.Client().Nodes(ctx)
+	members, err := api.OpNodes.Call(ctx, n.Client(), api.NodesRequest{})
 	must(t, err)
 	var got []string
 	for _, m := range members {

@@ -35,7 +35,7 @@ func filesWith(secret []byte, dirs ...string) (found []string) {
 func waitStorageNotice(t *testing.T, ctx context.Context, n *harness.Node, text string) {
 	t.Helper()
 	must(t, harness.Until(ctx, "the notice "+text, func() error {
-		st, err := n.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 		if err == nil && !strings.Contains(strings.Join(st.Notices, "\n"), text) {
 			err = fmt.Errorf("the notices are %q", st.Notices)
 		}
@@ -47,7 +47,7 @@ func waitStorageNotice(t *testing.T, ctx context.Context, n *harness.Node, text 
 func checkErased(t *testing.T, ctx context.Context, n *harness.Node, purges int, secret []byte) {
 	t.Helper()
 	must(t, harness.Until(ctx, n.Name+" to erase the data", func() error {
-		list, err := n.Client().Purges(ctx, api.PurgesRequest{})
+		list, err := api.OpPurges.Call(ctx, n.Client(), api.PurgesRequest{})
 		if err == nil && (len(list) != purges || !list[purges-1].Erased) {
 			err = fmt.Errorf("purges: %+v", list)
 		}

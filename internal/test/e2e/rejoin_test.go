@@ -57,7 +57,7 @@ func TestStaleHomeRejoins(t *testing.T) {
 			if head := waitIdle(t, ctx, c); head.ConflictsOpen != 0 {
 				t.Errorf("%d conflicts on files with a single writer: %v", head.ConflictsOpen, contents(t, old))
 			}
-			if st, err := old.Client().Status(ctx, api.StatusRequest{}); err != nil || len(st.Cluster.Nodes) != tt.nodes {
+			if st, err := api.OpStatus.Call(ctx, old.Client(), api.StatusRequest{}); err != nil || len(st.Cluster.Nodes) != tt.nodes {
 				t.Errorf("unexpected members: %+v, %v", st.Cluster.Nodes, err)
 			}
 		})
@@ -149,7 +149,7 @@ func TestRecover(t *testing.T) {
 	must(t, c.Nodes[2].Kill())
 	checkFails(t, ctx, a, 2, []string{"--i-know-the-others-are-gone"}, "recover")
 	must(t, harness.Until(ctx, "no quorum", func() error {
-		st, err := a.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 		if err == nil && st.Cluster.HasQuorum {
 			err = fmt.Errorf("the node still has a quorum")
 		}
@@ -314,7 +314,7 @@ func TestClonedHome(t *testing.T) {
 	if got := contents(t, halted); !slices.Contains(got["f"], "edited on "+halted.Name) || len(got["new on "+halted.Name]) != 1 {
 		t.Errorf("halted node %s lost its edits: %q", halted.Name, got)
 	}
-	st, err := a.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 2 {
 		t.Errorf("unexpected members: %+v, %v", st.Cluster.Nodes, err)
 	}
@@ -322,7 +322,7 @@ func TestClonedHome(t *testing.T) {
 	// Follow the advice in the notice: move the home directory away and join with a new token.
 	must(t, halted.Stop(ctx))
 	must(t, os.Rename(halted.Home, halted.Home+".away"))
-	inv, err := a.Client().Invite(ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
+	inv, err := api.OpInvite.Call(ctx, a.Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
 	must(t, err)
 	must(t, halted.Init(ctx, "join", inv.Token))
 	must(t, halted.Start(ctx))
@@ -350,7 +350,7 @@ func waitOneHalted(t *testing.T, ctx context.Context, x, y *harness.Node) (activ
 		var states []string
 		active, halted = nil, nil
 		for _, n := range []*harness.Node{x, y} {
-			st, err := n.Client().Status(ctx, api.StatusRequest{})
+			st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 			if err != nil {
 				return err
 			}

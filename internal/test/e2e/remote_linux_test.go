@@ -67,7 +67,7 @@ func (r *remoteTest) add(n *harness.Node, want string, env ...string) (key strin
 func (r *remoteTest) await(n *harness.Node, problem reason.Code) {
 	r.t.Helper()
 	must(r.t, harness.Until(r.ctx, fmt.Sprintf("%s to report the problem %q", n.Name, problem), func() error {
-		st, err := n.Client().Status(r.ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(r.ctx, n.Client(), api.StatusRequest{})
 		for _, x := range st.Remotes {
 			if x.Cause.Is(problem) || problem == "" && x.State == api.RemoteCurrent {
 				return nil
@@ -467,7 +467,7 @@ func TestRemoteSupersedesFormerMembers(t *testing.T) {
 		defer cancel()
 		for _, n := range nodes {
 			must(t, harness.Until(ctx, n.Name+" to report the recovery", func() error {
-				st, err := n.Client().Status(ctx, api.StatusRequest{})
+				st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 				if err == nil && (len(st.Folders) != 1 || st.Folders[0].InSync || !strings.Contains(st.Cluster.Notice, "lockstep join TOKEN")) {
 					err = fmt.Errorf("notice %q, folders %+v", st.Cluster.Notice, st.Folders)
 				}

@@ -191,7 +191,7 @@ func TestWine(t *testing.T) {
 		put(fmt.Sprint("many/", i), "")
 	}
 	lockstep(t, ctx, linux, 0, "wait")
-	invite, err := linux.Client().Invite(ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
+	invite, err := api.OpInvite.Call(ctx, linux.Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
 	must(t, err)
 	// Wine maps ACLs to modes, but always adds the parent's entries.
 	must(t, errors.Join(os.Mkdir(w.path("home"), 0o755), os.Chmod(w.path(""), 0o700)))

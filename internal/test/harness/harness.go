@@ -111,7 +111,7 @@ func (c *Cluster) Add(ctx context.Context, name string) (*Node, error) {
 	}
 	args := []string{"init"}
 	if via := c.firstRunning(); via != nil {
-		inv, err := via.Client().Invite(ctx, api.InviteRequest{Role: "auto", TTL: time.Hour})
+		inv, err := api.OpInvite.Call(ctx, via.Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
 		if err != nil {
 			return nil, fmt.Errorf("invite node %s: %w", name, err)
 		}
@@ -157,7 +157,7 @@ func (c *Cluster) firstRunning() *Node {
 // others join it.
 func (c *Cluster) Share(ctx context.Context, name string) error {
 	for _, n := range c.Nodes {
-		if _, err := n.Client().FolderAdd(ctx, api.FolderAddRequest{Path: api.RawPath(n.Tree), Name: name}); err != nil {
+		if _, err := api.OpFolderAdd.Call(ctx, n.Client(), api.FolderAddRequest{Path: api.RawPath(n.Tree), Name: name}); err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
 	}
@@ -179,7 +179,7 @@ func (c *Cluster) Leader(ctx context.Context) *Node {
 		if !n.Running() {
 			continue
 		}
-		st, err := n.Client().Status(ctx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 		if err != nil {
 			continue
 		}
@@ -199,7 +199,7 @@ func (c *Cluster) WaitVoters(ctx context.Context, n int) error {
 			if !node.Running() {
 				continue
 			}
-			st, err := node.Client().Status(ctx, api.StatusRequest{})
+			st, err := api.OpStatus.Call(ctx, node.Client(), api.StatusRequest{})
 			if err != nil {
 				return err
 			}

@@ -142,7 +142,7 @@ func (n *Node) awaitReady(ctx context.Context, p *process) error {
 		}
 		attemptCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		st, err := n.Client().Status(attemptCtx, api.StatusRequest{})
+		st, err := api.OpStatus.Call(attemptCtx, n.Client(), api.StatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func (n *Node) RunQueueDelay() time.Duration { return runQueueDelay(n.PID()) }
 
 // Folder returns one folder's status.
 func (n *Node) Folder(ctx context.Context, name string) (api.FolderStatus, error) {
-	st, err := n.Client().Status(ctx, api.StatusRequest{})
+	st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
 	if err != nil {
 		return api.FolderStatus{}, err
 	}

@@ -1,31 +1,33 @@
-package api_test
+package server_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/apitest"
 )
 
 func TestConflictResolveUpload(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	refuse, read := false, int64(0)
-	apitest.Serve(t, home, &apitest.Fake{OnResolve: func(r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
+	handlers := api.Handlers{}
+	api.OpConflictResolve.Handle(handlers, func(_ context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 		if refuse {
 			return res, api.Errorf(api.CodeFailed, "it is resolved already")
 		}
 		read, err = io.Copy(io.Discard, with)
 		res.ID, res.Resolution = r.ID(), r.Keep
 		return res, err
-	}})
+	})
+	serve(t, home, handlers)
 	c := api.NewClient(home)
 	resolve := func(size int64, r io.Reader) (api.ResolveResult, error) {
-		return c.ConflictResolve(t.Context(), api.ResolveRequest{
+		return api.OpConflictResolve.Call(t.Context(), c, api.ResolveRequest{
 			ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: api.KeepWith, With: &api.WithFile{Size: size}, Message: "größer",
 		}, r)
 	}
@@ -36,7 +38,7 @@ func TestConflictResolveUpload(t *testing.T) {
 			t.Errorf("%d: read %d, %+v, %v", n, read, res, err)
 		}
 	}
-	if res, err := c.ConflictResolve(t.Context(), api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: "both"}, nil); err != nil || res.Resolution != "both" {
+	if res, err := api.OpConflictResolve.Call(t.Context(), c, api.ResolveRequest{ConflictRequest: api.ConflictRequest{Folder: "docs", Number: 1}, Keep: "both"}, nil); err != nil || res.Resolution != "both" {
 		t.Errorf("%+v %v", res, err)
 	}
 	// A read error must reach the caller, and a partial upload must not succeed.

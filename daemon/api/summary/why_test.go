@@ -1,9 +1,10 @@
-package api
+package summary
 
 import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
@@ -11,7 +12,7 @@ func TestExplain(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 	ago := now.Add(-3 * time.Minute)
-	for want, w := range map[string]WhyPath{
+	for want, w := range map[string]api.WhyPath{
 		`in sync at revision 12, committed by "b"`: {
 			Step: "in_sync", Kind: "file", Revision: 12, Node: "b",
 		},
@@ -26,7 +27,7 @@ func TestExplain(t *testing.T) {
 		},
 		`waiting for content stored on "b" and "c"; "b" is offline (last seen 3 min ago)`: {
 			Step:    "missing",
-			Holders: []WhyHolder{{Name: "b", LastSeen: &ago}, {Name: "c", Online: true}},
+			Holders: []api.WhyHolder{{Name: "b", LastSeen: &ago}, {Name: "c", Online: true}},
 		},
 		"it was changed locally and is being read; 1.0 GiB of 4.0 GiB done; about 12 s to go at 256 MiB/s; this started 3 min ago": {
 			Step: "hashing", DoneBytes: 1 << 30, SizeBytes: 4 << 30, Rate: 256 << 20, Since: &ago,
@@ -63,7 +64,7 @@ func TestExplain(t *testing.T) {
 			Step: "receiving", Kind: "absent", Revision: 12, Node: "b",
 		},
 	} {
-		if got := render.Text(w.Explain(now)...); got != want {
+		if got := render.Text(Path(w, now)...); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

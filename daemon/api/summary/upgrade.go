@@ -1,10 +1,13 @@
-package api
+package summary
 
-import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+import (
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // UpgradeNeeded says which machines to upgrade if a running member cannot sync with this node
 // because of its version. Otherwise it returns nil.
-func (c ClusterStatus) UpgradeNeeded() *reason.Reason {
+func UpgradeNeeded(c api.ClusterStatus) *reason.Reason {
 	var older, newer []string
 	for _, m := range c.Nodes {
 		switch {
@@ -24,8 +27,7 @@ func (c ClusterStatus) UpgradeNeeded() *reason.Reason {
 	return nil
 }
 
-// UpgradeNeeded is like ClusterStatus.UpgradeNeeded for the one member, with the given name, to
-// which c leads.
-func (c Connection) UpgradeNeeded(name string) *reason.Reason {
-	return ClusterStatus{Nodes: []ClusterMember{{Name: name, Connection: &c}}}.UpgradeNeeded()
+// MemberUpgradeNeeded is like UpgradeNeeded for the one member, with the given name, to which c leads.
+func MemberUpgradeNeeded(name string, c api.Connection) *reason.Reason {
+	return UpgradeNeeded(api.ClusterStatus{Nodes: []api.ClusterMember{{Name: name, Connection: &c}}})
 }

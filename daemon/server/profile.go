@@ -1,12 +1,13 @@
-package api
+package server
 
 import (
-	"context"
-	"io"
 	"net/http"
 	"net/http/pprof"
 	"runtime"
+	"strings"
 	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
 
 const (
@@ -52,16 +53,17 @@ func (r *recording) add(n int) {
 
 // profileRoutes registers the pprof handlers.
 func (s *Server) profileRoutes() {
-	s.mux.HandleFunc("GET /v1/debug/pprof/", func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = r.URL.Path[len("/v1"):] // pprof.Index requires the prefix /debug/pprof/
+	const route = "GET " + wire.ProfilePath
+	s.mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
+		r.URL.Path = strings.Replace(r.URL.Path, wire.ProfilePath, "/debug/pprof/", 1) // as pprof.Index requires
 		pprof.Index(w, r)
 	})
-	s.mux.HandleFunc("GET /v1/debug/pprof/block", recorded("block", blockProfiler))
-	s.mux.HandleFunc("GET /v1/debug/pprof/mutex", recorded("mutex", mutexProfiler))
-	s.mux.HandleFunc("GET /v1/debug/pprof/profile", pprof.Profile)
-	s.mux.HandleFunc("GET /v1/debug/pprof/trace", pprof.Trace)
-	s.mux.HandleFunc("GET /v1/debug/pprof/cmdline", pprof.Cmdline)
-	s.mux.HandleFunc("GET /v1/debug/pprof/symbol", pprof.Symbol)
+	s.mux.HandleFunc(route+"block", recorded("block", blockProfiler))
+	s.mux.HandleFunc(route+"mutex", recorded("mutex", mutexProfiler))
+	s.mux.HandleFunc(route+"profile", pprof.Profile)
+	s.mux.HandleFunc(route+"trace", pprof.Trace)
+	s.mux.HandleFunc(route+"cmdline", pprof.Cmdline)
+	s.mux.HandleFunc(route+"symbol", pprof.Symbol)
 }
 
 // recorded serves a profile that is enabled for the duration of the request.
@@ -76,17 +78,4 @@ func recorded(name string, rec *recording) http.HandlerFunc {
 		defer rec.add(-1)
 		pprof.Handler(name).ServeHTTP(w, r)
 	}
-}
-
-// Profile copies one of the daemon's pprof profiles ("heap", "goroutine", "allocs",
-// "profile?seconds=5", "block?seconds=5", "mutex?seconds=5"), or an execution trace
-// ("trace?seconds=1"), to w.
-func (c *Client) Profile(ctx context.Context, name string, w io.Writer) error {
-	resp, err := c.send(ctx, "GET", "/v1/debug/pprof/"+name, nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	_, err = io.Copy(w, resp.Body)
-	return err
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package api
+package wire
 
 import (
 	"context"
@@ -27,9 +27,6 @@ const (
 	// until its mode is 0600.
 	bindName = ".ctl"
 )
-
-// LastRunOffset is the position of the LastRun record in the lock file.
-const LastRunOffset = 0
 
 // choosePath returns the socket's path and updates the pointer file.
 func choosePath(home string) (string, error) {

@@ -1,4 +1,4 @@
-package api_test
+package server_test
 
 import (
 	"bytes"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/api/apitest"
 )
 
 // contend repeatedly blocks on a channel and a mutex until end is closed.
@@ -44,14 +43,14 @@ func contend(end <-chan struct{}) {
 // Block and mutex profiling must be enabled only during a request.
 func TestBlockAndMutexProfiles(t *testing.T) {
 	h := home(t)
-	apitest.Serve(t, h, &apitest.Fake{})
+	serve(t, h, api.Handlers{})
 	c := api.NewClient(h)
 	end := make(chan struct{})
 	var all sync.WaitGroup
 	all.Go(func() { contend(end) })
 	for _, name := range []string{"block", "mutex"} {
 		all.Go(func() {
-			if got := profile(t, c, name+"?seconds=1"); !strings.Contains(got, "control_test.contend") {
+			if got := profile(t, c, name+"?seconds=1"); !strings.Contains(got, "server_test.contend") {
 				t.Errorf("%s profile (%d bytes) does not mention the blocking function", name, len(got))
 			}
 		})

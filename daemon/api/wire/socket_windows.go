@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"context"
@@ -25,10 +25,6 @@ const (
 	pipePrefix = `\\.\pipe\lockstep-`
 	pipeBuffer = 64 << 10 // bytes
 )
-
-// LastRunOffset is the position of the LastRun record in the lock file. Windows denies access to
-// the first byte while it is locked.
-const LastRunOffset = 1
 
 // choosePath returns a new name for the pipe and updates the pointer file.
 func choosePath(home string) (string, error) {

@@ -1,4 +1,4 @@
-package api_test
+package wire_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
 
 // Nodes with long home paths share a runtime directory. They must be able to create their
@@ -23,13 +23,13 @@ func TestConcurrentListen(t *testing.T) {
 			t.Fatal(err)
 		}
 		all.Go(func() {
-			l, err := api.Listen(h)
+			l, err := wire.Listen(h)
 			if err != nil {
 				t.Error(err)
 				return
 			}
 			t.Cleanup(func() { _ = l.Close() })
-			if st, err := os.Stat(api.SocketPath(h)); err != nil || st.Mode().Type() != os.ModeSocket {
+			if st, err := os.Stat(wire.SocketPath(h)); err != nil || st.Mode().Type() != os.ModeSocket {
 				t.Errorf("no socket: %v", err)
 			}
 		})

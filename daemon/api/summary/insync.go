@@ -1,44 +1,31 @@
-package api
+package summary
 
 import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-// This file implements guarantee G9. FolderNode.StateAt decides for one node, and SyncVerdict
+// This file implements guarantee G9. StateAt decides for one node, and SyncVerdict
 // combines the nodes. Every command that says "in sync" relies on these two functions.
 
-// SyncState relates a node's copy of a folder to a revision.
-type SyncState string
-
-// Sync states.
-const (
-	SyncCurrent SyncState = "in_sync" // the node holds the part of the revision that it receives
-	SyncBehind  SyncState = "behind"
-	SyncBlocked SyncState = "blocked" // the node needs action from the user
-	SyncUnknown SyncState = "unknown" // the node is connected but has not reported its state
-)
-
 // StateAt returns the node's state relative to rev. For an offline node, it is the last known state.
-func (n FolderNode) StateAt(rev uint64) SyncState {
+func StateAt(n api.FolderNode, rev uint64) api.SyncState {
 	switch {
 	case n.Unknown:
-		return SyncUnknown
-	case len(n.Obstacles()) > 0:
-		return SyncBlocked
+		return api.SyncUnknown
+	case len(Obstacles(n)) > 0:
+		return api.SyncBlocked
 	case n.AppliedRevision < rev:
-		return SyncBehind
+		return api.SyncBehind
 	}
-	return SyncCurrent
+	return api.SyncCurrent
 }
 
-// Active reports whether the node is expected to keep up, because it is online and not paused.
-func (n FolderNode) Active() bool { return n.Online && !n.Paused }
-
 // Obstacles returns the conditions that keep the node out of sync until the user acts.
-func (n FolderNode) Obstacles() []*reason.Reason {
+func Obstacles(n api.FolderNode) []*reason.Reason {
 	var out reasonList
 	if n.Halted {
 		out.add(reason.Reason{Code: reason.PeerHalted, Nodes: []string{n.Name}, Detail: n.Error})
@@ -49,28 +36,28 @@ func (n FolderNode) Obstacles() []*reason.Reason {
 	return out
 }
 
-// problems returns the conditions on another node that fail "status --check" on this one.
-func (n FolderNode) problems() (out reasonList) {
+// nodeProblems returns the conditions on another node that fail "status --check" on this one.
+func nodeProblems(n api.FolderNode) (out reasonList) {
 	if n.Self || !n.Active() {
 		return nil
 	}
-	out = n.Obstacles()
+	out = Obstacles(n)
 	out.addOnNode(reason.PeerNeverSynced, n.Name, n.NeverSynced)
 	return out
 }
 
 // LocalNode returns the entry of f.Nodes for this node, which has the given name.
-func (f FolderStatus) LocalNode(name string) FolderNode {
-	neverSynced := f.neverSynced()
-	return FolderNode{
+func LocalNode(f api.FolderStatus, name string) api.FolderNode {
+	neverSynced := neverSyncedPaths(f)
+	return api.FolderNode{
 		Name: name, Self: true, Online: true, AppliedRevision: f.AppliedRevision,
-		Paused: f.State == StatePaused, Halted: f.State == StateHalted, Partial: f.Only != "",
+		Paused: f.State == api.StatePaused, Halted: f.State == api.StateHalted, Partial: f.Only != "",
 		Blocked: len(f.Blocked) - neverSynced, NeverSynced: neverSynced,
-		Held: f.heldDeletions(), LocalOnly: len(f.LocalOnly), Skipped: f.Skipped,
+		Held: heldDeletions(f), LocalOnly: len(f.LocalOnly), Skipped: f.Skipped,
 	}
 }
 
-func (f FolderStatus) neverSynced() (n int) {
+func neverSyncedPaths(f api.FolderStatus) (n int) {
 	for _, b := range f.Blocked {
 		if b.Cause != nil && b.Cause.Code == reason.NeverSynced {
 			n++
@@ -80,23 +67,23 @@ func (f FolderStatus) neverSynced() (n int) {
 }
 
 // SyncVerdict reports whether every active node holds the part of rev that it receives.
-func SyncVerdict(rev uint64, nodes []FolderNode) *reason.Reason {
+func SyncVerdict(rev uint64, nodes []api.FolderNode) *reason.Reason {
 	current := 0
-	active := make(map[SyncState]bool)
+	active := make(map[api.SyncState]bool)
 	for _, n := range nodes {
-		state := n.StateAt(rev)
-		if state == SyncCurrent {
+		state := StateAt(n, rev)
+		if state == api.SyncCurrent {
 			current++
 		}
 		active[state] = active[state] || n.Active()
 	}
 	code := reason.InSync
 	switch {
-	case active[SyncBlocked]:
+	case active[api.SyncBlocked]:
 		code = reason.OutOfSync
-	case active[SyncBehind] || active[SyncUnknown]:
+	case active[api.SyncBehind] || active[api.SyncUnknown]:
 		code = reason.Propagating
-	case slices.ContainsFunc(nodes, func(n FolderNode) bool { return n.Self && n.Skipped > 0 }):
+	case slices.ContainsFunc(nodes, func(n api.FolderNode) bool { return n.Self && n.Skipped > 0 }):
 		return reason.New(reason.AllCommitted)
 	case len(nodes) == 1:
 		return &reason.Reason{Code: reason.InSyncAlone, Revision: rev}
@@ -112,7 +99,7 @@ func IsInSync(verdict *reason.Reason) bool {
 
 // HeadUnknown returns why newer revisions than this node knows of may exist, or nil if it is up to
 // date with a leader.
-func (c ClusterStatus) HeadUnknown() *reason.Reason {
+func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 	switch {
 	case c.Superseded != "":
 		return Superseded(c.Superseded)
@@ -121,32 +108,32 @@ func (c ClusterStatus) HeadUnknown() *reason.Reason {
 	case c.Stale:
 		return reason.New(reason.AwaitingLog)
 	}
-	return c.UpgradeNeeded()
+	return UpgradeNeeded(c)
 }
 
-// Summary describes the outcome of a wait for all nodes.
-func (f WaitFolder) Summary() []*reason.Reason {
-	out := append(reasonList{SyncVerdict(f.Revision, f.Nodes)}, peerProgress(f.Revision, f.Nodes, ClusterStatus{}, time.Time{})...)
+// Wait describes the outcome of a wait for all nodes.
+func Wait(f api.WaitFolder) []*reason.Reason {
+	out := append(reasonList{SyncVerdict(f.Revision, f.Nodes)}, peerProgress(f.Revision, f.Nodes, api.ClusterStatus{}, time.Time{})...)
 	return append(out, peerProblems(f.Nodes)...)
 }
 
 // peerProgress describes the other nodes that do not hold all of rev for a harmless reason.
-func peerProgress(rev uint64, nodes []FolderNode, c ClusterStatus, now time.Time) (out reasonList) {
+func peerProgress(rev uint64, nodes []api.FolderNode, c api.ClusterStatus, now time.Time) (out reasonList) {
 	var paused, behind, unknown, partial []string
 	var details reasonList
 	offline := slices.Clone(c.Unreported)
 	for _, n := range nodes {
-		switch state := n.StateAt(rev); {
+		switch state := StateAt(n, rev); {
 		case n.Self:
 		case !n.Online:
 			offline = append(offline, n.Name)
 		case n.Paused:
 			paused = append(paused, n.Name)
-		case state == SyncUnknown:
+		case state == api.SyncUnknown:
 			unknown = append(unknown, n.Name)
-		case state == SyncBehind && n.lag(now) >= time.Minute:
-			details.add(n.stalled(now))
-		case state == SyncBehind:
+		case state == api.SyncBehind && lag(n, now) >= time.Minute:
+			details.add(stalled(n, now))
+		case state == api.SyncBehind:
 			behind = append(behind, n.Name)
 		case n.Skipped > 0:
 			details.addOnNode(reason.PeerSkipped, n.Name, n.Skipped)
@@ -157,8 +144,9 @@ func peerProgress(rev uint64, nodes []FolderNode, c ClusterStatus, now time.Time
 	out.addNodes(reason.PausedOnNodes, paused)
 	out.addNodes(reason.NodesBehind, behind)
 	out.addNodes(reason.NodesUnknown, unknown)
-	if slices.Sort(offline); len(offline) == 1 {
-		out.add(offlineNode(offline[0], c.lastSeen(offline[0]), now))
+	slices.Sort(offline)
+	if len(offline) == 1 {
+		out.add(offlineNode(offline[0], lastSeen(c, offline[0]), now))
 	} else {
 		out.addNodes(reason.NodesOffline, offline)
 	}
@@ -166,16 +154,9 @@ func peerProgress(rev uint64, nodes []FolderNode, c ClusterStatus, now time.Time
 	return append(out, details...)
 }
 
-func peerProblems(nodes []FolderNode) (out reasonList) {
+func peerProblems(nodes []api.FolderNode) (out reasonList) {
 	for _, n := range nodes {
-		out = append(out, n.problems()...)
+		out = append(out, nodeProblems(n)...)
 	}
 	return out
-}
-
-// completeNodes fills in the derived fields of nodes.
-func completeNodes(nodes []FolderNode, rev uint64) {
-	for i := range nodes {
-		nodes[i].State = nodes[i].StateAt(rev)
-	}
 }

@@ -1,16 +1,13 @@
-package api
+package wire
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
@@ -58,33 +55,7 @@ func Listen(home string) (net.Listener, error) {
 	return l, nil
 }
 
-// dial connects to the daemon. The error has CodeNotRunning if none is listening.
-func dial(ctx context.Context, home string) (net.Conn, error) {
-	c, err := connect(ctx, SocketPath(home))
-	if err == nil {
-		return c, nil
-	}
-	if ctx.Err() != nil {
-		return nil, err
-	}
-	if errors.Is(err, fs.ErrPermission) {
-		return nil, Errorf(CodeFailed, "connect to the daemon for home directory %q: the control socket belongs to another user: %w", home, fs.ErrPermission).
-			WithHint("run the command as the user who runs the daemon")
-	}
-	return nil, notRunning(home, err)
-}
-
-func notRunning(home string, cause error) *Error {
-	e := &Error{Code: CodeNotRunning, wrapped: cause}
-	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
-		e.Message = fmt.Sprintf("no node in home directory %q", home)
-		e.Hint = "create one with `lockstep up PATH` or `lockstep init`"
-		return e
-	}
-	e.Message = fmt.Sprintf("the daemon for home directory %q is not running", home)
-	if r, ok := ReadLastRun(home); ok {
-		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
-	}
-	e.Hint = "start it with `lockstep up --detach`, or as a service with `lockstep service install`"
-	return e
+// Dial connects to the control socket of a home directory.
+func Dial(ctx context.Context, home string) (net.Conn, error) {
+	return connect(ctx, SocketPath(home))
 }

@@ -1,11 +1,14 @@
-package api
+// Package summary derives reasons from the facts in API results: whether a folder is in sync, what
+// it is doing, and what needs the user's attention. The daemon completes its results with these
+// functions, and clients apply them to parts of a result. They do no I/O.
+package summary
 
 import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 // BehindTime is how long an online member may stay behind before that counts as
@@ -13,18 +16,18 @@ import (
 // applied revision only when it completes.
 const BehindTime = time.Hour
 
-// Summarize derives the reasons for a folder's state. The first is the folder's
+// Folder derives the reasons for a folder's state. The first is the folder's
 // main activity. The rest give progress and conditions that need attention.
-func Summarize(f FolderStatus, c ClusterStatus, now time.Time) []*reason.Reason {
-	if f.State == StateHalted {
-		return append(reasonList{f.halted()}, peerProblems(f.Nodes)...)
+func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Reason {
+	if f.State == api.StateHalted {
+		return append(reasonList{haltReason(f)}, peerProblems(f.Nodes)...)
 	}
 	return slices.Concat(activity(f, c, now), conditions(f), peerProblems(f.Nodes))
 }
 
-// StableSummary is like Summarize but omits ages and transfer progress, so its
+// Stable is like Folder but omits ages and transfer progress, so its
 // result changes only when the folder's state does.
-func StableSummary(f FolderStatus, c ClusterStatus) []*reason.Reason {
+func Stable(f api.FolderStatus, c api.ClusterStatus) []*reason.Reason {
 	c.Nodes = slices.Clone(c.Nodes)
 	for i := range c.Nodes {
 		c.Nodes[i].LastSeen = nil
@@ -36,7 +39,7 @@ func StableSummary(f FolderStatus, c ClusterStatus) []*reason.Reason {
 	f.PendingBytes = 0
 	f.ReceiveRate = 0
 	f.Sources = nil
-	return Summarize(f, c, time.Time{})
+	return Folder(f, c, time.Time{})
 }
 
 // reasonList collects reasons and skips those that do not apply.
@@ -72,26 +75,27 @@ func (l *reasonList) addTimeLeft(bytes, rate int64) {
 	}
 }
 
-func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
+func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reasonList) {
 	// Changes that wait for the user are reported by conditions.
-	changes := f.LocalChanges - f.heldDeletions() - len(f.LocalOnly) - len(f.Transactions)
-	upgrade := c.UpgradeNeeded()
+	changes := f.LocalChanges - heldDeletions(f) - len(f.LocalOnly) - len(f.Transactions)
+	upgrade := UpgradeNeeded(c)
+	cannotCommit := f.State == api.StateOffline || c.Removed
 	switch {
-	case f.State == StatePaused:
+	case f.State == api.StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 		out.addCount(reason.Uncommitted, f.Name, changes)
 	case c.Superseded != "":
 		out.add(reason.Reason{Code: reason.FolderSuperseded})
-	case upgrade != nil && f.State == StateOffline && !c.Removed:
+	case upgrade != nil && f.State == api.StateOffline && !c.Removed:
 		out.add(*upgrade)
 		out.addCount(reason.Uncommitted, f.Name, changes)
-	case (f.State == StateOffline || c.Removed) && changes <= 0:
+	case cannotCommit && changes <= 0:
 		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
 	case c.Removed:
 		out.add(reason.Reason{Code: reason.ChangesStranded, Count: changes, Cause: QuorumCause(c)})
-	case f.State == StateOffline:
+	case f.State == api.StateOffline:
 		out.add(reason.Reason{Code: reason.ChangesQueued, Count: changes, Cause: QuorumCause(c)})
-	case f.State == StateScanning:
+	case f.State == api.StateScanning:
 		out.add(reason.Reason{Code: reason.Scanning})
 		if f.PendingFiles > len(f.Blocked) {
 			out = append(out, receiving(f, c)...)
@@ -114,7 +118,7 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	return out
 }
 
-func receiving(f FolderStatus, c ClusterStatus) (out reasonList) {
+func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
 	if len(f.AwaitingClose) > 0 {
 		out.add(reason.Reason{Code: reason.AwaitingClose, Path: f.AwaitingClose[0]})
@@ -127,7 +131,7 @@ func receiving(f FolderStatus, c ClusterStatus) (out reasonList) {
 		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)
 	}
 	out.addNodes(reason.Sources, f.Sources)
-	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n FolderNode) bool { return n.Online && !n.Self }) {
+	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool { return n.Online && !n.Self }) {
 		var offline []string
 		for _, m := range c.Nodes {
 			if !m.Online {
@@ -139,24 +143,24 @@ func receiving(f FolderStatus, c ClusterStatus) (out reasonList) {
 	return out
 }
 
-func offlineNode(name string, lastSeen *time.Time, now time.Time) reason.Reason {
-	if lastSeen == nil {
+func offlineNode(name string, seen *time.Time, now time.Time) reason.Reason {
+	if seen == nil {
 		return reason.Reason{Code: reason.NodesOffline, Nodes: []string{name}}
 	}
-	return reason.Reason{Code: reason.NodeLastSeen, Nodes: []string{name}, Seconds: int64(now.Sub(*lastSeen).Seconds())}
+	return reason.Reason{Code: reason.NodeLastSeen, Nodes: []string{name}, Seconds: int64(now.Sub(*seen).Seconds())}
 }
 
 // conditions returns what the user should know regardless of the folder's activity.
-func conditions(f FolderStatus) (out reasonList) {
+func conditions(f api.FolderStatus) (out reasonList) {
 	for _, p := range f.Transactions {
 		out.add(reason.Reason{Code: reason.TransactionOpen, Path: p})
 	}
-	out.addCount(reason.DeletionsHeld, f.Name, f.heldDeletions())
-	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
+	out.addCount(reason.DeletionsHeld, f.Name, heldDeletions(f))
+	out.addCount(localOnlyCode(f), f.Name, len(f.LocalOnly))
 	out.addCount(reason.RemoteChangesSkipped, f.Name, f.Skipped)
-	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked)-f.neverSynced())
-	out.addCount(reason.PathsNeverSynced, f.Name, f.neverSynced())
-	if slices.ContainsFunc(f.Blocked, func(b BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
+	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked)-neverSyncedPaths(f))
+	out.addCount(reason.PathsNeverSynced, f.Name, neverSyncedPaths(f))
+	if slices.ContainsFunc(f.Blocked, func(b api.BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
 	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
@@ -172,11 +176,11 @@ func conditions(f FolderStatus) (out reasonList) {
 }
 
 // QuorumCause explains why a cluster without a quorum cannot commit.
-func QuorumCause(c ClusterStatus) *reason.Reason {
+func QuorumCause(c api.ClusterStatus) *reason.Reason {
 	if c.Removed {
 		return reason.New(reason.NodeRemoved)
 	}
-	if _, offline := c.voters(); len(offline) > 0 {
+	if _, offline := splitVoters(c); len(offline) > 0 {
 		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
 	}
 	return reason.New(reason.NoLeader)
@@ -184,11 +188,11 @@ func QuorumCause(c ClusterStatus) *reason.Reason {
 
 // QuorumAdvice says how many of which voters must come online to form a quorum. It returns nil if
 // there is one, or if no voter is missing.
-func QuorumAdvice(c ClusterStatus) *reason.Reason {
+func QuorumAdvice(c api.ClusterStatus) *reason.Reason {
 	if c.HasQuorum || c.Removed {
 		return nil
 	}
-	online, offline := c.voters()
+	online, offline := splitVoters(c)
 	return VotersNeeded(len(online), offline)
 }
 
@@ -206,8 +210,8 @@ func VotersNeeded(online int, offline []string) *reason.Reason {
 
 // Tolerance reports how many more voters can fail before commits stop. It
 // returns nil if no voters are known.
-func Tolerance(c ClusterStatus) *reason.Reason {
-	online, offline := c.voters()
+func Tolerance(c api.ClusterStatus) *reason.Reason {
+	online, offline := splitVoters(c)
 	voters := len(online) + len(offline)
 	margin := (voters-1)/2 - len(offline)
 	switch {
@@ -231,28 +235,26 @@ func Tolerance(c ClusterStatus) *reason.Reason {
 // Problems returns the conditions that need action from the user on any online node. Work
 // in progress is not a problem. Neither is an offline member while there is a
 // quorum, nor a folder paused on another member, which reports that itself.
-func Problems(st Status, now time.Time) []*reason.Reason {
+func Problems(st api.Status, now time.Time) []*reason.Reason {
 	out := reasonList{}
 	if remote := st.Cluster.Superseded; remote != "" {
 		out = append(out, Superseded(remote))
 	}
-	if upgrade := st.Cluster.UpgradeNeeded(); upgrade != nil {
+	if upgrade := UpgradeNeeded(st.Cluster); upgrade != nil {
 		out = append(out, upgrade)
 	}
 	switch c := st.Cluster; {
 	case c.HasQuorum:
 	case c.Removed:
 		out.add(reason.Reason{Code: reason.NodeRemoved})
-	case c.Halted && render.Known(c.Reasons...):
+	case c.Halted && len(c.Reasons) > 0:
 		out.add(reason.Reason{Code: reason.Halted, Cause: c.Reasons[0]})
-	case c.Halted:
-		out.add(reason.Reason{Code: reason.Halted, Cause: &reason.Reason{Code: reason.Other, Detail: c.Notice}})
 	default:
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
 	out.addCount(reason.Corruption, "", st.Scrub.Problems)
 	for _, r := range st.Remotes {
-		if p := r.Problem(); p != nil {
+		if p := RemoteProblem(r); p != nil {
 			out = append(out, p)
 		}
 	}
@@ -269,11 +271,11 @@ func Problems(st Status, now time.Time) []*reason.Reason {
 	return out
 }
 
-func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
+func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 	switch f.State {
-	case StateHalted:
-		out = append(out, f.halted())
-	case StatePaused:
+	case api.StateHalted:
+		out = append(out, haltReason(f))
+	case api.StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 	}
 	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
@@ -285,7 +287,7 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 	for _, h := range f.Held {
 		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
 	}
-	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
+	out.addCount(localOnlyCode(f), f.Name, len(f.LocalOnly))
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
 	if f.Replication != nil {
 		for _, r := range f.Replication.Reasons {
@@ -295,20 +297,20 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 		}
 	}
 	for _, n := range f.Nodes {
-		out = append(out, n.problems()...)
-		if !n.Paused && n.lag(now) >= BehindTime {
-			out.add(n.stalled(now))
+		out = append(out, nodeProblems(n)...)
+		if !n.Paused && lag(n, now) >= BehindTime {
+			out.add(stalled(n, now))
 		}
 	}
 	return out
 }
 
-func (f FolderStatus) halted() *reason.Reason {
+func haltReason(f api.FolderStatus) *reason.Reason {
 	return &reason.Reason{Code: reason.Halted, Cause: causeOrText(f.Cause, f.Error)}
 }
 
-// causeOrText returns cause if it is set. Otherwise it wraps text, which is all
-// that an older daemon sends. It returns nil if there is neither.
+// causeOrText returns cause if it is set. Otherwise it wraps text, which describes a
+// condition that has no code. It returns nil if there is neither.
 func causeOrText(cause *reason.Reason, text string) *reason.Reason {
 	if cause != nil || text == "" {
 		return cause
@@ -316,7 +318,7 @@ func causeOrText(cause *reason.Reason, text string) *reason.Reason {
 	return &reason.Reason{Code: reason.Other, Detail: text}
 }
 
-func (f FolderStatus) heldDeletions() (n int) {
+func heldDeletions(f api.FolderStatus) (n int) {
 	for _, h := range f.Held {
 		n += h.Deletes
 	}
@@ -324,7 +326,7 @@ func (f FolderStatus) heldDeletions() (n int) {
 }
 
 // localOnlyCode returns the reason that the folder's local-only changes are not committed.
-func (f FolderStatus) localOnlyCode() reason.Code {
+func localOnlyCode(f api.FolderStatus) reason.Code {
 	if f.Mode == "receive" {
 		return reason.LocalOnlyChanges
 	}
@@ -332,18 +334,18 @@ func (f FolderStatus) localOnlyCode() reason.Code {
 }
 
 // lag returns how long the member has been behind without making progress.
-func (n FolderNode) lag(now time.Time) time.Duration {
+func lag(n api.FolderNode, now time.Time) time.Duration {
 	if n.BehindSince == nil {
 		return 0
 	}
 	return now.Sub(*n.BehindSince)
 }
 
-func (n FolderNode) stalled(now time.Time) reason.Reason {
-	return reason.Reason{Code: reason.NodeStalled, Nodes: []string{n.Name}, Seconds: int64(n.lag(now).Seconds())}
+func stalled(n api.FolderNode, now time.Time) reason.Reason {
+	return reason.Reason{Code: reason.NodeStalled, Nodes: []string{n.Name}, Seconds: int64(lag(n, now).Seconds())}
 }
 
-func (c ClusterStatus) voters() (online, offline []string) {
+func splitVoters(c api.ClusterStatus) (online, offline []string) {
 	for _, n := range c.Nodes {
 		switch {
 		case n.Role != "voter":
@@ -356,11 +358,24 @@ func (c ClusterStatus) voters() (online, offline []string) {
 	return online, offline
 }
 
-func (c ClusterStatus) lastSeen(name string) *time.Time {
+func lastSeen(c api.ClusterStatus, name string) *time.Time {
 	for _, n := range c.Nodes {
 		if n.Name == name {
 			return n.LastSeen
 		}
 	}
 	return nil
+}
+
+// RemoteProblem returns the reason why r needs attention, or nil.
+func RemoteProblem(r api.Remote) *reason.Reason {
+	if r.Cause == nil {
+		return nil
+	}
+	return &reason.Reason{Code: reason.RemoteProblem, Detail: r.Name, Nodes: []string{r.Writer}, Cause: r.Cause}
+}
+
+// Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
+func Superseded(remote string) *reason.Reason {
+	return &reason.Reason{Code: reason.ClusterSuperseded, Detail: remote}
 }

@@ -1,0 +1,95 @@
+package summary
+
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+// CompleteStatus fills in the fields of st that are derived from its other fields.
+func CompleteStatus(st *api.Status, now time.Time) {
+	for i := range st.Folders {
+		completeFolder(&st.Folders[i], st.Cluster, now)
+	}
+	st.Cluster.Tolerance = Tolerance(st.Cluster)
+	st.Problems = Problems(*st, now)
+	setText(&st.Node.Notice, st.Node.Reasons...)
+	setText(&st.Cluster.Notice, st.Cluster.Reasons...)
+	st.Notices = nil
+	for _, r := range st.NoticeReasons {
+		st.Notices = append(st.Notices, render.Text(r))
+	}
+}
+
+func completeFolder(f *api.FolderStatus, c api.ClusterStatus, now time.Time) {
+	f.Reasons = Folder(*f, c, now)
+	f.Summary = render.Text(f.Reasons...)
+	f.InSync = IsInSync(f.Reasons[0])
+	setText(&f.Error, f.Cause)
+	completeNodes(f.Nodes, f.HeadRevision)
+	completePaths(f.Blocked)
+	completeReplication(f.Replication)
+	// The summary already has the hints for these.
+	for i, p := range f.LocalOnly {
+		if p.Cause != nil {
+			f.LocalOnly[i].Reason = render.Message(p.Cause)
+		}
+	}
+	for i, h := range f.Held {
+		if h.Cause != nil {
+			f.Held[i].Reason = render.Message(h.Cause)
+		}
+	}
+}
+
+// CompleteWait fills in the fields of w that are derived from its other fields.
+func CompleteWait(w *api.WaitResult) {
+	completePaths(w.Warnings)
+	for i := range w.Folders {
+		f := &w.Folders[i]
+		f.InSync = f.Caveat == nil && IsInSync(SyncVerdict(f.Revision, f.Nodes))
+		completeNodes(f.Nodes, f.Revision)
+		completeReplication(f.Replication)
+	}
+}
+
+// CompleteWhy fills in the fields of w that are derived from its other fields.
+func CompleteWhy(w *api.WhyResult, now time.Time) {
+	setText(&w.Summary, w.Reasons...)
+	completeWhyPath(&w.WhyPath, now)
+	for i := range w.WaitingPaths {
+		completeWhyPath(&w.WaitingPaths[i], now)
+	}
+}
+
+func completeWhyPath(w *api.WhyPath, now time.Time) {
+	w.Explanation = Path(*w, now)
+	setText(&w.Reason, w.Cause)
+}
+
+func completeNodes(nodes []api.FolderNode, rev uint64) {
+	for i := range nodes {
+		nodes[i].State = StateAt(nodes[i], rev)
+	}
+}
+
+func completePaths(paths []api.BlockedPath) {
+	for i := range paths {
+		setText(&paths[i].Reason, paths[i].Cause)
+	}
+}
+
+func completeReplication(r *api.Replication) {
+	if r != nil {
+		setText(&r.Summary, r.Reasons...)
+	}
+}
+
+// setText stores the text of reasons in dst. If there are none, dst keeps its free text.
+func setText(dst *string, reasons ...*reason.Reason) {
+	if text := render.Text(reasons...); text != "" {
+		*dst = text
+	}
+}

@@ -1,0 +1,64 @@
+// Package wire holds what both ends of the control API must agree on: where the socket is, and
+// how messages are framed on it. Package api describes the protocol.
+package wire
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// PathPrefix precedes an operation's name in its URL.
+const PathPrefix = "/v1/"
+
+// ProfilePath precedes a profile's name in its URL.
+const ProfilePath = PathPrefix + "debug/pprof/"
+
+// Content types.
+const (
+	TypeJSON   = "application/json"
+	TypeStream = "application/x-ndjson"
+	TypeBytes  = "application/octet-stream"
+)
+
+// Headers and trailers that carry JSON when the body is raw data.
+const (
+	RequestHeader       = "Lockstep-Request"       // the request of an upload
+	CatInfoHeader       = "Lockstep-Info"          // an api.CatInfo
+	CatResultTrailer    = "Lockstep-Result"        // CatOK, or an api.Error
+	BackupInfoHeader    = "Lockstep-Backup"        // an api.BackupInfo
+	BackupResultTrailer = "Lockstep-Backup-Result" // a BackupTrailer
+)
+
+// CatOK is the value of CatResultTrailer after success.
+const CatOK = "ok"
+
+// Line is one line of a stream. Exactly one field is set, and a complete stream ends with End or
+// Error.
+type Line[Error any] struct {
+	Item  json.RawMessage `json:"item,omitempty"`
+	End   json.RawMessage `json:"end,omitempty"`
+	Error *Error          `json:"error,omitempty"`
+}
+
+// BackupTrailer follows the data of a backup. Exactly one field is set.
+type BackupTrailer[Result, Error any] struct {
+	Result *Result `json:"result,omitempty"`
+	Error  *Error  `json:"error,omitempty"`
+}
+
+// ASCIIJSON escapes the non-ASCII characters in a JSON document for use in an HTTP header.
+func ASCIIJSON(raw []byte) string {
+	out := make([]byte, 0, len(raw))
+	for _, r := range string(raw) {
+		switch {
+		case r < 0x80:
+			out = append(out, byte(r))
+		case r < 0x10000:
+			out = fmt.Appendf(out, `\u%04x`, r)
+		default:
+			r -= 0x10000
+			out = fmt.Appendf(out, `\u%04x\u%04x`, 0xd800+r>>10, 0xdc00+r&0x3ff)
+		}
+	}
+	return string(out)
+}

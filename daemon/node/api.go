@@ -1,0 +1,114 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/node/admin"
+	"github.com/lockstep-sync/lockstep/daemon/server"
+	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
+)
+
+// api binds the operations on the node to its components.
+func (n *node) api() api.Handlers {
+	folders := n.folderService()
+	memberAdmin := admin.New(admin.Options{
+		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
+		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
+		Keepers: n.keepers,
+	})
+	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
+	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.failed.send)
+
+	h := api.Handlers{}
+	api.OpStatus.Handle(h, n.reporter.Status)
+	api.OpWhy.Handle(h, n.reporter.Why)
+	api.OpWait.Handle(h, n.waiter.Wait)
+	api.OpEvents.Handle(h, n.observer.Events)
+	api.OpDoctor.Handle(h, n.diagnostics.Doctor)
+
+	api.OpTrace.Handle(h, folders.Trace)
+	api.OpFolders.Handle(h, folders.Folders)
+	api.OpFolderAdd.Handle(h, folders.FolderAdd)
+	api.OpFolderRemove.Handle(h, folders.FolderRemove)
+	api.OpFolderForget.Handle(h, folders.FolderForget)
+	api.OpFolderSet.Handle(h, folders.FolderSet)
+	api.OpFolderPause.Handle(h, folders.FolderPause)
+	api.OpFolderMove.Handle(h, folders.FolderMove)
+	api.OpFolderAllow.Handle(h, folders.FolderAllow)
+	api.OpFolderRevert.Handle(h, folders.FolderRevert)
+	api.OpBeginTransaction.Handle(h, folders.BeginTransaction)
+	api.OpEndTransaction.Handle(h, folders.EndTransaction)
+	api.OpIgnored.Handle(h, folders.Ignored)
+	api.OpIgnoreRules.Handle(h, folders.IgnoreRules)
+	api.OpSetIgnoreRules.Handle(h, folders.SetIgnoreRules)
+
+	api.OpLog.Handle(h, n.history.Log)
+	api.OpActivity.Handle(h, n.history.Activity)
+	api.OpCat.Handle(h, n.history.Cat)
+	api.OpShow.Handle(h, n.history.Show)
+	api.OpDiff.Handle(h, n.history.Diff)
+	api.OpTree.Handle(h, n.history.Tree)
+	api.OpList.Handle(h, n.history.List)
+	api.OpRollback.Handle(h, n.history.Rollback)
+	api.OpUndelete.Handle(h, n.history.Undelete)
+	api.OpTag.Handle(h, n.history.Tag)
+	api.OpTags.Handle(h, n.history.Tags)
+	api.OpConflicts.Handle(h, n.conflicts.Conflicts)
+	api.OpConflictShow.Handle(h, n.conflicts.ConflictShow)
+	api.OpConflictResolve.Handle(h, n.conflicts.ConflictResolve)
+
+	api.OpPurge.Handle(h, n.purger.Purge)
+	api.OpPurges.Handle(h, n.purger.Purges)
+	api.OpRemovedFolders.Handle(h, n.purger.RemovedFolders)
+	api.OpFolderRestore.Handle(h, n.purger.FolderRestore)
+	api.OpFolderDestroy.Handle(h, n.purger.FolderDestroy)
+	api.OpSpace.Handle(h, n.usage.Space)
+	api.OpRetention.Handle(h, n.pruner.Retention)
+	api.OpGC.Handle(h, storage.GC)
+	api.OpVerify.Handle(h, storage.Verify)
+	api.OpBackup.Handle(h, n.backup.Backup)
+	api.OpRemoteAdd.Handle(h, n.remotes.RemoteAdd)
+	api.OpRemoteRemove.Handle(h, n.remotes.RemoteRemove)
+
+	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
+	api.OpInvite.Handle(h, n.admission.Invite)
+	api.OpJoin.Handle(h, joiner.Join)
+	api.OpNodeRemove.Handle(h, memberAdmin.NodeRemove)
+	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
+	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
+	api.OpRecover.Handle(h, memberAdmin.Recover)
+	return h
+}
+
+// serveAPI serves a node's handlers, and the operations on the process, on l until ctx is done.
+func (d *daemon) serveAPI(ctx context.Context, l net.Listener, handlers api.Handlers) error {
+	d.handleProcess(handlers)
+	return server.New(handlers, d.log).Run(ctx, l)
+}
+
+// handleProcess binds the operations that work whether or not the node runs.
+func (d *daemon) handleProcess(h api.Handlers) {
+	api.OpStop.Handle(h, d.stop)
+	api.OpUILogin.Handle(h, d.uiLogin)
+}
+
+func (d *daemon) stop(context.Context, api.StopRequest) (api.StopResult, error) {
+	if d.opts.Stop == nil {
+		return api.StopResult{}, errors.New("this daemon cannot be stopped through its socket")
+	}
+	d.opts.Stop()
+	return api.StopResult{PID: os.Getpid()}, nil
+}
+
+func (d *daemon) uiLogin(ctx context.Context, r api.UILoginRequest) (api.UILogin, error) {
+	if d.ui == nil {
+		return api.UILogin{}, webui.ErrOff
+	}
+	return d.ui.Login(ctx, r)
+}
