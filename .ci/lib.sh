@@ -6,9 +6,29 @@ export CI=true HOME="${HOME:-/root}" PATH="$PATH:/usr/local/go/bin"
 export CGO_ENABLED=0 DEBIAN_FRONTEND=noninteractive
 exec </dev/null
 
-# Tests that need an S3 server fail instead of skipping if step_tools has not installed one.
-readonly seaweedfs="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci/seaweedfs"
-export PATH="$PATH:$seaweedfs/bin" LOCKSTEP_REQUIRE_S3=1
+# Programs that Debian does not package are installed here.
+readonly conda="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci"
+export PATH="$PATH:$conda/weed/bin:$conda/golangci-lint/bin:$conda/actionlint/bin"
+
+# Tests that need an S3 server fail instead of skipping if none is installed.
+export LOCKSTEP_REQUIRE_S3=1
+
+readonly E2E=./internal/test/e2e
+
+# The extended end-to-end tests that .ci/run runs. .ci/soak runs the others.
+readonly GATE_TESTS=(
+  TestBrowserSetup TestBrowserHistory TestBrowserAttacks
+  TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
+  TestMissingRootHaltsAndDeletesNothing TestLaggingNodePreservesLocalWrites
+  TestRemovedNodeLosesAccess TestRecover
+  TestGitRepository TestNetworkNAT
+)
+
+# The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
+readonly GATE_RACE_PACKAGES=(
+  ./daemon/node ./daemon/network/... ./daemon/folder/pull ./daemon/folder/pull/fetch ./daemon/folder/push/...
+  ./daemon/storage/keeper ./daemon/server ./internal/test/scenario ./watcher
+)
 
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
@@ -26,6 +46,18 @@ need_debian() {
   apt-get install -q -y --no-install-recommends "$package"
 }
 
+# need_conda PROGRAM PACKAGE installs a package from conda-forge unless PROGRAM is on PATH.
+need_conda() {
+  local program=$1 package=$2
+  command -v "$program" >/dev/null && return
+  if ! command -v micromamba >/dev/null; then
+    echo "$program is missing; put it on PATH, or install micromamba so that this script can install $package" >&2
+    return 1
+  fi
+  rm -rf "${conda:?}/$program" # left by an interrupted installation
+  micromamba create -q -y -p "$conda/$program" -c conda-forge "$package"
+}
+
 # need_promtool installs promtool. Before Debian 13 it is part of the prometheus package, which
 # would start a server, so only the one program is extracted.
 need_promtool() {
@@ -35,18 +67,8 @@ need_promtool() {
     install prometheus/usr/bin/promtool /usr/local/bin/)
 }
 
-# need_seaweedfs installs the S3 server for the tests. Debian does not package it.
-need_seaweedfs() {
-  command -v weed >/dev/null && return
-  if ! command -v micromamba >/dev/null; then
-    echo "SeaweedFS is missing; put its program weed on PATH, or install micromamba so that this script can install it" >&2
-    return 1
-  fi
-  rm -rf "$seaweedfs" # left by an interrupted installation
-  micromamba create -y -p "$seaweedfs" -c conda-forge seaweedfs
-}
-
-step_tools() {
+# need_test_tools installs what both scripts need.
+need_test_tools() {
   go version
   need_debian ca-certificates test -s /etc/ssl/certs/ca-certificates.crt
   need_debian git command -v git
@@ -54,33 +76,23 @@ step_tools() {
   need_debian gcc command -v gcc
   need_debian libc6-dev test -e /usr/include/stdlib.h
   need_debian chromium command -v chromium
-  need_seaweedfs
+  need_conda weed seaweedfs
   # Tests that need these skip with a message if they are missing.
-  need_debian strace command -v strace || true
-  need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true
-  need_debian xfsprogs test -x /sbin/mkfs.xfs || true
-  need_debian btrfs-progs command -v mkfs.btrfs || true
-  need_debian exfatprogs command -v mkfs.exfat || true
-  need_debian exfat-fuse command -v mount.exfat-fuse || true
-  need_debian ntfs-3g command -v ntfs-3g || true
-  need_debian bindfs command -v bindfs || true
-  need_debian sshfs command -v sshfs || true
-  need_debian openssh-sftp-server test -x /usr/lib/openssh/sftp-server || true
   need_debian nftables command -v nft || true
   need_debian iproute2 command -v ip || true
   need_debian sqlite3 command -v sqlite3 || true
-  need_debian vim command -v vim || true
-  need_debian emacs-nox command -v emacs || true
-  need_debian rsync command -v rsync || true
   need_debian acl command -v setfacl || true
-  need_debian systemd command -v systemd-analyze || true
-  need_debian dbus test -e /lib/systemd/system/dbus.service || true
-  need_debian rpm command -v rpm || true
+  need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true
   need_debian man-db command -v man || true
-  need_debian wine64 test -x /usr/lib/wine/wine64 || true
+  need_debian systemd command -v systemd-analyze || true
   need_promtool || true
   go mod download
-  go mod verify
+}
+
+# any_of NAME... prints a pattern for go test that matches exactly these tests.
+any_of() {
+  local IFS='|'
+  echo "^($*)\$"
 }
 
 # race_test ARGS... runs go test with the race detector, without its one-second sleep at exit.
@@ -97,4 +109,5 @@ main() {
     echo "== $step (at $SECONDS s) =="
     "step_$step"
   done
+  echo "== passed in $SECONDS s =="
 }
