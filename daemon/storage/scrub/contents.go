@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -27,8 +29,18 @@ const maxSeen = 1 << 17
 // contentCheck verifies that the content of a folder's versions is available. It is normal for
 // old versions to exist only on peers, because a joining node receives only current ones.
 type contentCheck struct {
-	v              *verification
-	f              meta.Folder
+	self     id.Node
+	chunks   *chunks.Store
+	members  *cluster.Members
+	peers    *peers.Peers
+	repairer *Repairer
+	log      *slog.Logger
+
+	pass        *verification // of which this check is a part
+	result      *api.VerifyResult
+	repairBatch int // how many versions may wait in toRepair
+
+	folder         meta.Folder
 	view           *meta.View
 	replication    meta.Replication
 	seen           map[id.Digest]bool
@@ -68,21 +80,39 @@ type repairItem struct {
 	from string // name of an online peer that has it, or ""
 }
 
-func newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
+func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
 	replication, err := view.Replication(f.ID)
+	if err != nil {
+		return nil, err
+	}
 	return &contentCheck{
-		v: v, f: f, view: view, replication: replication, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
-		remote: make(map[id.Node]int), offline: make(map[id.Node]int), unresponsive: make(map[id.Node]bool),
-	}, err
+		self:         s.self,
+		chunks:       s.chunks,
+		members:      s.members,
+		peers:        s.peers,
+		repairer:     s.repairer,
+		log:          s.log,
+		pass:         v,
+		result:       &v.res,
+		repairBatch:  cmp.Or(v.repairBatch, s.repairBatch, maxLost),
+		folder:       f,
+		view:         view,
+		replication:  replication,
+		seen:         make(map[id.Digest]bool),
+		authors:      make(map[id.Node]*meta.NodeRecord),
+		remote:       make(map[id.Node]int),
+		offline:      make(map[id.Node]int),
+		unresponsive: make(map[id.Node]bool),
+	}, nil
 }
 
 func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err error) {
-	if f.Removed || v.s.folders.Engine(f.ID) == nil {
+	if f.Removed || v.scrubber.folders.Engine(f.ID) == nil {
 		return nil
 	}
-	view := v.s.machine.View()
+	view := v.scrubber.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
-	c, err := newContentCheck(v, view, f)
+	c, err := v.scrubber.newContentCheck(v, view, f)
 	if err != nil {
 		return err
 	}
@@ -121,7 +151,7 @@ func acceptedLoss(f meta.Folder) bool {
 // has. No node could sync the resulting head. Content that an offline member may have counts as
 // available. It checks only folders that are known to lack some versions.
 func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
-	c, err := newContentCheck(&verification{s: s, repairBatch: math.MaxInt}, view, f)
+	c, err := s.newContentCheck(&verification{scrubber: s, repairBatch: math.MaxInt}, view, f)
 	if err != nil {
 		return err
 	}
@@ -146,7 +176,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if err := c.queryPeers(ctx); err != nil {
 		return err
 	}
-	count := c.v.res.Abandoned
+	count := c.result.Abandoned
 	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
 		if l.from == "" {
 			count++
@@ -167,7 +197,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 
 // checkVersion adds the missing objects of x to the batch.
 func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
-	c.v.res.Versions++
+	c.result.Versions++
 	e := x.Entry
 	if x.Lost.Kind != entry.Absent {
 		e = x.Lost // a conflict loser without a conflict copy
@@ -176,7 +206,7 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 		return nil
 	}
 	var l *incomplete
-	for w, err := range c.missing(ctx, workspace.FileOf(e.Content), c.v.only != nil) {
+	for w, err := range c.missing(ctx, workspace.FileOf(e.Content), c.pass.only != nil) {
 		if err == nil && l == nil {
 			l, err = c.newIncomplete(x, e)
 		}
@@ -196,7 +226,7 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 
 // pullNodes implements chunks.Fetch.
 func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
-	return fetch.PullNodes(ctx, c.v.s.chunks, c.v.s.peers, c.f.ID, nil, ids)
+	return fetch.PullNodes(ctx, c.chunks, c.peers, c.folder.ID, nil, ids)
 }
 
 // missing yields the objects of f that are not stored locally, stopping at the first missing
@@ -207,12 +237,12 @@ func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) it
 		// checkVersion has already marked a single-chunk file as seen.
 		unread := func(chunk id.Digest) bool { return chunk == f.Content || c.firstVisit(chunk) }
 		var buf []byte
-		for p, err := range c.v.s.chunks.Assemble(ctx, f, c.fetch) {
+		for p, err := range c.chunks.Assemble(ctx, f, c.fetch) {
 			if err == nil && read && unread(p.ID) {
-				buf, err = c.v.s.chunks.Get(ctx, p.ID, chunks.Chunk, buf)
+				buf, err = c.chunks.Get(ctx, p.ID, chunks.Chunk, buf)
 				if err == nil {
 					p.Local = true
-					err = c.v.pace(ctx, int64(p.Len))
+					err = c.pass.pace(ctx, int64(p.Len))
 				}
 			}
 			w := peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len}
@@ -247,18 +277,18 @@ func (c *contentCheck) firstVisit(d id.Digest) bool {
 
 // newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket.
 func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete, error) {
-	commit, ok, err := c.view.Commit(c.f.ID, x.Revision)
+	commit, ok, err := c.view.Commit(c.folder.ID, x.Revision)
 	if err != nil || !ok {
 		return nil, err
 	}
-	own, err := c.view.SameNode(c.v.s.self, commit.Node)
+	own, err := c.view.SameNode(c.self, commit.Node)
 	// An author needs the content only until a keeper has it, and not for a rename or rollback.
 	at := meta.Position{Revision: x.Revision, ID: x.ID}
-	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.f)
-	own = own || c.replication.Keeper(c.v.s.self).Holds(at)
+	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
+	own = own || c.replication.Keeper(c.self).Holds(at)
 	for _, k := range c.replication.Keepers {
 		if !own && k.IsBucket() && k.Holds(at) { // Its writer verifies it.
-			c.v.res.InRemotes++
+			c.result.InRemotes++
 			return nil, err
 		}
 	}
@@ -278,16 +308,16 @@ func (c *contentCheck) queryPeers(ctx context.Context) error {
 		want[i] = l.Want
 	}
 	source, answered := make([]id.Node, len(batch)), make(map[id.Node]bool)
-	for _, m := range c.v.s.members.Records() {
-		if m.ID == c.v.s.self || !c.v.s.peers.Online(m.ID) || c.unresponsive[m.ID] {
+	for _, m := range c.members.Records() {
+		if m.ID == c.self || !c.peers.Online(m.ID) || c.unresponsive[m.ID] {
 			continue
 		}
-		has, err := c.v.s.peers.Has(ctx, m.ID, want)
+		has, err := c.peers.Has(ctx, m.ID, want)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if err != nil {
-			c.v.s.log.Warn("could not ask peer for missing chunks", "node", m.Name, "error", err)
+			c.log.Warn("could not ask peer for missing chunks", "node", m.Name, "error", err)
 			c.unresponsive[m.ID] = true
 			continue
 		}
@@ -310,7 +340,7 @@ func (c *contentCheck) queryPeers(ctx context.Context) error {
 		if err := c.classify(l); err != nil {
 			return err
 		}
-		if len(c.toRepair) >= cmp.Or(c.v.repairBatch, c.v.s.repairBatch, maxLost) {
+		if len(c.toRepair) >= c.repairBatch {
 			if err := c.repairAndReport(ctx); err != nil {
 				return err
 			}
@@ -328,7 +358,7 @@ func (c *contentCheck) classify(l *incomplete) error {
 	}
 	switch {
 	case l.own && !source.IsZero():
-		c.toRepair = append(c.toRepair, repairItem{l, c.v.s.members.Name(source)})
+		c.toRepair = append(c.toRepair, repairItem{l, c.members.Name(source)})
 	case !source.IsZero():
 		c.remote[source]++
 		return nil
@@ -337,7 +367,7 @@ func (c *contentCheck) classify(l *incomplete) error {
 		if err != nil {
 			return err
 		}
-		if author != nil && author.ID != c.v.s.self && !answered[author.ID] {
+		if author != nil && author.ID != c.self && !answered[author.ID] {
 			c.offline[author.ID]++
 			return nil
 		}
@@ -345,8 +375,8 @@ func (c *contentCheck) classify(l *incomplete) error {
 			c.offline[m]++
 			return nil
 		}
-		if acceptedLoss(c.f) {
-			c.v.res.Abandoned++
+		if acceptedLoss(c.folder) {
+			c.result.Abandoned++
 			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
 			return nil
 		}
@@ -360,7 +390,7 @@ func (c *contentCheck) classify(l *incomplete) error {
 // unansweredKeeper returns a peer that has not answered and whose watermark has reached l.
 func (c *contentCheck) unansweredKeeper(l *incomplete) (id.Node, bool) {
 	for _, k := range c.replication.Keepers {
-		if k.Writer != c.v.s.self && k.Watermark >= l.rev && !l.answered[k.Writer] {
+		if k.Writer != c.self && k.Watermark >= l.rev && !l.answered[k.Writer] {
 			return k.Writer, true
 		}
 	}
@@ -372,7 +402,7 @@ func (c *contentCheck) author(n id.Node) (*meta.NodeRecord, error) {
 	if r, ok := c.authors[n]; ok {
 		return r, nil
 	}
-	for _, m := range c.v.s.members.Records() {
+	for _, m := range c.members.Records() {
 		same, err := c.view.SameNode(m.ID, n)
 		if err != nil {
 			return nil, err
@@ -402,9 +432,9 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 		}
 	}
 	for _, l := range items {
-		p := api.VerifyProblem{Part: api.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
+		p := api.VerifyProblem{Part: api.PartContent, Folder: c.folder.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
 		p.Path, p.PathB64 = api.EncodePath(string(l.path))
-		p.Repaired = c.v.repair
+		p.Repaired = c.pass.repair
 		for range c.missing(ctx, l.file, false) { //nolint:errcheck // An error also means that it is not repaired.
 			p.Repaired = false
 			break
@@ -415,9 +445,9 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 		case l.from != "":
 			p.Note = fmt.Sprintf("it is being fetched from %s", l.from)
 		default:
-			p.Note = fmt.Sprintf("no member has a copy (%s)", c.v.s.repairer.PeerSummary())
+			p.Note = fmt.Sprintf("no member has a copy (%s)", c.repairer.PeerSummary())
 		}
-		if err := c.v.report(p); err != nil {
+		if err := c.pass.report(p); err != nil {
 			return err
 		}
 	}
@@ -428,7 +458,7 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 // in case the index is wrong, and runs a repair pass. It then returns true, because a recovered
 // manifest may reveal more missing objects.
 func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, tried map[id.Digest]bool) (again bool, err error) {
-	if c.v.repair {
+	if c.pass.repair {
 		c.fetch = c.pullNodes
 		defer func() { c.fetch = nil }()
 	}
@@ -449,32 +479,32 @@ func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, t
 			}
 		}
 	}
-	s := c.v.s.chunks
-	if len(lost) == 0 || !c.v.repair {
+	s := c.chunks
+	if len(lost) == 0 || !c.pass.repair {
 		return false, errors.Join(s.Verifier().MarkLost(lost), s.Sync(ctx)) // persist any fetched manifests
 	}
-	c.v.setActivity("searching packs for missing chunks")
-	if _, err := s.Verifier().Reindex(ctx, func(_ chunks.Kind, d id.Digest) bool { return wanted[d] }, c.v.pace); err != nil {
+	c.pass.setActivity("searching packs for missing chunks")
+	if _, err := s.Verifier().Reindex(ctx, func(_ chunks.Kind, d id.Digest) bool { return wanted[d] }, c.pass.pace); err != nil {
 		return false, err
 	}
 	if err := s.Verifier().MarkLost(lost); err != nil {
 		return false, err
 	}
-	_, err = c.v.s.repairer.RepairNow(ctx)
+	_, err = c.repairer.RepairNow(ctx)
 	return true, err
 }
 
 // reportRemote adds the counts of versions stored only on peers to the result.
 func (c *contentCheck) reportRemote() {
 	add := func(n id.Node, online bool, count int) {
-		name := c.v.s.members.Name(n)
-		for i := range c.v.res.OnPeers {
-			if e := &c.v.res.OnPeers[i]; e.Node == name && e.Online == online {
+		name := c.members.Name(n)
+		for i := range c.result.OnPeers {
+			if e := &c.result.OnPeers[i]; e.Node == name && e.Online == online {
 				e.Versions += count
 				return
 			}
 		}
-		c.v.res.OnPeers = append(c.v.res.OnPeers, api.VerifyPeer{Node: name, Online: online, Versions: count})
+		c.result.OnPeers = append(c.result.OnPeers, api.VerifyPeer{Node: name, Online: online, Versions: count})
 	}
 	for n, count := range c.remote {
 		add(n, true, count)
@@ -482,5 +512,5 @@ func (c *contentCheck) reportRemote() {
 	for n, count := range c.offline {
 		add(n, false, count)
 	}
-	slices.SortFunc(c.v.res.OnPeers, func(a, b api.VerifyPeer) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(c.result.OnPeers, func(a, b api.VerifyPeer) int { return strings.Compare(a.Node, b.Node) })
 }

@@ -14,7 +14,7 @@ const maxListed = 5
 
 // countCopies records the versions of f that too few keepers hold.
 func (v *verification) countCopies(ctx context.Context, f meta.Folder) (err error) {
-	view := v.s.machine.View()
+	view := v.scrubber.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	r, err := view.Replication(f.ID)
 	if err != nil || f.Removed {

@@ -19,7 +19,7 @@ const reasonCorruptHistory = "the local history failed its hash check"
 
 // checkHistory recomputes a folder's hash chain.
 func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err error) {
-	view := v.s.machine.View()
+	view := v.scrubber.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	note := ""
 	return view.CheckChain(f.ID, 1, func(c meta.ChainCheck) error {
@@ -48,7 +48,7 @@ func (v *verification) repairHistory(ctx context.Context) (note string) {
 		return api.Message(reason.New(reason.HistoryRepairable)) + manualFix
 	}
 	if !v.rejoin {
-		if blocker := v.s.rejoinBlocker(ctx); blocker != "" {
+		if blocker := v.scrubber.rejoinBlocker(ctx); blocker != "" {
 			return blocker + manualFix
 		}
 		v.rejoin = true

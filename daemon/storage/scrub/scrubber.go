@@ -212,7 +212,7 @@ func (s *Scrubber) ScrubNow(ctx context.Context) error {
 	defer func() { <-s.running }()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	v := &verification{s: s, rate: pacer{rate: s.rate}}
+	v := &verification{scrubber: s, rate: pacer{rate: s.rate}}
 	s.mu.Lock()
 	if s.state.Started.IsZero() {
 		s.state.Started = time.Now()
@@ -305,7 +305,7 @@ func (s *Scrubber) Status() (out api.ScrubStatus) {
 // Verify checks one folder or the whole node at full speed, emitting progress and problems. It
 // preempts a background scrub, and fails if another Verify is running.
 func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
-	v := &verification{s: s, repair: r.Repair, emit: emit}
+	v := &verification{scrubber: s, repair: r.Repair, emit: emit}
 	v.res.Folder = r.Folder
 	if r.Folder != "" {
 		view := s.machine.View()

@@ -46,7 +46,7 @@ type cursor struct {
 
 // verification is a single pass over the node's data.
 type verification struct {
-	s           *Scrubber
+	scrubber    *Scrubber
 	only        *meta.Folder // nil to verify the whole node
 	repair      bool
 	repairBatch int // overrides Options.RepairBatch if not zero
@@ -131,7 +131,7 @@ func (v *verification) run(ctx context.Context) error {
 
 // listFolders returns the folders to verify in ID order and computes v.total.
 func (v *verification) listFolders() (out []meta.Folder, err error) {
-	view := v.s.machine.View()
+	view := v.scrubber.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	all, err := view.Folders()
 	if err != nil {
@@ -142,7 +142,7 @@ func (v *verification) listFolders() (out []meta.Folder, err error) {
 			continue
 		}
 		out = append(out, f)
-		if v.s.folders.Engine(f.ID) == nil {
+		if v.scrubber.folders.Engine(f.ID) == nil {
 			continue
 		}
 		t, err := view.Totals(f.ID)
@@ -154,12 +154,12 @@ func (v *verification) listFolders() (out []meta.Folder, err error) {
 	if v.only != nil {
 		return out, nil
 	}
-	packs, err := v.s.chunks.PackBytes()
+	packs, err := v.scrubber.chunks.PackBytes()
 	if err != nil {
 		return nil, err
 	}
 	v.total += packs
-	clones, _ := os.ReadDir(v.s.home.ClonesDir()) // the directory usually does not exist
+	clones, _ := os.ReadDir(v.scrubber.home.ClonesDir()) // the directory usually does not exist
 	for _, e := range clones {
 		if st, err := e.Info(); err == nil {
 			v.total += st.Size()
@@ -171,7 +171,7 @@ func (v *verification) listFolders() (out []meta.Folder, err error) {
 // reportBehind records the folders whose files are older than the head.
 func (v *verification) reportBehind(all []meta.Folder) error {
 	for _, f := range all {
-		e := v.s.folders.Engine(f.ID)
+		e := v.scrubber.folders.Engine(f.ID)
 		if e == nil {
 			continue
 		}
@@ -241,7 +241,7 @@ func (v *verification) report(p api.VerifyProblem) error {
 
 // checkFiles compares a folder's files with their recorded hashes.
 func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
-	e := v.s.folders.Engine(f.ID)
+	e := v.scrubber.folders.Engine(f.ID)
 	if e == nil {
 		return nil
 	}
@@ -269,7 +269,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			case p.Repaired:
 				p.Note = "restored the committed version"
 			case d.RepairErr != nil:
-				p.Note = d.RepairErr.Error() + " (" + v.s.repairer.PeerSummary() + ")"
+				p.Note = d.RepairErr.Error() + " (" + v.scrubber.repairer.PeerSummary() + ")"
 			}
 			return v.report(p)
 		},
@@ -287,7 +287,7 @@ func (v *verification) checkPacks(ctx context.Context) (err error) {
 			var c chunks.PackCheck
 			var ok bool
 			v.setActivity("packs")
-			if c, ok, err = v.s.chunks.Verifier().VerifyPack(ctx, v.at.Pack, v.pace); err != nil || !ok {
+			if c, ok, err = v.scrubber.chunks.Verifier().VerifyPack(ctx, v.at.Pack, v.pace); err != nil || !ok {
 				return
 			}
 			if err = v.recordPack(c); err != nil {
@@ -307,7 +307,7 @@ func (v *verification) checkClones(ctx context.Context) (err error) {
 	lost, corrupt := 0, 0
 	vfs.WithLowIOPriority(func() {
 		for {
-			n, bad, ok, verr := v.s.chunks.Verifier().VerifyClone(ctx, v.at.Clone, v.pace)
+			n, bad, ok, verr := v.scrubber.chunks.Verifier().VerifyClone(ctx, v.at.Clone, v.pace)
 			if bad > 0 {
 				lost, corrupt = lost+bad, corrupt+1
 			}
@@ -334,7 +334,7 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 	if c.Header {
 		p := api.VerifyProblem{Part: api.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
 		if v.repair {
-			if err := v.s.chunks.Verifier().RepairHeader(c.Pack); err != nil {
+			if err := v.scrubber.chunks.Verifier().RepairHeader(c.Pack); err != nil {
 				return err
 			}
 			p.Repaired = true
@@ -358,17 +358,17 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 // objects.
 func (v *verification) checkIndex(ctx context.Context) error {
 	v.setActivity("index")
-	lost, err := v.s.chunks.Verifier().VerifyIndex(ctx, v.at.Indexed)
+	lost, err := v.scrubber.chunks.Verifier().VerifyIndex(ctx, v.at.Indexed)
 	if err != nil {
 		return err
 	}
 	if lost > 0 {
 		v.packProblems = append(v.packProblems, api.VerifyProblem{Part: api.PartIndex, Message: fmt.Sprintf("the index has the wrong location for %s", plural(lost, "chunk"))})
 	}
-	if err := v.s.local.KV().Verify(ctx, v.pace); err != nil {
+	if err := v.scrubber.local.KV().Verify(ctx, v.pace); err != nil {
 		return err
 	}
-	db, release := v.s.metaStore.Acquire()
+	db, release := v.scrubber.metaStore.Acquire()
 	err = db.Verify(ctx, v.pace)
 	release()
 	if err != nil {
@@ -392,7 +392,7 @@ func (v *verification) repairPacks(ctx context.Context) error {
 		return nil
 	}
 	v.setActivity("repairing chunks")
-	missing, err := v.s.repairer.RepairNow(ctx)
+	missing, err := v.scrubber.repairer.RepairNow(ctx)
 	if err != nil {
 		return err
 	}
@@ -400,7 +400,7 @@ func (v *verification) repairPacks(ctx context.Context) error {
 		p.Repaired = missing == 0
 		p.Note = "recovered all chunks from local files and other members; the pack itself is unchanged"
 		if missing > 0 {
-			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(missing, "chunk"), v.s.repairer.PeerSummary())
+			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(missing, "chunk"), v.scrubber.repairer.PeerSummary())
 		}
 		if err := v.report(p); err != nil {
 			return err
