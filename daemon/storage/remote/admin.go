@@ -80,7 +80,10 @@ func (s *Service) replace(run context.Context, old *remote, add ...Config) error
 // RemoteAdd handles api.OpRemoteAdd.
 func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
-	if err := cmp.Or(id.CheckName(c.Name), s.bucketOptions(c).Location.Validate()); err != nil {
+	if err := id.CheckName(c.Name); err != nil {
+		return res, api.Errorf(api.CodeUsage, "add remote: %w", err)
+	}
+	if err := s.bucketOptions(c).Location.Validate(); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
 	}
 	if (c.AccessKey == "") != (c.SecretKey == "") {
@@ -110,12 +113,13 @@ func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res 
 
 // checkAdd returns the reason why c cannot be added or, if old is not nil, replace it.
 func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
+	replacesCredentials := old != nil && old.Name == c.Name && old.URL == c.URL
 	switch {
-	case old != nil && (old.Name != c.Name || old.URL != c.URL):
+	case replacesCredentials:
+		return nil // That needs no quorum.
+	case old != nil:
 		return reason.Errorf(reason.RemoteExists, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
 			WithDetail(old.Name)
-	case old != nil:
-		return nil // Replacing credentials needs no quorum.
 	case len(s.all()) >= peers.MaxRemotes:
 		return reason.Errorf(reason.TooManyRemotes, "a node can write at most %d remotes", peers.MaxRemotes)
 	}
@@ -218,19 +222,20 @@ func (r *remote) handOver(ctx context.Context) (err error) {
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handOverTime)
 			defer cancel()
-			_ = r.s.change(ctx, meta.KeeperLeave, meta.Keeper{}, r.owns) // A restart also does this.
+			_ = r.service.change(ctx, meta.KeeperLeave, meta.Keeper{}, r.owns) // A restart also does this.
 		}
 	}()
-	if err := r.s.change(ctx, meta.KeeperLeave, meta.Keeper{Leaving: true}, r.owns); err != nil {
+	if err := r.service.change(ctx, meta.KeeperLeave, meta.Keeper{Leaving: true}, r.owns); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	before, err := view(r.s, foldersOf) // Later commits do not prolong the wait.
+	before, err := view(r.opts.Machine, foldersOf) // Later commits do not prolong the wait.
 	for _, f := range before {
 		successor := slices.ContainsFunc(f.Keepers, func(k meta.Keeper) bool { return k.ID != r.ID && k.Willing() })
 		for err = r.checkSoleCopy(f); errors.Is(err, errSoleCopy); err = r.checkSoleCopy(f) {
-			if r.s.opts.Keepers.Flush(ctx, f.ID); !successor || ctxutil.Sleep(ctx, time.Second) != nil {
+			r.opts.Keepers.Flush(ctx, f.ID)
+			if !successor || ctxutil.Sleep(ctx, time.Second) != nil {
 				return reason.Errorf(reason.RemoteHasOnlyCopy, "remote %s has the only confirmed copy of some versions in %s", r.Name, f.Name).
 					WithFolder(f.Name)
 			}
@@ -246,12 +251,15 @@ var errSoleCopy = errors.New("no other keeper holds the version")
 
 // checkSoleCopy returns errSoleCopy if the bucket has a version up to f.Head that no other keeper holds.
 func (r *remote) checkSoleCopy(f folder) error {
-	v := r.s.opts.Machine.View()
+	v := r.opts.Machine.View()
 	defer v.Close()
 	others, err := v.Replication(f.ID)
-	own := others.Keeper(r.ID)
-	if err != nil || !r.owns(own) {
+	if err != nil {
 		return err
+	}
+	own := others.Keeper(r.ID)
+	if !r.owns(own) {
+		return nil
 	}
 	others.Keepers = slices.DeleteFunc(others.Keepers, r.owns)
 	return v.Contents(f.ID, others.Durable(1), f.Head, func(c meta.Content) error {
@@ -259,8 +267,11 @@ func (r *remote) checkSoleCopy(f folder) error {
 		if c.Manifest.IsZero() {
 			root = peers.Want{Kind: chunks.Chunk, ID: c.Hash}
 		}
+		if others.Covered(c.Position, 1) {
+			return nil
+		}
 		// After corruption, the bucket holds more than its watermark says.
-		if !others.Covered(c.Position, 1) && (own.Holds(c.Position) || r.s.Holds(root)) {
+		if own.Holds(c.Position) || r.service.Holds(root) {
 			return errSoleCopy
 		}
 		return nil

@@ -40,7 +40,8 @@ func (r *remote) read(ctx context.Context, want []peers.Want, got func(int, []by
 			watched, stop := x.watch(ctx)
 			defer stop()
 			_, err := x.repo.Get(watched, objects, func(i int, data []byte) error {
-				if found[i] = want[i].Len == 0 || want[i].Len == len(data); found[i] {
+				found[i] = want[i].Len == 0 || want[i].Len == len(data)
+				if found[i] {
 					if err := got(i, data); err != nil {
 						cancel(err)
 					}

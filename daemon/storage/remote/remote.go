@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,8 +52,10 @@ func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.Purges !
 // remote is a bucket that this node writes.
 type remote struct {
 	Config
-	s    *Service
-	stop func() // set by start; waits until the remote has stopped
+	service *Service
+	opts    *Options
+	self    id.Node
+	stop    func() // set by start; waits until the remote has stopped
 	// tried is closed once the first attempt to open the bucket has ended or has taken openWait.
 	tried    chan struct{}
 	setTried func()
@@ -66,7 +67,7 @@ type remote struct {
 }
 
 func newRemote(s *Service, c Config) *remote {
-	r := &remote{Config: c, s: s, tried: make(chan struct{})}
+	r := &remote{Config: c, service: s, opts: &s.opts, self: s.self, tried: make(chan struct{})}
 	r.setTried = sync.OnceFunc(func() { close(r.tried) })
 	time.AfterFunc(openWait, r.setTried)
 	if found, err := s.opts.Local.ReadNote(r.note(), &r.progress); !found || err != nil {
@@ -84,12 +85,15 @@ func (r *remote) state() (progress, error) {
 }
 
 func (r *remote) update(change func(*progress)) error {
-	defer r.s.changed()
+	defer r.service.changed()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.progress)
 	note, err := json.Marshal(r.progress)
-	return cmp.Or(err, r.s.opts.Local.SetNote(r.note(), note, false))
+	if err != nil {
+		return err
+	}
+	return r.opts.Local.SetNote(r.note(), note, false)
 }
 
 // setFailure records why the bucket does not work, or nil.
@@ -102,25 +106,25 @@ func (r *remote) setFailure(err error) {
 	case codeOf(old) == codeOf(err):
 		return
 	case err == nil:
-		r.s.opts.Log.Info("the remote works again", "remote", r.Name)
+		r.opts.Log.Info("the remote works again", "remote", r.Name)
 	default:
-		r.s.opts.Log.Warn("the remote has failed", "remote", r.Name, "error", err)
+		r.opts.Log.Warn("the remote has failed", "remote", r.Name, "error", err)
 	}
-	r.s.changed()
+	r.service.changed()
 }
 
 // owns matches this bucket's records, unless another node has taken them over.
-func (r *remote) owns(k meta.Keeper) bool { return k.ID == r.ID && k.Writer == r.s.self }
+func (r *remote) owns(k meta.Keeper) bool { return k.ID == r.ID && k.Writer == r.self }
 
 // takenOver matches the records of this bucket that another node writes.
-func (r *remote) takenOver(k meta.Keeper) bool { return k.ID == r.ID && k.Writer != r.s.self }
+func (r *remote) takenOver(k meta.Keeper) bool { return k.ID == r.ID && k.Writer != r.self }
 
 // void resets the watermarks, unless they already refer to the given generation.
 func (r *remote) void(ctx context.Context, generation string) error {
 	if p, _ := r.state(); p.Generation == generation {
 		return nil
 	}
-	if err := r.s.change(ctx, meta.KeeperVoid, meta.Keeper{}, r.owns); err != nil {
+	if err := r.service.change(ctx, meta.KeeperVoid, meta.Keeper{}, r.owns); err != nil {
 		return err
 	}
 	return r.update(func(p *progress) { p.Generation = generation })
@@ -134,27 +138,39 @@ func isGone(err error) bool {
 func (r *remote) start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	r.stop = func() { cancel(); running.Wait() }
-	running.Go(func() {
-		for delay := minRetry; ctx.Err() == nil; delay = min(2*delay, maxRetry) {
-			err := r.runSession(ctx)
-			if r.setTried(); ctx.Err() != nil {
-				return
-			}
-			// If one of these changes fails, the next round repeats it.
-			if r.setFailure(err); isGone(err) || errors.Is(err, bucket.ErrAhead) {
-				_ = r.void(ctx, "gone")
-			} else if errors.Is(err, bucket.ErrNotOwner) && r.s.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns) == nil {
-				return
-			}
-			_ = ctxutil.Sleep(ctx, delay)
+	r.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	running.Go(func() { r.run(ctx) })
+}
+
+// run runs one session after another, until ctx is done or another node has taken over the bucket.
+func (r *remote) run(ctx context.Context) {
+	for delay := minRetry; ctx.Err() == nil; delay = min(2*delay, maxRetry) {
+		err := r.runSession(ctx)
+		r.setTried()
+		if ctx.Err() != nil {
+			return
 		}
-	})
+		r.setFailure(err)
+		// If one of these changes fails, the next round repeats it.
+		switch {
+		case isGone(err), errors.Is(err, bucket.ErrAhead):
+			_ = r.void(ctx, "gone")
+		case errors.Is(err, bucket.ErrNotOwner):
+			if err := r.service.change(ctx, meta.KeeperDrop, meta.Keeper{}, r.owns); err == nil {
+				return
+			}
+		}
+		_ = ctxutil.Sleep(ctx, delay)
+	}
 }
 
 // session is an open bucket. It lasts through outages, but not through the loss of the bucket or its index.
 type session struct {
-	r      *remote
+	remote *remote
+	opts   *Options
 	repo   *bucket.Repository
 	target *target
 	ctx    context.Context
@@ -166,14 +182,14 @@ type session struct {
 
 // runSession opens the bucket and keeps it up to date. It returns the reason why it stopped.
 func (r *remote) runSession(ctx context.Context) error {
-	opts := r.s.bucketOptions(r.Config)
+	opts := r.service.bucketOptions(r.Config)
 	opts.CheckOwner = r.checkOwner
 	repo, err := bucket.Open(ctx, opts)
 	if err != nil {
 		return err
 	}
 	defer repo.Close() // The index is only a cache.
-	x := &session{r: r, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
+	x := &session{remote: r, opts: r.opts, repo: repo, wakeCheck: make(chan struct{}, 1), wakeMaintain: make(chan struct{}, 1)}
 	x.target = newTarget(x)
 	x.ctx, x.end = context.WithCancelCause(ctx)
 	defer x.users.Wait()
@@ -182,16 +198,21 @@ func (r *remote) runSession(ctx context.Context) error {
 	r.setFailure(nil)
 	r.setTried()
 
-	if err = r.s.change(x.ctx, meta.KeeperClaim, meta.Keeper{}, r.takenOver); err == nil {
-		err = r.void(x.ctx, repo.Generation())
-	}
-	if err == nil {
-		x.users.Go(func() { x.loop(x.wakeCheck, x.checkRecords) })
-		x.users.Go(x.runMaintenance)
-		err = r.s.opts.Keepers.Keep(x.ctx, keeper.Config{ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval})
-	}
-	x.end(err)
+	x.end(r.keep(x))
 	return context.Cause(x.ctx)
+}
+
+// keep claims the bucket's records and runs its keeper until the session ends.
+func (r *remote) keep(x *session) error {
+	if err := r.service.change(x.ctx, meta.KeeperClaim, meta.Keeper{}, r.takenOver); err != nil {
+		return err
+	}
+	if err := r.void(x.ctx, x.repo.Generation()); err != nil {
+		return err
+	}
+	x.users.Go(func() { x.loop(x.wakeCheck, x.checkRecords) })
+	x.users.Go(x.runMaintenance)
+	return r.opts.Keepers.Keep(x.ctx, keeper.Config{ID: r.ID, Name: r.Name, Target: x.target, Interval: saveInterval})
 }
 
 func (r *remote) setSession(x *session) {
@@ -210,7 +231,10 @@ func (r *remote) use(ctx context.Context, fn func(context.Context, *session) err
 	}
 	r.mu.Unlock()
 	if x == nil {
-		return cmp.Or(failure, errors.New("the bucket is still being opened"))
+		if failure != nil {
+			return failure
+		}
+		return errors.New("the bucket is still being opened")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -232,7 +256,7 @@ func (x *session) observe(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	x.r.setFailure(err)
+	x.remote.setFailure(err)
 	signal(x.wakeMaintain)
 	if isGone(err) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, bucket.ErrAhead) || errors.Is(err, kv.ErrCorrupt) {
 		x.end(err)
@@ -249,7 +273,7 @@ func signal(c chan struct{}) {
 
 // loop calls step on wake, after the metadata has changed, and hourly in case a check is due.
 func (x *session) loop(wake chan struct{}, step func(context.Context) error) {
-	applied, stop := x.r.s.opts.Machine.Watch()
+	applied, stop := x.opts.Machine.Watch()
 	defer stop()
 	for delay := settleDelay; ctxutil.Sleep(x.ctx, delay) == nil; {
 		if err := step(x.ctx); err != nil {
@@ -269,22 +293,25 @@ func (x *session) loop(wake chan struct{}, step func(context.Context) error) {
 
 // checkRecords keeps the keeper records truthful. It never waits for the bucket.
 func (x *session) checkRecords(ctx context.Context) error {
-	all, err := view(x.r.s, foldersOf)
-	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Keepers, x.r.takenOver) }) {
+	all, err := view(x.opts.Machine, foldersOf)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(all, func(f folder) bool { return slices.ContainsFunc(f.Keepers, x.remote.takenOver) }) {
 		x.end(errClaimed)
 	}
 	generation := x.repo.Generation()
-	if p, _ := x.r.state(); err != nil || p.Generation == generation {
-		return err
+	if p, _ := x.remote.state(); p.Generation == generation {
+		return nil
 	}
 	_ = x.observe(ctx, bucket.ErrCorrupt)
 	defer x.catchUp()
-	return x.r.void(ctx, generation)
+	return x.remote.void(ctx, generation)
 }
 
 // catchUp lets the watermarks advance without waiting for saveInterval. It does not block.
 func (x *session) catchUp() {
-	x.users.Go(func() { _ = x.r.s.opts.Keepers.CatchUp(x.ctx, id.Folder{}, 0) }) // The target reports its failures.
+	x.users.Go(func() { _ = x.opts.Keepers.CatchUp(x.ctx, id.Folder{}, 0) }) // The target reports its failures.
 }
 
 func (x *session) runMaintenance() {
@@ -299,8 +326,8 @@ func (x *session) runMaintenance() {
 // maintain does what the keeper's loop does not. It saves changes that create no revision, collects
 // garbage and finds out when a failure is over.
 func (x *session) maintain(ctx context.Context, force bool) error {
-	p, failure := x.r.state()
-	now, err := view(x.r.s, summarize)
+	p, failure := x.remote.state()
+	now, err := view(x.opts.Machine, summarize)
 	if err != nil {
 		return err
 	}
@@ -313,22 +340,31 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 			return err
 		}
 		if errors.Is(failure, bucket.ErrUnreachable) { // Reads need not wait for the upload.
-			x.r.setFailure(nil)
+			x.remote.setFailure(nil)
 		}
 	}
 	if _, err := x.target.save(ctx, false); err != nil {
 		return err
 	}
 	x.catchUp()
-	if p, _ = x.r.state(); p.collectNow() || due && p.Saved.After(p.Checked) {
+	p, _ = x.remote.state()
+	savedSinceCheck := p.Saved.After(p.Checked)
+	switch {
+	case p.collectNow(), due && savedSinceCheck:
 		err = x.target.collect(ctx)
-	} else if due {
-		if _, err = x.repo.Verify(ctx, false); err == nil {
-			err = x.r.update(func(p *progress) { p.Checked = time.Now() })
-		}
+	case due:
+		err = x.checkListing(ctx)
 	}
 	if err == nil {
-		x.r.setFailure(nil)
+		x.remote.setFailure(nil)
 	}
 	return x.observe(ctx, err)
+}
+
+// checkListing finds out whether objects have disappeared from the bucket.
+func (x *session) checkListing(ctx context.Context) error {
+	if _, err := x.repo.Verify(ctx, false); err != nil {
+		return err
+	}
+	return x.remote.update(func(p *progress) { p.Checked = time.Now() })
 }

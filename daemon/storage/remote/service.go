@@ -136,8 +136,8 @@ func foldersOf(v *meta.View) (out []folder, err error) {
 }
 
 // view calls read with the current metadata.
-func view[T any](s *Service, read func(*meta.View) (T, error)) (T, error) {
-	v := s.opts.Machine.View()
+func view[T any](m *meta.Machine, read func(*meta.View) (T, error)) (T, error) {
+	v := m.View()
 	out, err := read(v)
 	return out, errors.Join(err, v.Close())
 }
@@ -145,16 +145,22 @@ func view[T any](s *Service, read func(*meta.View) (T, error)) (T, error) {
 // change applies op with the fields of arg to the matching records of buckets. A refusal means that
 // the record has gone or has another writer. Without a quorum, change blocks until ctx is done.
 func (s *Service) change(ctx context.Context, op meta.KeeperOp, arg meta.Keeper, match func(meta.Keeper) bool) error {
-	all, err := view(s, foldersOf)
+	all, err := view(s.opts.Machine, foldersOf)
+	if err != nil {
+		return err
+	}
 	for _, f := range all {
 		for _, k := range f.Keepers {
-			if err == nil && k.IsBucket() && match(k) {
-				arg.ID = k.ID
-				_, err = s.opts.Proposer.Do(ctx, meta.KeeperCmd{Op: op, Folder: f.ID, Keeper: arg})
+			if !k.IsBucket() || !match(k) {
+				continue
+			}
+			arg.ID = k.ID
+			if _, err := s.opts.Proposer.Do(ctx, meta.KeeperCmd{Op: op, Folder: f.ID, Keeper: arg}); err != nil {
+				return err
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *Service) bucketOptions(c Config) bucket.Options {

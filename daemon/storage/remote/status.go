@@ -39,7 +39,7 @@ func codeOf(err error) reason.Code {
 // States describes this node's remotes for its heartbeat. It does not wait for them.
 func (s *Service) States() (out []peers.RemoteState) {
 	sizes := map[*remote]int64{}
-	s.eachOpen(func(x *session) { sizes[x.r] = x.repo.Bytes() })
+	s.eachOpen(func(x *session) { sizes[x.remote] = x.repo.Bytes() })
 	for _, r := range s.all() {
 		p, failure := r.state()
 		out = append(out, peers.RemoteState{
@@ -54,10 +54,11 @@ func (s *Service) statesOf(m id.Node) []peers.RemoteState {
 	if m == s.self {
 		return s.States()
 	}
-	if h, _ := s.opts.Peers.Last(m); s.opts.Peers.Online(m) {
-		return h.Remotes
+	if !s.opts.Peers.Online(m) {
+		return nil
 	}
-	return nil
+	heartbeat, _ := s.opts.Peers.Last(m)
+	return heartbeat.Remotes
 }
 
 // LacksRecords reports whether k is a bucket that is known to lack a tag, or another change that
@@ -65,7 +66,7 @@ func (s *Service) statesOf(m id.Node) []peers.RemoteState {
 func (s *Service) LacksRecords(k meta.Keeper) bool {
 	for _, st := range s.statesOf(k.Writer) {
 		if st.ID == k.ID {
-			now, err := view(s, summarize)
+			now, err := view(s.opts.Machine, summarize)
 			return err != nil || now.Records != st.Records
 		}
 	}
@@ -75,7 +76,7 @@ func (s *Service) LacksRecords(k meta.Keeper) bool {
 // Down returns the IDs of the cluster's buckets that have failed, are not open or have no online writer.
 // It may repeat them.
 func (s *Service) Down() (out []id.Node) {
-	all, _ := view(s, foldersOf) // The keepers report unreadable metadata.
+	all, _ := view(s.opts.Machine, foldersOf) // The keepers report unreadable metadata.
 	for _, f := range all {
 		for _, k := range f.Keepers {
 			works := func(st peers.RemoteState) bool { return st.ID == k.ID && st.Problem == "" && st.Bytes > 0 }
@@ -99,7 +100,7 @@ func (s *Service) hasQueued(f folder) bool {
 
 // List describes the remotes of all members, sorted by name. It sends no request.
 func (s *Service) List() (out []api.Remote, err error) {
-	all, err := view(s, foldersOf)
+	all, err := view(s.opts.Machine, foldersOf)
 	listed := map[id.Node]bool{}
 	describe := func(k meta.Keeper) api.Remote {
 		listed[k.ID] = true
@@ -121,7 +122,7 @@ func (s *Service) List() (out []api.Remote, err error) {
 			if st.Problem != "" {
 				r.State = api.RemoteFailed
 				r.Cause = reason.New(st.Problem)
-			} else if now, _ := view(s, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
+			} else if now, _ := view(s.opts.Machine, summarize); r.Behind > 0 || st.Collecting || st.Records != now.Records || slices.ContainsFunc(all, s.hasQueued) {
 				r.State = api.RemoteBehind
 			}
 			if own := s.find(func(own *remote) bool { return own.owns(k) }); own != nil {

@@ -41,7 +41,8 @@ func (s *Service) ObserveSupersession(record peers.Supersession) {
 		return
 	}
 	err := s.updateSupersession(func(old peers.Supersession) peers.Supersession {
-		if record.Version > old.Version || record.Version == old.Version && old.Name == "" {
+		winsTie := record.Version == old.Version && old.Name == ""
+		if record.Version > old.Version || winsTie {
 			return record
 		}
 		return old
@@ -87,10 +88,13 @@ func (s *Service) everMember(n id.Node) bool {
 	if s.opts.Members.IsMember(n) {
 		return true
 	}
-	known, err := view(s, func(v *meta.View) (bool, error) {
-		names, e1 := v.NodeNames()
-		former, e2 := v.FormerNodes()
-		return names[n] != "" || former[n], errors.Join(e1, e2)
+	known, err := view(s.opts.Machine, func(v *meta.View) (bool, error) {
+		names, err := v.NodeNames()
+		if err != nil {
+			return false, err
+		}
+		former, err := v.FormerNodes()
+		return names[n] != "" || former[n], err
 	})
 	return err == nil && known
 }
@@ -98,7 +102,7 @@ func (s *Service) everMember(n id.Node) bool {
 // checkOwner returns bucket.ErrNotOwner unless this node is the writer. If the writer has never been
 // a member, it first records that the cluster is superseded.
 func (r *remote) checkOwner(ctx context.Context, o bucket.Owner) error {
-	s := r.s
+	s := r.service
 	switch {
 	case o.Cluster != s.opts.Cluster:
 		return bucket.ErrNotOwner

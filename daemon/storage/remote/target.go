@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,30 +34,59 @@ type summary struct {
 
 func summarize(v *meta.View) (s summary, err error) {
 	heads, records := blake3.New(), blake3.New()
-	names, e1 := v.NodeNames()
-	all, e2 := v.Folders()
+	names, err := v.NodeNames()
+	if err != nil {
+		return summary{}, err
+	}
+	all, err := v.Folders()
+	if err != nil {
+		return summary{}, err
+	}
 	fmt.Fprintln(records, names) // Maps are printed in key order.
 	for _, f := range all {
-		head, e1 := v.Head(f.ID)
-		tags, e2 := v.Tags(f.ID)
-		pruned, e3 := v.PrunedRanges(f.ID)
-		conflicts, e4 := v.OpenConflicts(f.ID)
-		err = cmp.Or(err, e1, e2, e3, e4)
-		s.Purges += f.Purges
-		fmt.Fprintln(heads, head.Hash)
-		fmt.Fprintln(records, f.ID, f.Name, f.Removed, f.Options, f.Purges, pruned, conflicts)
-		for _, t := range tags {
-			fmt.Fprintln(records, t.Name, t.Revision)
+		head, err := v.Head(f.ID)
+		if err != nil {
+			return summary{}, err
 		}
+		fmt.Fprintln(heads, head.Hash)
+		if err := printRecords(records, v, f); err != nil {
+			return summary{}, err
+		}
+		s.Purges += f.Purges
 	}
 	s.Heads = id.Digest(heads.Sum(nil))
 	s.Records = id.Digest(records.Sum(nil))
-	return s, cmp.Or(err, e1, e2)
+	return s, nil
+}
+
+// printRecords describes what can change in f without a new revision.
+func printRecords(h *blake3.Hasher, v *meta.View, f meta.Folder) error {
+	pruned, err := v.PrunedRanges(f.ID)
+	if err != nil {
+		return err
+	}
+	conflicts, err := v.OpenConflicts(f.ID)
+	if err != nil {
+		return err
+	}
+	tags, err := v.Tags(f.ID)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(h, f.ID, f.Name, f.Removed, f.Options, f.Purges, pruned, conflicts)
+	for _, t := range tags {
+		fmt.Fprintln(h, t.Name, t.Revision)
+	}
+	return nil
 }
 
 // target writes to a bucket. It implements keeper.Target.
 type target struct {
-	x *session
+	remote *remote
+	opts   *Options
+	repo   *bucket.Repository
+	// observe passes the result of an operation to the session.
+	observe func(context.Context, error) error
 	// busy is held for each operation, and guards the other fields.
 	busy *semaphore.Weighted
 	// saved has the heads in this session's last snapshot, except those of folders with a backlog.
@@ -68,7 +96,15 @@ type target struct {
 }
 
 func newTarget(x *session) *target {
-	return &target{x: x, busy: semaphore.NewWeighted(1), saved: map[id.Folder]id.Revision{}, savedAt: time.Now()}
+	return &target{
+		remote:  x.remote,
+		opts:    x.opts,
+		repo:    x.repo,
+		observe: x.observe,
+		busy:    semaphore.NewWeighted(1),
+		saved:   map[id.Folder]id.Revision{},
+		savedAt: time.Now(),
+	}
 }
 
 // exclusive calls fn with a view that includes all that earlier operations have stored.
@@ -77,9 +113,9 @@ func (t *target) exclusive(ctx context.Context, fn func(*meta.View) error) error
 		return err
 	}
 	defer t.busy.Release(1)
-	v := t.x.r.s.opts.Machine.View()
+	v := t.opts.Machine.View()
 	defer v.Close()
-	return t.x.observe(ctx, fn(v))
+	return t.observe(ctx, fn(v))
 }
 
 func (t *target) Offer(id.Folder) meta.Offer { return meta.OfferFull }
@@ -88,9 +124,9 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 	err = t.exclusive(ctx, func(v *meta.View) error {
 		// Reading the versions again skips any that were purged and collected while this call waited.
 		span := meta.Span{First: batch[0].Position, Last: batch[len(batch)-1].Position}
-		failed, err := upload(ctx, t.x, v, f, span, func(meta.Position) (err error) {
+		failed, err := t.upload(ctx, v, f, span, func(meta.Position) (err error) {
 			if time.Since(t.savedAt) >= saveInterval { // One file can take days.
-				_, err = view(t.x.r.s, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
+				_, err = view(t.opts.Machine, func(now *meta.View) (int, error) { return t.snapshot(ctx, now, false) })
 			}
 			return err
 		})
@@ -106,8 +142,8 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 
 func (t *target) Commit(ctx context.Context, f id.Folder, upTo id.Revision) error {
 	return t.exclusive(ctx, func(v *meta.View) error {
-		if p, _ := t.x.r.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.x.repo.Generation() {
-			return t.x.repo.Flush(ctx) // One snapshot serves all folders.
+		if p, _ := t.remote.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
+			return t.repo.Flush(ctx) // One snapshot serves all folders.
 		}
 		_, err := t.snapshot(ctx, v, false)
 		return err
@@ -136,8 +172,9 @@ func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.R
 		required = pruned[len(pruned)-1].Last + 1
 	}
 	windows := 0
-	failed, err := upload(ctx, t.x, v, f.ID, meta.SpanOf(after, f.Head), func(at meta.Position) error {
-		if windows++; !all && windows >= snapshotWindows && at.Revision > required {
+	failed, err := t.upload(ctx, v, f.ID, meta.SpanOf(after, f.Head), func(at meta.Position) error {
+		windows++
+		if !all && windows >= snapshotWindows && at.Revision > required {
 			return errBacklog
 		}
 		return nil
@@ -148,15 +185,18 @@ func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.R
 // snapshot uploads the content in v, apart from backlogs, and then v itself, unless it is unchanged. It returns
 // the number of versions that no node could supply. With recheck, it ignores the watermarks and leaves no backlog.
 func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (missing int, err error) {
-	r, repo := t.x.r, t.x.repo
+	r := t.remote
 	p, _ := r.state()
-	now, e1 := summarize(v)
-	all, e2 := foldersOf(v)
-	if err := cmp.Or(e1, e2); err != nil {
+	now, err := summarize(v)
+	if err != nil {
 		return 0, err
 	}
-	now.Generation = repo.Generation()
-	info := bucket.Info{Node: r.s.opts.Members.Name(r.s.self), Paths: map[string]string{}, Heads: bucket.Heads{}}
+	all, err := foldersOf(v)
+	if err != nil {
+		return 0, err
+	}
+	now.Generation = t.repo.Generation()
+	info := bucket.Info{Node: t.opts.Members.Name(r.self), Paths: map[string]string{}, Heads: bucket.Heads{}}
 	saved := map[id.Folder]id.Revision{}
 	for _, f := range all {
 		var after id.Revision
@@ -175,13 +215,13 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 			return 0, err
 		}
 		info.Heads[f.ID] = bucket.Head{Revision: head.Revision, Hash: head.Hash, Purges: f.Purges}
-		if e := r.s.opts.Folders.Engine(f.ID); e != nil {
+		if e := t.opts.Folders.Engine(f.ID); e != nil {
 			info.Paths[f.Name] = e.Root()
 		}
 	}
 	if now == p.Snapshot {
-		err = repo.Flush(ctx)
-	} else if err = repo.Snapshot(ctx, v, info); err == nil {
+		err = t.repo.Flush(ctx)
+	} else if err = t.repo.Snapshot(ctx, v, info); err == nil {
 		err = r.update(func(p *progress) {
 			p.Snapshot = now
 			p.Saved = time.Now()
@@ -198,8 +238,8 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 // collect deletes what no retained version needs. After a purge, it leaves nothing of that behind.
 // Without a quorum it does nothing, because the bucket may hold history that this node has yet to see.
 func (t *target) collect(ctx context.Context) error {
-	r := t.x.r
-	if _, err := r.s.opts.Quorum.Freshness(ctx, true); err != nil {
+	r := t.remote
+	if _, err := t.opts.Quorum.Freshness(ctx, true); err != nil {
 		return ctx.Err()
 	}
 	before, _ := r.state()
@@ -208,13 +248,13 @@ func (t *target) collect(ctx context.Context) error {
 			return err
 		}
 		p, _ := r.state()
-		freed, err := t.x.repo.Collect(ctx, p.Purges != p.Snapshot.Purges, func(keep func(chunks.File) error) error {
+		freed, err := t.repo.Collect(ctx, p.Purges != p.Snapshot.Purges, func(keep func(chunks.File) error) error {
 			return mark(ctx, v, keep)
 		})
 		if err != nil {
 			return fmt.Errorf("collect garbage: %w", err)
 		}
-		r.s.opts.Log.Info("collected the garbage in a remote", "remote", r.Name, "freed", freed)
+		t.opts.Log.Info("collected the garbage in a remote", "remote", r.Name, "freed", freed)
 		return r.update(func(p *progress) {
 			p.Checked = time.Now()
 			p.Purges = p.Snapshot.Purges
@@ -228,16 +268,19 @@ func (t *target) collect(ctx context.Context) error {
 // mark calls keep for every retained version.
 func mark(ctx context.Context, v *meta.View, keep func(chunks.File) error) error {
 	all, err := foldersOf(v)
+	if err != nil {
+		return err
+	}
 	for _, f := range all {
-		err = v.Contents(f.ID, 0, f.Head, func(c meta.Content) error {
+		err := v.Contents(f.ID, 0, f.Head, func(c meta.Content) error {
 			if err := keep(workspace.FileOf(c.Content)); err != nil && !errors.Is(err, chunks.ErrMissing) {
 				return err
 			}
 			return ctx.Err() // Without its manifest, the bucket does not hold a version anyway.
 		})
 		if err != nil {
-			break
+			return err
 		}
 	}
-	return err
+	return nil
 }

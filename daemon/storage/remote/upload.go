@@ -41,8 +41,15 @@ type uploader struct {
 
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
 // After each full window it calls between with the version in progress, and stops if that fails.
-func upload(ctx context.Context, x *session, v *meta.View, f id.Folder, span meta.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
-	u := uploader{Options: &x.r.s.opts, repo: x.repo, folder: f, between: between, users: map[bucket.Object][]meta.Position{}, failed: map[meta.Position]bool{}}
+func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span meta.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
+	u := uploader{
+		Options: t.opts,
+		repo:    t.repo,
+		folder:  f,
+		between: between,
+		users:   map[bucket.Object][]meta.Position{},
+		failed:  map[meta.Position]bool{},
+	}
 	err = v.ContentsIn(f, span, func(c meta.Content) error {
 		err := u.repo.Walk(ctx, workspace.FileOf(c.Content), func(o bucket.Object, length int) error { return u.add(ctx, c.Position, o, length) })
 		if unusable(err) {
@@ -74,7 +81,8 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 		u.window = append(u.window, peers.Want{Kind: o.Kind, ID: o.ID, Len: length})
 	}
 	u.users[o] = append(u.users[o], version)
-	if u.size += length; u.size < windowBytes && len(u.window) < windowObjects {
+	u.size += length
+	if u.size < windowBytes && len(u.window) < windowObjects {
 		return nil
 	}
 	if e := u.Folders.Engine(u.folder); e != nil {
@@ -98,7 +106,8 @@ func (u *uploader) flush(ctx context.Context) error {
 	for _, w := range u.window {
 		data, zstd, err := files.Raw(ctx, w.ID, w.Kind, u.buf)
 		if err == nil {
-			u.buf, err = data, u.repo.Put(ctx, objectOf(w), data, zstd)
+			u.buf = data
+			err = u.repo.Put(ctx, objectOf(w), data, zstd)
 		}
 		if unusable(err) {
 			want = append(want, w)

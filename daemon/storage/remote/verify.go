@@ -1,8 +1,8 @@
 package remote
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -34,7 +34,8 @@ func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error
 		return res, err
 	}
 	for _, r := range s.Remotes.all() {
-		err = cmp.Or(err, r.update(func(p *progress) { p.Requested = time.Now() }))
+		// The request takes effect even if it cannot be stored.
+		err = errors.Join(err, r.update(func(p *progress) { p.Requested = time.Now() }))
 	}
 	s.Remotes.eachOpen(func(x *session) { signal(x.wakeMaintain) })
 	return res, err
@@ -67,7 +68,8 @@ func (s Storage) Verify(ctx context.Context, req api.VerifyRequest, emit func(ap
 		for _, p := range found {
 			p.Part = api.PartRemote
 			p.Pack = r.Name
-			if res.Problems++; !p.Repaired {
+			res.Problems++
+			if !p.Repaired {
 				res.Unrepaired++
 			}
 			if err := emit(api.VerifyItem{Problem: &p}); err != nil {
@@ -86,7 +88,7 @@ func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyPr
 	if x.observe(ctx, err) != nil || len(corrupt) == 0 {
 		return nil, err
 	}
-	if x.r.s.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
+	if x.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
 		err = x.checkRecords(ctx)
 	}
 	p := api.VerifyProblem{Note: "its content is uploaded again if a node has it"}
