@@ -177,7 +177,7 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 			return err
 		}
 		// A repeated join command must start the node even if its peers are offline.
-		fmt.Fprintf(u.app.out.stderr, "warning: %s; starting the existing node\n", oneLine(err.Error()))
+		fmt.Fprintf(u.app.out.stderr, "warning: %s; starting the existing node\n", oneLine(api.ErrorText(err)))
 	}
 	u.state.joined = u.state.join.Outcome == api.JoinNewMember
 	return nil

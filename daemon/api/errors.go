@@ -62,9 +62,9 @@ func Errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: ErrorText(err), wrapped: errors.Unwrap(err)}
 }
 
-// NewError returns an Error of the given class whose message and hint describe cause.
-func NewError(code Code, cause *reason.Reason) *Error {
-	return &Error{Code: code, Cause: cause, Message: render.Message(cause), Hint: render.Hint(cause)}
+// NewError returns an Error whose class, message and hint follow from cause.
+func NewError(cause *reason.Reason) *Error {
+	return &Error{Code: classOf(cause.Code), Cause: cause, Message: render.Message(cause), Hint: render.Hint(cause)}
 }
 
 // WithHint returns a copy of e with the given hint.

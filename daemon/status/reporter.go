@@ -223,7 +223,7 @@ func blockedPaths(folderName string, list []folder.Blocked) (out []api.BlockedPa
 }
 
 func notLocalError(folderName string) error {
-	return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
+	return api.NewError(&reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
 }
 
 // Why handles api.OpWhy.

@@ -74,10 +74,10 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 		return res, err
 	}
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
-		return res, api.NewError(api.CodeFailed, reason.New(reason.NodeRemoved))
+		return res, api.NewError(reason.New(reason.NodeRemoved))
 	}
 	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && req.All {
-		return res, api.NewError(api.CodeFailed, upgrade)
+		return res, api.NewError(upgrade)
 	}
 	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
 		return res, err
@@ -111,7 +111,7 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 
 func (w *Waiter) checkSuperseded() error {
 	if remote := w.cluster.Superseded(); remote != "" {
-		return api.NewError(api.CodeFailed, summary.Superseded(remote))
+		return api.NewError(summary.Superseded(remote))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (w *Waiter) waitMerged(ctx context.Context, name string) error {
 		}
 		for _, p := range all {
 			if p.Error != "" {
-				return api.NewError(api.CodeFailed, pendingReason(p))
+				return api.NewError(pendingReason(p))
 			}
 		}
 		if err := ctxutil.Sleep(ctx, peerPollInterval); errors.Is(err, context.DeadlineExceeded) {
@@ -315,11 +315,11 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 }
 
 func waitFailed(name string, cause *reason.Reason) *api.Error {
-	return api.NewError(api.CodeFailed, &reason.Reason{Code: reason.WaitFailed, Folder: name, Cause: cause.InFolder(name)})
+	return api.NewError(&reason.Reason{Code: reason.WaitFailed, Folder: name, Cause: cause.InFolder(name)})
 }
 
 func waitTimedOut(name string, cause *reason.Reason) *api.Error {
-	return api.NewError(api.CodeTimeout, &reason.Reason{Code: reason.WaitTimedOut, Folder: name, Cause: cause})
+	return api.NewError(&reason.Reason{Code: reason.WaitTimedOut, Folder: name, Cause: cause})
 }
 
 // qualifiedPaths is like blockedPaths but labels each path with its folder.

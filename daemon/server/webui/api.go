@@ -11,11 +11,11 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 const (
 	apiPrefix = "/api/v1/"
-	loginHint = "run `lockstep ui` to sign in"
 )
 
 // registerAPI adds the operations to mux and returns their description.
@@ -88,7 +88,7 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 				"that end in _ns are nanoseconds. A list has at most 1,000 items, and more is true if it was cut short."},
 		Security: []map[string][]string{{"token": {}}},
 		Components: &huma.Components{SecuritySchemes: map[string]*huma.SecurityScheme{
-			"token": {Type: "http", Scheme: "bearer", Description: "The token from `lockstep ui --json`."},
+			"token": {Type: "http", Scheme: "bearer", Description: render.HelpToken},
 		}},
 	}}
 	config.FieldsOptionalByDefault = true
@@ -100,7 +100,7 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 		if ctx.Operation().Metadata["public"] == nil && !auth.allows(ctx.Header("Authorization")) {
 			_, w := humago.Unwrap(ctx)
 			w.Header().Set("WWW-Authenticate", "Bearer")
-			newError(http.StatusUnauthorized, "the token is missing or not valid", loginHint).write(w)
+			newError(http.StatusUnauthorized, "the token is missing or not valid", render.HintSignIn).write(w)
 			return
 		}
 		next(ctx)

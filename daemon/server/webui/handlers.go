@@ -99,7 +99,7 @@ func (h handlers) login(_ context.Context, r loginRequest) (loginResponse, error
 	if token := h.auth.redeem(r.Code); token != "" {
 		return loginResponse{token}, nil
 	}
-	return loginResponse{}, newError(http.StatusUnauthorized, "the login link has expired or was already used", loginHint)
+	return loginResponse{}, newError(http.StatusUnauthorized, "the login link has expired or was already used", render.HintSignIn)
 }
 
 type statusResponse struct {

@@ -26,6 +26,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 const (
@@ -144,12 +145,11 @@ func (s *Server) protect(next http.Handler) http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("X-Frame-Options", "DENY")
-		const hint = "use the address from `lockstep ui`; behind a reverse proxy, set ui_url in config.toml"
 		switch {
 		case !s.allowsHost(r.Host):
-			newError(http.StatusForbidden, "this host name is not allowed", hint).write(w)
+			newError(http.StatusForbidden, "this host name is not allowed", render.HintUIAddress).write(w)
 		case !s.allowsOrigin(r):
-			newError(http.StatusForbidden, "requests from other origins are not allowed", hint).write(w)
+			newError(http.StatusForbidden, "requests from other origins are not allowed", render.HintUIAddress).write(w)
 		default:
 			next.ServeHTTP(w, r)
 		}

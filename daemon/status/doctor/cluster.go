@@ -13,7 +13,7 @@ import (
 func checkReachability(f Facts) []api.Finding {
 	if f.Node.Removed {
 		return []api.Finding{withFix(problem("this node was removed from the cluster, so other nodes refuse its connections"),
-			"to join again, run `lockstep join TOKEN` with a new invite")}
+			render.FixRemoved)}
 	}
 	var out []api.Finding
 	for _, m := range f.Members {
@@ -21,7 +21,7 @@ func checkReachability(f Facts) []api.Finding {
 		x.Connection = &m.Connection
 		out = append(out, about(m.Name, x))
 	}
-	return orDefault(out, ok("this is the only node; run `lockstep invite` to add another"))
+	return orDefault(out, ok(render.OnlyNode))
 }
 
 // reachability describes the connection to m. Any route will do, whichever node dialed. An
@@ -56,7 +56,7 @@ func unreachable(m Member) api.Finding {
 		return withFix(x, "it may have been offline when this node joined; switch on a member that it knows")
 	}
 	x = withFix(x, "switch it on and start Lockstep; if it is running, open Lockstep's TCP port in the firewall and router of either machine; if its address has changed, run:")
-	return withCommand(x, "lockstep node set %s address=HOST:PORT", m.Name)
+	return withCommand(x, render.CommandSetAddress, m.Name)
 }
 
 // Thresholds for clock skew. Syncing does not depend on clocks, but history timestamps,
@@ -133,7 +133,7 @@ func checkQuorum(f Facts) []api.Finding {
 		return []api.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
 			"%s", render.Message(summary.VotersNeeded(n.VotersOnline, n.Offline)))}
 	case n.Voters == 1 && len(f.Members) == 0:
-		return []api.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), "lockstep invite")}
+		return []api.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
 	case n.Voters == 1 && len(f.Members) > 1:
 		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another node online with it for a minute; three nodes must have been started and must not have vote=never")}
 	case n.Voters == 1:

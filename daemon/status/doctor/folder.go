@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 func checkDisk(f Facts) []api.Finding {
 	var out []api.Finding
 	for _, x := range f.Folders {
 		if x.Err != nil {
-			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %v", x.Err), "mount the disk, or put the directory back at %s", x.Root)))
+			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %s", api.ErrorText(x.Err)), "mount the disk, or put the directory back at %s", x.Root)))
 			continue
 		}
 		// Unlike a home directory, a folder can be on a very small disk.
@@ -73,7 +74,7 @@ func features(os string, x Folder) (out []api.Finding) {
 	}
 	if x.FS.NoCTime {
 		add(withFix(note("%s does not record change times, so a scan misses an edit that keeps a file's size and time", kind),
-			"run `lockstep verify` to find such files"))
+			render.FixNoChangeTimes))
 	}
 	if x.FS.NoInodes {
 		add(note("%s has no stable inode numbers, so a move may be recorded as a deletion and a new file", kind))

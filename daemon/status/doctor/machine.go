@@ -7,12 +7,14 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 func checkSettings(f Facts) []api.Finding {
 	if f.Home.Settings != nil {
-		return []api.Finding{withFix(problem("%v", f.Home.Settings), "correct that line; `lockstep config --sample` shows every key")}
+		return []api.Finding{withFix(problem("%v", f.Home.Settings), render.FixSettings)}
 	}
 	return []api.Finding{ok("config.toml is valid or absent")}
 }
@@ -20,13 +22,13 @@ func checkSettings(f Facts) []api.Finding {
 func checkHome(f Facts) []api.Finding {
 	h := f.Home
 	if errors.Is(h.Err, home.ErrOldFormat) {
-		return []api.Finding{withFix(problem("%s is from before Lockstep 0.2.0", h.Path), "convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew")}
+		return []api.Finding{withFix(problem("%s is from before Lockstep 0.2.0", h.Path), "%s", render.Hint(reason.New(reason.HomeTooOld)))}
 	}
 	if h.Err != nil {
-		return []api.Finding{withFix(problem("%v", h.Err), "run the command as the user who owns %s, or select another home directory with --home", h.Path)}
+		return []api.Finding{withFix(problem("%s", api.ErrorText(h.Err)), render.FixHomeUnreadable, h.Path)}
 	}
 	if h.Missing {
-		return []api.Finding{withCommand(withFix(problem("there is no node in %s", h.Path), "create one"), "lockstep up PATH")}
+		return []api.Finding{withCommand(withFix(problem("there is no node in %s", h.Path), "create one"), render.CommandCreateNode)}
 	}
 	var out []api.Finding
 	if h.Exposed {
@@ -34,7 +36,7 @@ func checkHome(f Facts) []api.Finding {
 	}
 	if h.Disk.Network {
 		out = append(out, withFix(note("%s is on a network filesystem (%s), where locking and fsync may be unreliable", h.Path, h.Disk.Type),
-			"stop the daemon, move the home directory to a local disk, and pass the new path with --home"))
+			render.FixHomeOnNetwork))
 	}
 	if x, bad := lowSpace(h.Disk, 0, h.Path); bad {
 		out = append(out, x)
@@ -51,16 +53,15 @@ const (
 
 // lowSpace returns a finding if the disk is low on space or cannot hold the pending bytes.
 func lowSpace(d Disk, pending uint64, where string) (api.Finding, bool) {
-	const how = "free some space; `lockstep status` lists any blocked paths"
 	switch {
 	case !d.Known:
 		return api.Finding{}, false
 	case pending > 0 && d.Free < pending:
-		return withFix(problem("incoming files need %s in %s, but only %s is free", size(pending), where, size(d.Free)), how), true
+		return withFix(problem("incoming files need %s in %s, but only %s is free", size(pending), where, size(d.Free)), render.FixLowSpace), true
 	case d.Free < fullBytes:
-		return withFix(problem("the disk containing %s is nearly full: %s is free", where, size(d.Free)), how), true
+		return withFix(problem("the disk containing %s is nearly full: %s is free", where, size(d.Free)), render.FixLowSpace), true
 	case d.Free < lowBytes:
-		return withFix(note("the disk containing %s has only %s free", where, size(d.Free)), how), true
+		return withFix(note("the disk containing %s has only %s free", where, size(d.Free)), render.FixLowSpace), true
 	}
 	return api.Finding{}, false
 }
@@ -73,7 +74,7 @@ func checkDaemon(f Facts) []api.Finding {
 		return []api.Finding{skipped("there is no node to run")}
 	}
 	return []api.Finding{withCommand(withFix(problem("the daemon is not running, so nothing is synced and some checks were skipped"),
-		"start it with `systemctl --user start lockstep` if you use the service, or with:"), "lockstep up")}
+		render.FixNotRunning), render.CommandStart)}
 }
 
 // minFiles is the lowest acceptable file descriptor limit. The stores use a few hundred

@@ -23,7 +23,7 @@ func checkRemotes(f Facts) (out []api.Finding) {
 				x.Fix = "fix the cause; the upload is retried automatically"
 			}
 		case r.State == api.RemoteOffline:
-			x = withFix(note("its writer, %s, is offline", r.Writer), "start that node or, if it is lost, run `lockstep remote add` here with the recovery key")
+			x = withFix(note("its writer, %s, is offline", r.Writer), render.FixWriterOffline)
 		}
 		out = append(out, about(r.Name, x))
 	}

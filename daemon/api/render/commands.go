@@ -1,0 +1,33 @@
+package render
+
+// This file has the sentences that name commands but do not describe a reason. Those with a verb
+// such as %s are formats.
+
+// Findings and fixes of "doctor".
+const (
+	OnlyNode          = "this is the only node; run `lockstep invite` to add another"
+	FixRemoved        = "to join again, run `lockstep join TOKEN` with a new invite"
+	FixNoChangeTimes  = "run `lockstep verify` to find such files"
+	FixSettings       = "correct that line; `lockstep config --sample` shows every key"
+	FixHomeUnreadable = "run the command as the user who owns %s, or select another home directory with --home"
+	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
+	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
+	FixNotRunning     = "start it with `systemctl --user start lockstep` if you use the service, or with:"
+	FixWriterOffline  = "start that node or, if it is lost, run `lockstep remote add` here with the recovery key"
+)
+
+// Commands that carry out a fix of "doctor".
+const (
+	CommandCreateNode = "lockstep up PATH"
+	CommandStart      = "lockstep up"
+	CommandInvite     = "lockstep invite"
+	CommandSetAddress = "lockstep node set %s address=HOST:PORT"
+)
+
+// Advice and descriptions of the HTTP servers.
+const (
+	HintSignIn    = "run `lockstep ui` to sign in"
+	HintUIAddress = "use the address from `lockstep ui`; behind a reverse proxy, set ui_url in config.toml"
+	HelpToken     = "The token from `lockstep ui --json`."
+	HelpProblems  = "The number of problems that fail `lockstep status --check`."
+)
