@@ -36,9 +36,6 @@ var classes = map[reason.Code]Code{
 	reason.CommitNotProposed: CodeNoQuorum,
 	reason.CommitUnconfirmed: CodeNoQuorum,
 	reason.NodeRepairing:     CodeNoQuorum,
-
-	reason.HomeMissing:      CodeNotRunning,
-	reason.DaemonNotRunning: CodeNotRunning,
 }
 
 // classOf returns the class of an error that has the given reason.

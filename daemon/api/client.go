@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
 
@@ -205,6 +206,5 @@ func (c *Client) transportError(ctx context.Context, err error) error {
 }
 
 func timeoutError(limit time.Duration) *Error {
-	return Errorf(CodeTimeout, "the daemon did not respond within %s", limit).
-		WithHint("run `lockstep status` to check that the cluster has a quorum")
+	return describe(reason.Errorf(reason.DaemonUnresponsive, "the daemon did not respond within %s", limit))
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 )
@@ -32,13 +33,13 @@ func notRunning(home string, cause error) *Error {
 	e := &Error{Code: CodeNotRunning, wrapped: cause}
 	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
 		e.Message = fmt.Sprintf("no node in home directory %q", home)
-		e.Hint = "create one with `lockstep up PATH` or `lockstep init`"
+		e.Hint = render.Hint(reason.New(reason.HomeMissing))
 		return e
 	}
 	e.Message = fmt.Sprintf("the daemon for home directory %q is not running", home)
 	if r, ok := ReadLastRun(home); ok {
 		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
 	}
-	e.Hint = "start it with `lockstep up --detach`, or as a service with `lockstep service install`"
+	e.Hint = render.Hint(reason.New(reason.DaemonNotRunning))
 	return e
 }

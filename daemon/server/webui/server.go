@@ -26,6 +26,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
@@ -54,8 +55,7 @@ var staticTypes = map[string]string{
 }
 
 // ErrOff answers a request to sign in if there is no Server.
-var ErrOff = api.Errorf(api.CodeFailed, "the web UI is off").
-	WithHint("check ui_listen with `lockstep config`, and restart the daemon")
+var ErrOff = reason.Errorf(reason.UIOff, "the web UI is off")
 
 // Options configures a Server.
 type Options struct {

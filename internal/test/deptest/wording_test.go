@@ -1,0 +1,101 @@
+package deptest
+
+import (
+	"go/ast"
+	"go/token"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const renderPackage = "daemon/api/render"
+
+// components report failures with package reason, and leave the advice to package render.
+var components = []string{
+	"daemon/storage", "daemon/history", "daemon/manager", "daemon/folder", "daemon/cluster", "daemon/network",
+	"daemon/home", "daemon/node/admin",
+}
+
+var (
+	commandPattern = regexp.MustCompile("(^|`|[Rr]un |: )lockstep [a-z-]")
+	flagPattern    = regexp.MustCompile("(^|[ `(])--[a-z]")
+)
+
+// namesCommand reports whether text quotes a command or a flag of the CLI.
+func namesCommand(text string) bool {
+	if strings.HasSuffix(text, "\x00") {
+		return false // a domain separator for a hash or a signature
+	}
+	text = strings.ReplaceAll(text, "sysctl --system", "")
+	return commandPattern.MatchString(text) || flagPattern.MatchString(text)
+}
+
+func TestNamesCommand(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]bool{
+		"see `lockstep status`":         true,
+		"lockstep up PATH":              true,
+		"run lockstep doctor":           true,
+		"or use --force":                true,
+		"--listen %q":                   true,
+		"its version of lockstep is":    false,
+		"the .lockstep directory":       false,
+		"lockstep discovery key\x00":    false,
+		"then run sudo sysctl --system": false,
+	} {
+		if got := namesCommand(text); got != want {
+			t.Errorf("%q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestOnlyRenderNamesCommands(t *testing.T) {
+	t.Parallel()
+	for _, s := range sources(t) {
+		if s.test || !within(s.pkg, "daemon") || s.pkg == renderPackage {
+			continue
+		}
+		for node := range ast.Preorder(s.file) {
+			lit, ok := node.(*ast.BasicLit)
+			if !ok || lit.Kind != token.STRING {
+				continue
+			}
+			text, err := strconv.Unquote(lit.Value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if namesCommand(text) {
+				t.Errorf("%v: %s names a command or a flag: return a reason code, and put the words in %s",
+					s.fset.Position(lit.Pos()), lit.Value, renderPackage)
+			}
+		}
+	}
+}
+
+func TestComponentsReturnReasons(t *testing.T) {
+	t.Parallel()
+	for _, s := range sources(t) {
+		if s.test || !withinAny(s.pkg, components) {
+			continue
+		}
+		if slices.Contains(s.imports, renderPackage) {
+			t.Errorf("%s imports %s: return a reason code instead", s.path, renderPackage)
+		}
+		for node := range ast.Preorder(s.file) {
+			sel, ok := node.(*ast.SelectorExpr)
+			if !ok {
+				continue
+			}
+			pkg, ok := sel.X.(*ast.Ident)
+			if !ok || pkg.Name != "api" {
+				continue
+			}
+			switch sel.Sel.Name {
+			case "Error", "Errorf", "NewError":
+				t.Errorf("%v: api.%s: return a *reason.Error instead", s.fset.Position(sel.Pos()), sel.Sel.Name)
+			}
+		}
+	}
+}
