@@ -50,7 +50,10 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 			before = c.Revision
 			return errStop
 		})
-		if err := cmp.Or(ignoreStop(err), ctx.Err()); err != nil {
+		if err := ignoreStop(err); err != nil {
+			return res, err
+		}
+		if err := ctx.Err(); err != nil {
 			return res, err
 		}
 		b.Revisions = countRetained(pruned, before+1, newest)

@@ -98,7 +98,7 @@ func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest,
 	}
 	found := r.Folder == ""
 	for _, f := range recs {
-		if f.Removed || r.Folder != "" && f.Name != r.Folder {
+		if !isSelected(f, r.Folder) {
 			continue
 		}
 		found = true

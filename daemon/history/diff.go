@@ -52,7 +52,8 @@ func (s *Service) Show(ctx context.Context, r api.ShowRequest, emit func(api.Sho
 		if err := emit(api.ShowItem{Change: &x}); err != nil {
 			return err
 		}
-		if remaining--; remaining == 0 {
+		remaining--
+		if remaining == 0 {
 			return errStop
 		}
 		return nil
@@ -136,9 +137,12 @@ type diffSide struct {
 // are detected only if both sides name the same path. A time before a folder's first revision
 // means the empty folder.
 func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
-	oldFolder, _, _, err1 := s.folders.Resolve(r.Old)
-	newFolder, _, _, err2 := s.folders.Resolve(r.New)
-	if err := cmp.Or(err1, err2); err != nil {
+	oldFolder, _, _, err := s.folders.Resolve(r.Old)
+	if err != nil {
+		return err
+	}
+	newFolder, _, _, err := s.folders.Resolve(r.New)
+	if err != nil {
 		return err
 	}
 	var upTo api.Rev
@@ -166,22 +170,23 @@ func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.Dif
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
 	info.OldPath, info.OldPathB64 = api.EncodePath(string(old.path))
 	info.NewPath, info.NewPathB64 = api.EncodePath(string(cur.path))
-	a, err := old.kind(v)
+	oldKind, err := old.kind(v)
 	if err != nil {
 		return err
 	}
-	b, err := cur.kind(v)
+	newKind, err := cur.kind(v)
 	if err != nil {
 		return err
 	}
 	same := old.folder.ID == cur.folder.ID && old.path == cur.path
-	if a == entry.Absent && (!same || b == entry.Absent) {
+	created := same && newKind != entry.Absent
+	if oldKind == entry.Absent && !created {
 		return s.notExistError(v, old.folder, old.path, old.rev)
 	}
-	if b == entry.Absent && !same {
+	if newKind == entry.Absent && !same {
 		return s.notExistError(v, cur.folder, cur.path, cur.rev)
 	}
-	info.File = a != entry.Dir && b != entry.Dir
+	info.File = oldKind != entry.Dir && newKind != entry.Dir
 	if err := emit(api.DiffItem{Info: &info}); err != nil {
 		return err
 	}
@@ -277,7 +282,9 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 		}
 		var from id.Path
 		if x.Path != y.Path {
-			from, x.Path = x.Path, y.Path // report the other name, but not as a rename
+			// Report the other name, but not as a rename.
+			from = x.Path
+			x.Path = y.Path
 		}
 		return fn(x, y, from)
 	})
@@ -286,8 +293,12 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 	}
 	return v.Tree(cur.folder.ID, cur.path, cur.rev, func(y meta.Version) error {
 		if p := y.Path.Rebase(cur.path, old.path); p != "" {
-			if x, _, err := v.At(old.folder.ID, p, old.rev); err != nil || x.Entry.Kind != entry.Absent {
+			x, _, err := v.At(old.folder.ID, p, old.rev)
+			if err != nil {
 				return err
+			}
+			if x.Entry.Kind != entry.Absent {
+				return nil // reported above
 			}
 		}
 		return fn(meta.Version{Path: y.Path}, y, "")

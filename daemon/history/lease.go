@@ -153,7 +153,8 @@ func (ls *Leases) ReadsPruned(ctx context.Context, index uint64) (_ peers.Read, 
 			if err != nil {
 				return x.Read, false, err
 			}
-			if (pruned || behind) && !lease.waitReleased(wait) {
+			mayBePruned := pruned || behind
+			if mayBePruned && !lease.waitReleased(wait) {
 				x.Unsure = !pruned
 				return x.Read, true, nil
 			}

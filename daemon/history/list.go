@@ -41,7 +41,8 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 	}
 	defer v.Close()
 	var c resolved
-	if r.Rev.Kind == "" || r.Rev.Kind == api.RevHead && r.Rev.Back == 0 {
+	isHead := r.Rev.Kind == api.RevHead && r.Rev.Back == 0
+	if r.Rev.Kind == "" || isHead {
 		c.Commit, err = v.Head(f.ID) // unlike resolve, this accepts a folder without commits
 	} else {
 		c, err = s.resolve(v, f, p, r.Rev)
@@ -54,27 +55,34 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 	if err != nil {
 		return page, err
 	}
-	if p != "" && self.Entry.Kind == entry.Absent && (!r.Deleted || self.Revision == 0) {
+	listsDeleted := r.Deleted && self.Revision != 0
+	if p != "" && self.Entry.Kind == entry.Absent && !listsDeleted {
 		return page, s.notExistError(v, f, p, c.Revision)
 	}
 	page = api.ListPage{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Notice: c.notice, List: []api.ListEntry{}}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
 
-	search, scanned := strings.ToLower(r.Search), 0
+	search := strings.ToLower(r.Search)
+	scanned := 0
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
 			page.Next = formatCursor(page.Revision, after)
 			return errStop
 		}
-		after, scanned = x.Path, scanned+1
+		after = x.Path
+		scanned++
 		if r.Deleted != (x.Entry.Kind == entry.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
 			return nil
 		}
 		e, ok, err := s.listEntry(v, f.ID, x)
-		if ok && (x.Path != p || e.Kind != entry.Dir.String()) {
+		if err != nil {
+			return err
+		}
+		isListedDir := x.Path == p && e.Kind == entry.Dir.String()
+		if ok && !isListedDir {
 			page.List = append(page.List, e)
 		}
-		return cmp.Or(err, ctx.Err())
+		return ctx.Err()
 	}
 	if p != "" && r.Cursor == "" {
 		if err := visit(self); err != nil {

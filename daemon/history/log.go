@@ -76,7 +76,9 @@ type logQuery struct {
 // emit builds and sends an entry unless c was committed before the requested time range or saved
 // after it. It returns errStop once the limit is reached.
 func (l *logQuery) emit(c meta.Commit, e func() (api.LogEntry, error)) error {
-	if !l.req.Since.IsZero() && c.Time.Before(l.req.Since) || !l.req.Until.IsZero() && c.SavedAt().After(l.req.Until) {
+	tooOld := !l.req.Since.IsZero() && c.Time.Before(l.req.Since)
+	tooNew := !l.req.Until.IsZero() && c.SavedAt().After(l.req.Until)
+	if tooOld || tooNew {
 		return nil
 	}
 	x, err := e()
@@ -86,7 +88,8 @@ func (l *logQuery) emit(c meta.Commit, e func() (api.LogEntry, error)) error {
 	if err := l.send(x); err != nil {
 		return err
 	}
-	if l.remaining--; l.remaining == 0 {
+	l.remaining--
+	if l.remaining == 0 {
 		return errStop
 	}
 	return nil

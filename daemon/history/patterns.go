@@ -70,7 +70,8 @@ func compilePattern(s string) (pattern, bool) {
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; c {
 		case '*':
-			deep := strings.HasPrefix(s[i:], "**") && (i == 0 || s[i-1] == '/')
+			startsName := i == 0 || s[i-1] == '/'
+			deep := startsName && strings.HasPrefix(s[i:], "**")
 			switch {
 			case deep && strings.HasPrefix(s[i:], "**/"):
 				sb.WriteString(`(?:[^/]+/)*`)
@@ -91,7 +92,8 @@ func compilePattern(s string) (pattern, bool) {
 			sb.WriteString(set)
 			i += n - 1
 		case '\\':
-			if i++; i == len(s) {
+			i++
+			if i == len(s) {
 				return pattern{}, false
 			}
 			fallthrough
@@ -111,16 +113,22 @@ func compileClass(s string) (string, int) {
 	if end < 0 {
 		return "", 0
 	}
-	if end == 0 || end == 1 && (s[1] == '!' || s[1] == '^') { // a leading ] is literal, as in "[]a]"
+	negated := s[1] == '!' || s[1] == '^'
+	first := 0 // the index of the first member in s[1:]
+	if negated {
+		first = 1
+	}
+	if end == first { // a leading ] is literal, as in "[]a]"
 		more := strings.IndexByte(s[end+2:], ']')
 		if more < 0 {
 			return "", 0
 		}
 		end += more + 1
 	}
-	body, not := s[1:end+1], ""
-	if body[0] == '!' || body[0] == '^' {
-		not, body = `^/`, body[1:]
+	body := s[1+first : end+1]
+	not := ""
+	if negated {
+		not = `^/`
 	}
 	var sb strings.Builder
 	for _, c := range latin1(body) {

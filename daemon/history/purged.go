@@ -31,7 +31,8 @@ func countPurged(v *meta.View, f meta.Folder, p id.Path, target, head id.Revisio
 		if !then.Purged {
 			return nil
 		}
-		if files++; then.Path == p {
+		files++
+		if then.Path == p {
 			return purgedError(f.Name, then)
 		}
 		return nil

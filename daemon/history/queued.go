@@ -28,13 +28,15 @@ const (
 // view returns the history in which to resolve r. It includes the folders' queued saves, unless those
 // are about to be committed. The caller must close it.
 func (s *Service) view(r api.Rev, folders ...id.Folder) (*meta.View, error) {
-	if r.Kind == api.RevTag || r.Kind == api.RevNumber && !api.IsQueued(r.Number) {
+	committedNumber := r.Kind == api.RevNumber && !api.IsQueued(r.Number)
+	if r.Kind == api.RevTag || committedNumber {
 		return s.machine.View(), nil
 	}
 	for _, f := range folders {
 		waiting := false
 		err := s.local.Queue(f, 0, func(it local.Item) error {
-			if waiting = r.Kind == api.RevNumber || s.quorum.Leader().IsZero(); !waiting {
+			waiting = r.Kind == api.RevNumber || s.quorum.Leader().IsZero()
+			if !waiting {
 				cmd, _ := propose.Decode(it.Body) // queuedView reports an error.
 				commit, ok := cmd.(meta.CommitCmd)
 				if !ok {
@@ -103,7 +105,9 @@ func (c *viewCache) get(key string, open func() (*meta.View, error)) (*meta.View
 		if err != nil {
 			return nil, err
 		}
-		c.key, c.view, c.expiry = key, v, time.AfterFunc(viewLifetime, c.clear)
+		c.key = key
+		c.view = v
+		c.expiry = time.AfterFunc(viewLifetime, c.clear)
 	}
 	c.expiry.Reset(viewLifetime)
 	return c.view.Share(), nil

@@ -41,7 +41,8 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 	purged := 0
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
 		if x.Purged {
-			if purged++; x.Path == p {
+			purged++
+			if x.Path == p {
 				return purgedError(f.Name, x)
 			}
 			return nil
@@ -76,8 +77,11 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 		return err
 	}
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
-		if err := ctx.Err(); err != nil || x.Purged {
+		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if x.Purged {
+			return nil
 		}
 		it := api.TreeItem{State: pathState(v, f.ID, x)}
 		it.Path, it.PathB64 = api.EncodePath(string(x.Path))

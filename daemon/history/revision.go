@@ -82,7 +82,8 @@ func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Com
 	var want id.Revision
 	switch r.Kind {
 	case api.RevNumber:
-		if n := id.Revision(r.Number); api.IsQueued(r.Number) {
+		n := id.Revision(r.Number)
+		if api.IsQueued(r.Number) {
 			if want, err = lookupSave(v, f, r.Number); err != nil {
 				return head, err
 			}

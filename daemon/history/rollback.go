@@ -67,7 +67,9 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
 	}
-	if offline || c.path != p && e != nil && e.SendsEdits() && !r.DryRun { // No command copies from another path.
+	// No command copies from another path.
+	copiesLocally := c.path != p && e != nil && e.SendsEdits() && !r.DryRun
+	if offline || copiesLocally {
 		err := s.rollBackLocally(ctx, e, f, changes, &res)
 		return res, err
 	}
@@ -95,7 +97,10 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	after := s.machine.View()
 	defer after.Close()
 	// Count paths, as the dry run does, rather than entries.
-	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(_, _ meta.Version) error { res.Changes++; return nil })
+	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(_, _ meta.Version) error {
+		res.Changes++
+		return nil
+	})
 	if err != nil {
 		return res, err
 	}
@@ -249,11 +254,17 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 		return fn(folder.Edit{Path: path, Old: prev, New: cur})
 	}
 	if source != p {
-		then, _, err1 := v.At(f, source, target)
-		now, _, err2 := v.At(f, p, head)
-		then.Entry = entryAt(then, target)
-		if err := errors.Join(err1, err2); err != nil || now.Entry.Equivalent(then.Entry) {
+		then, _, err := v.At(f, source, target)
+		if err != nil {
 			return err
+		}
+		now, _, err := v.At(f, p, head)
+		if err != nil {
+			return err
+		}
+		then.Entry = entryAt(then, target)
+		if now.Entry.Equivalent(then.Entry) {
+			return nil
 		}
 		return report(p, now.Entry, then.Entry)
 	}
@@ -264,8 +275,12 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 	return v.Compare(f, p, target, head, func(then, now meta.Version) error {
 		// A file stays if it existed at the target, but history does not have it.
 		old := entries.At(now.ID, target)
-		if then.Purged || then.Entry.Kind == entry.Absent && old.State == entry.Forgotten || entries.Err() != nil {
-			return entries.Err()
+		if err := entries.Err(); err != nil {
+			return err
+		}
+		forgotten := then.Entry.Kind == entry.Absent && old.State == entry.Forgotten
+		if then.Purged || forgotten {
+			return nil
 		}
 		return report(then.Path, now.Entry, then.Entry)
 	})

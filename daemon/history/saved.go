@@ -1,7 +1,6 @@
 package history
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -30,15 +29,25 @@ func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 
 // advanceDir stops before the first change in the directory that was saved after t.
 func (c *resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
-	for r, stopped := c.Revision+1, false; r <= last; r++ {
-		next, _, err1 := v.Commit(f, r)
-		change, err2 := lastChange(v, f, c.path, r-1, r)
-		retained, _, _, err3 := v.Retained(f, r)
-		switch err := errors.Join(err1, err2, err3); {
-		case err != nil:
+	stopped := false
+	for r := c.Revision + 1; r <= last; r++ {
+		next, _, err := v.Commit(f, r)
+		if err != nil {
 			return err
-		case change.Revision == 0 && c.path != "" && (retained || next.SavedAt().After(t)):
-		case next.SavedAt().After(t):
+		}
+		change, err := lastChange(v, f, c.path, r-1, r)
+		if err != nil {
+			return err
+		}
+		retained, _, _, err := v.Retained(f, r)
+		if err != nil {
+			return err
+		}
+		tooNew := next.SavedAt().After(t)
+		untouched := change.Revision == 0 && c.path != ""
+		switch {
+		case untouched && retained, untouched && tooNew:
+		case tooNew:
 			stopped = true
 		case stopped:
 			c.notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, from revision %s on; name a single file to get them",
@@ -54,17 +63,26 @@ func (c *resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 // advanceFile selects the file's last save up to t, on any node.
 func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
 	p := c.path
-	current, _, err1 := v.At(f, p, c.Revision)
-	best, _, err2 := v.Commit(f, current.Revision)
-	if err := errors.Join(err1, err2); err != nil {
+	current, _, err := v.At(f, p, c.Revision)
+	if err != nil {
+		return err
+	}
+	best, _, err := v.Commit(f, current.Revision)
+	if err != nil {
 		return err
 	}
 	var tooNew entry.Entry // the file after its last change, if that was saved after t
 	for r := c.Revision + 1; r <= last; r++ {
-		next, _, err1 := v.Commit(f, r)
-		x, _, err2 := v.At(f, p, r)
-		retained, _, _, err3 := v.Retained(f, r)
-		if err := errors.Join(err1, err2, err3); err != nil {
+		next, _, err := v.Commit(f, r)
+		if err != nil {
+			return err
+		}
+		x, _, err := v.At(f, p, r)
+		if err != nil {
+			return err
+		}
+		retained, _, _, err := v.Retained(f, r)
+		if err != nil {
 			return err
 		}
 		if next.SavedAt().After(t) {
@@ -81,7 +99,8 @@ func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 		case path == "", path != p && next.SavedAt().Before(best.SavedAt()):
 		case path == p && tooNew.Kind != entry.Absent && x.Entry.SameContent(tooNew): // Only its attributes are old enough.
 		default:
-			best, *c = next, resolved{Commit: next, path: path, notice: divertedNotice(p, path)}
+			best = next
+			*c = resolved{Commit: next, path: path, notice: divertedNotice(p, path)}
 		}
 	}
 	return nil
@@ -89,15 +108,22 @@ func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 
 // followSave adjusts c, which the user selected by the name that it had in the queue.
 func (c *resolved) followSave(v *meta.View) error {
-	path, err1 := findSave(v, c.path, c.Commit)
-	kind, err2 := lastKind(v, c.Folder, c.path)
+	path, err := findSave(v, c.path, c.Commit)
+	if err != nil {
+		return err
+	}
+	kind, err := lastKind(v, c.Folder, c.path)
+	if err != nil {
+		return err
+	}
 	if path != "" && kind != entry.Dir {
-		c.path, c.notice = path, divertedNotice(c.path, path)
+		c.notice = divertedNotice(c.path, path)
+		c.path = path
 	}
 	if c.notice == "" && committedUpTo(v, c.Folder, c.Revision) == c.Revision {
 		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other nodes committed first", api.FormatRevision(saveID(c.Commit)), c.Revision)
 	}
-	return errors.Join(err1, err2)
+	return nil
 }
 
 func divertedNotice(p, actual id.Path) string {
@@ -115,8 +141,11 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 		return p, err
 	}
 	changed, _, err := v.Commit(c.Folder, at.Revision)
-	if err != nil || changed.Node == c.Node && at.Revision != 0 {
+	if err != nil {
 		return "", err
+	}
+	if changed.Node == c.Node && at.Revision != 0 {
+		return "", nil
 	}
 	err = v.Versions(c.Folder, "", c.Revision, c.Revision, func(x meta.Version) error {
 		if x.ID == at.ID && changed.Time.After(c.SavedAt()) {
@@ -127,12 +156,18 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 			return nil
 		}
 		// If the copy existed at the time of the save, the user edited it under its own name.
-		known, err1 := v.NewestUntil(c.Folder, c.SavedAt())
-		before, _, err2 := v.At(c.Folder, x.Path, committedUpTo(v, c.Folder, min(known, c.Revision-1)))
+		known, err := v.NewestUntil(c.Folder, c.SavedAt())
+		if err != nil {
+			return err
+		}
+		before, _, err := v.At(c.Folder, x.Path, committedUpTo(v, c.Folder, min(known, c.Revision-1)))
+		if err != nil {
+			return err
+		}
 		if before.Revision == 0 {
 			found = x.Path
 		}
-		return errors.Join(err1, err2)
+		return nil
 	})
 	return found, ignoreStop(err)
 }

@@ -112,7 +112,7 @@ func (s *Service) Tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error
 	var out []api.Tag
 	found := r.Folder == ""
 	for _, f := range recs {
-		if f.Removed || r.Folder != "" && f.Name != r.Folder {
+		if !isSelected(f, r.Folder) {
 			continue
 		}
 		found = true
@@ -141,4 +141,13 @@ func (s *Service) describeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag,
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
 		Node: s.members.Name(t.Node), RevisionTime: c.Time,
 	}, err
+}
+
+// isSelected reports whether a listing for the given folder name includes f. The empty name selects
+// every folder that has not been removed.
+func isSelected(f meta.Folder, name string) bool {
+	if f.Removed {
+		return false
+	}
+	return name == "" || f.Name == name
 }

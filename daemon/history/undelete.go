@@ -108,7 +108,10 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		return plan.res, err
 	}
 	err = v.List(f.ID, meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
-		return cmp.Or(ctx.Err(), plan.add(x))
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return plan.add(x)
 	})
 	if err != nil {
 		return plan.res, err
@@ -121,7 +124,8 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	}
 	if offline {
 		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Includes(x) })
-		if plan.res.Changes = uint64(len(edits)); len(edits) > 0 {
+		plan.res.Changes = uint64(len(edits))
+		if len(edits) > 0 {
 			plan.res.Local = true
 			plan.res.OnDisk = true
 			plan.res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
@@ -216,7 +220,8 @@ func (u *undeletePlan) add(x meta.Version) error {
 		return err
 	}
 	if d.last.Purged {
-		if u.res.Purged++; x.Path == u.target {
+		u.res.Purged++
+		if x.Path == u.target {
 			return purgedError(u.res.Folder, d.last)
 		}
 		return nil
@@ -246,7 +251,9 @@ func (u *undeletePlan) add(x meta.Version) error {
 			return err
 		}
 	}
-	if parent.occupied || local != nil && (!isDir || !local.IsDir()) {
+	reusesDir := isDir && local != nil && local.IsDir()
+	inTheWay := local != nil && !reusesDir
+	if parent.occupied || inTheWay {
 		u.res.Occupied++
 		return nil
 	}
@@ -276,8 +283,11 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 		return nil, err
 	}
 	d := &plannedDir{exists: x.Entry.Kind == entry.Dir, since: parent.since}
-	d.occupied = !d.exists && x.Entry.Kind != entry.Absent || local != nil && !local.IsDir()
-	if x.Entry.Kind == entry.Absent && p.Within(u.target) && (p != u.target || x.To == "") {
+	fileInHead := !d.exists && x.Entry.Kind != entry.Absent
+	fileOnDisk := local != nil && !local.IsDir()
+	d.occupied = fileInHead || fileOnDisk
+	renamedTarget := p == u.target && x.To != ""
+	if x.Entry.Kind == entry.Absent && p.Within(u.target) && !renamedTarget {
 		c, _, err := u.view.Commit(u.folder, x.Revision)
 		if err != nil {
 			return nil, err
@@ -322,7 +332,9 @@ func (u *undeletePlan) create(p id.Path, e entry.Entry, at id.Revision) error {
 
 // stat returns what is at p on this node's disk, or nil if there is nothing.
 func (u *undeletePlan) stat(p id.Path) (info fs.FileInfo, err error) {
-	if rel := filepath.FromSlash(string(p)); u.root != "" && (p == "" || filepath.IsLocal(rel)) { // A name can contain ..\ on Windows.
+	rel := filepath.FromSlash(string(p))
+	insideRoot := p == "" || filepath.IsLocal(rel) // A name can contain ..\ on Windows.
+	if u.root != "" && insideRoot {
 		info, err = os.Lstat(filepath.Join(u.root, rel))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
