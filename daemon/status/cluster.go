@@ -66,7 +66,8 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	}
 	slices.SortFunc(st.Nodes, func(a, b api.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
 	index, known := c.leaderIndex()
-	st.Stale = st.HasQuorum && (!known || c.Raft.AppliedIndex() < index)
+	caughtUp := known && c.Raft.AppliedIndex() >= index
+	st.Stale = st.HasQuorum && !caughtUp
 	return st
 }
 
@@ -147,9 +148,11 @@ func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
 func (c *ClusterReporter) progress(f id.Folder, local api.FolderStatus) []api.FolderNode {
 	nodes := []api.FolderNode{summary.LocalNode(local, c.Members.Name(c.Members.Self()))}
 	for _, m := range c.Members.Nodes() {
-		name, online := c.Members.Name(m), c.Peers.Online(m)
+		name := c.Members.Name(m)
+		online := c.Peers.Online(m)
 		h, _ := c.Peers.Last(m)
-		if st, syncs := folderState(h, f); !online && c.connected(m) {
+		st, syncs := folderState(h, f)
+		if !online && c.connected(m) {
 			nodes = append(nodes, api.FolderNode{Name: name, Online: true, Unknown: true})
 		} else if syncs {
 			nodes = append(nodes, peerNode(name, online, st))

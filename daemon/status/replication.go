@@ -71,7 +71,8 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 	if !out.UnderReplicated {
 		slices.Sort(complete)
 		out.Reasons = []*reason.Reason{{Code: reason.Replicated, Nodes: complete}}
-		if slices.Sort(lacking); len(lacking) > 0 {
+		slices.Sort(lacking)
+		if len(lacking) > 0 {
 			out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.KeepersIncomplete, Folder: folder, Nodes: lacking})
 		}
 		return out

@@ -248,12 +248,14 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) (done bool, obstacle *reason.Reason) {
 	st, syncs := folderState(h, f)
 	n := peerNode(name, true, st)
-	switch state := summary.StateAt(n, uint64(rev)); {
+	state := summary.StateAt(n, uint64(rev))
+	revMayUnblock := st.Applied < rev && !st.Suspended()
+	switch {
 	case !syncs, state == api.SyncCurrent:
 		return true, nil
 	case st.Paused && !st.Halted:
 		return false, &reason.Reason{Code: reason.PeerPaused, Nodes: []string{name}}
-	case state == api.SyncBlocked && (st.Applied >= rev || st.Suspended()): // otherwise rev may unblock it
+	case state == api.SyncBlocked && !revMayUnblock:
 		return false, summary.Obstacles(n)[0]
 	}
 	return false, nil

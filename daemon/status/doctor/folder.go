@@ -34,8 +34,9 @@ func checkDisk(f Facts) []api.Finding {
 func checkFilesystem(f Facts) []api.Finding {
 	var out []api.Finding
 	for _, x := range f.Folders {
+		probed := x.FS != nil || x.FSErr != nil
 		switch {
-		case x.Err != nil || x.FS == nil && x.FSErr == nil:
+		case x.Err != nil || !probed:
 			out = append(out, about(x.Name, skipped("the directory cannot be tested")))
 		case x.FSErr != nil:
 			out = append(out, about(x.Name, withFix(problem("cannot create files in %s: %v", x.Root, x.FSErr),
@@ -125,7 +126,10 @@ func checkNames(f Facts) []api.Finding {
 		if len(x.Clashes) == 0 {
 			continue
 		}
-		blocked := x.FS != nil && (x.FS.IgnoresCase || x.FS.IgnoresNormalization)
+		blocked := false
+		if x.FS != nil {
+			blocked = x.FS.IgnoresCase || x.FS.IgnoresNormalization
+		}
 		var list []string
 		for i, c := range x.Clashes {
 			if i < shownClashes {

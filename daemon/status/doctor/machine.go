@@ -141,12 +141,13 @@ func withSysctlFix(f api.Finding, key string, n int) api.Finding {
 }
 
 func checkWatching(f Facts) []api.Finding {
+	scansOnly := f.OS == "darwin" || f.OS == "freebsd"
 	var out []api.Finding
 	for _, x := range f.Folders {
 		switch {
 		case x.Halted != "":
 			out = append(out, about(x.Name, withFix(problem("the folder is halted: %s", x.Halted), "fix the cause and syncing will resume automatically")))
-		case x.Unwatched > 0 && (f.OS == "darwin" || f.OS == "freebsd"):
+		case x.Unwatched > 0 && scansOnly:
 			out = append(out, about(x.Name, ok("changes are found by periodic scans, because %s", x.WatchError)))
 		case x.Unwatched > 0 && x.FS != nil && x.FS.NoEvents:
 			out = append(out, about(x.Name, note("the filesystem may not report every change, so the folder is also scanned periodically")))
@@ -192,6 +193,5 @@ func checkAddress(f Facts) []api.Finding {
 }
 
 func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

@@ -114,10 +114,12 @@ func filesystemType(dir string) (name string, network bool) {
 	best := -1
 	for s := bufio.NewScanner(f); s.Scan(); {
 		at, kind, ok := parseMountLine(s.Text())
+		contains := at == "/" || real == at || strings.HasPrefix(real, at+"/")
 		// The longest matching mount point wins. A later mount hides an earlier one at the same
 		// place.
-		if ok && len(at) >= best && (at == "/" || real == at || strings.HasPrefix(real, at+"/")) {
-			best, name = len(at), kind
+		if ok && contains && len(at) >= best {
+			best = len(at)
+			name = kind
 		}
 	}
 	return name, networkTypes[name]

@@ -109,8 +109,9 @@ func (l *Log) after(c Cursor) (out []Event) {
 		oldest = l.last - n + 1
 	}
 	from := c.Seq + 1
-	switch other := c.Epoch != "" && c.Epoch != l.epoch || from > l.last+1; {
-	case other:
+	otherEpoch := c.Epoch != "" && c.Epoch != l.epoch
+	switch {
+	case otherEpoch, from > l.last+1:
 		out = append(out, l.gap(oldest-1, "the daemon was restarted"))
 		from = oldest
 	case from < oldest:
