@@ -117,8 +117,12 @@ func (ls *Leases) allHistory() (scopes []readScope, err error) {
 
 // pruned reports whether any part of x is no longer in history.
 func (x readScope) pruned(v *meta.View) (bool, error) {
-	if f, ok, err := v.Folder(x.Folder); err != nil || !ok || f.Removed {
+	f, ok, err := v.Folder(x.Folder)
+	if err != nil {
 		return true, err
+	}
+	if !ok || f.Removed {
+		return true, nil
 	}
 	if x.Revision != 0 {
 		retained, _, _, err := v.Retained(x.Folder, x.Revision)

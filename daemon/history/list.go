@@ -97,8 +97,11 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.ListEntry, ok bool, err error) {
 	if x.Entry.Kind == entry.Absent {
 		d, ok, err := deletionOf(v, f, x)
-		if err != nil || !ok {
+		if err != nil {
 			return e, false, err
+		}
+		if !ok {
+			return e, false, nil
 		}
 		e.Deleted = &api.Deletion{
 			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.members.Name(d.commit.Node),

@@ -75,15 +75,21 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 		return 0, nil
 	}
 	prev, ok, err := v.At(f, p, pruned)
-	if err != nil || !ok || prev.Entry.Kind == entry.Dir || prev.Lost.Kind != entry.Absent {
+	if err != nil {
 		return 0, err
+	}
+	if !ok || prev.Entry.Kind == entry.Dir || prev.Lost.Kind != entry.Absent {
+		return 0, nil
 	}
 	if prev.Revision <= before {
 		return before, nil
 	}
 	cur, _, err := v.At(f, p, after)
-	if err != nil || cur.Revision != prev.Revision {
+	if err != nil {
 		return 0, err
+	}
+	if cur.Revision != prev.Revision {
+		return 0, nil
 	}
 	return after, nil
 }
@@ -100,8 +106,11 @@ func retainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, erro
 // previousVersion returns the version of p at the newest retained revision before r.
 func previousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
 	retained, err := retainedBefore(v, f, r)
-	if err != nil || retained == 0 {
+	if err != nil {
 		return meta.Version{}, err
+	}
+	if retained == 0 {
+		return meta.Version{}, nil
 	}
 	old, _, err := v.At(f, p, retained)
 	return old, err

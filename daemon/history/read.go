@@ -87,8 +87,11 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 		it.Path, it.PathB64 = api.EncodePath(string(x.Path))
 		return emit(it)
 	})
-	if err != nil || !r.Lease {
+	if err != nil {
 		return err
+	}
+	if !r.Lease {
+		return nil
 	}
 	return emit(api.TreeItem{End: true})
 }

@@ -53,8 +53,12 @@ func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (re
 	if err != nil {
 		return c, err
 	}
-	if retained, _, _, err := v.Retained(f.ID, c.Revision); err != nil || retained {
+	retained, _, _, err := v.Retained(f.ID, c.Revision)
+	if err != nil {
 		return c, err
+	}
+	if retained {
+		return c, nil
 	}
 	other, notice, err := s.substitute(v, f, c.path, r, c.Revision)
 	if err != nil {
@@ -184,8 +188,12 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if err != nil {
 			return err
 		}
-		if old, _, err := v.At(f.ID, p, retained); err != nil || old.Entry.Kind == entry.Absent {
+		old, _, err := v.At(f.ID, p, retained)
+		if err != nil {
 			return errors.Join(notFound, err)
+		}
+		if old.Entry.Kind == entry.Absent {
+			return notFound
 		}
 		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + label(v, f.ID, retained))
 	}

@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -88,8 +87,11 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, fmt.Errorf("folder %q is not on this node; roll it back on a node that syncs it", f.Name)
 	}
 	commit, err := s.submitRollback(ctx, e, "roll back", r.Target, cmd)
-	if err != nil || commit.Revision == 0 {
+	if err != nil {
 		return res, err
+	}
+	if commit.Revision == 0 {
+		return res, nil
 	}
 	// Other revisions may have been committed since head was read. An undo must keep them.
 	res.Previous = uint64(commit.Revision - 1)
@@ -135,8 +137,11 @@ func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.
 		}
 		return ctx.Err()
 	})
-	if err != nil || len(edits) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(edits) == 0 {
+		return nil
 	}
 	res.Local = true
 	res.OnDisk = true
@@ -154,11 +159,20 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 	if p == "" {
 		return p, nil
 	}
-	then, _, err1 := v.At(f.ID, p, target)
-	now, _, err2 := v.At(f.ID, p, head)
-	old, err3 := v.PathAt(f.ID, p, target, head)
-	if err := errors.Join(err1, err2, err3); err != nil || old == "" || then.Entry.Kind != entry.Absent {
+	then, _, err := v.At(f.ID, p, target)
+	if err != nil {
 		return p, err
+	}
+	now, _, err := v.At(f.ID, p, head)
+	if err != nil {
+		return p, err
+	}
+	old, err := v.PathAt(f.ID, p, target, head)
+	if err != nil {
+		return p, err
+	}
+	if old == "" || then.Entry.Kind != entry.Absent {
+		return p, nil
 	}
 	if now.Entry.Kind == entry.Dir {
 		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
@@ -183,8 +197,11 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
 	}
 	x, err := lastChange(v, f.ID, p, seen, head)
-	if err != nil || x.Revision == 0 {
+	if err != nil {
 		return err
+	}
+	if x.Revision == 0 {
+		return nil
 	}
 	return reason.Errorf(reason.RollbackPreviewStale, "%s changed in revision %s, after your preview at revision %s",
 		displayPath(x.Path), label(v, f.ID, x.Revision), label(v, f.ID, seen))
@@ -291,16 +308,23 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 	if p == "" {
 		return nil
 	}
-	if then, _, err := v.At(f, p, target); err != nil || then.Entry.Kind == entry.Absent {
+	self, _, err := v.At(f, p, target)
+	if err != nil {
 		return err
+	}
+	if self.Entry.Kind == entry.Absent {
+		return nil
 	}
 	for i, c := range []byte(p) {
 		if c != '/' {
 			continue
 		}
-		now, _, err1 := v.At(f, p[:i], head)
-		then, _, err2 := v.At(f, p[:i], target)
-		if err := errors.Join(err1, err2); err != nil {
+		now, _, err := v.At(f, p[:i], head)
+		if err != nil {
+			return err
+		}
+		then, _, err := v.At(f, p[:i], target)
+		if err != nil {
 			return err
 		}
 		switch now.Entry.Kind {

@@ -14,8 +14,11 @@ import (
 // includeLateSaves advances c, the last commit up to t, to what was saved by t but committed later.
 func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) error {
 	last, err := v.NewestSaved(f, t)
-	if err != nil || last <= c.Revision {
+	if err != nil {
 		return err
+	}
+	if last <= c.Revision {
+		return nil
 	}
 	kind, err := lastKind(v, f, c.path)
 	if err != nil {
@@ -137,8 +140,11 @@ func divertedNotice(p, actual id.Path) string {
 // another path if the save became a conflict copy or followed another node's move.
 func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error) {
 	at, _, err := v.At(c.Folder, p, c.Revision)
-	if err != nil || p == "" || at.Revision == c.Revision {
+	if err != nil {
 		return p, err
+	}
+	if p == "" || at.Revision == c.Revision {
+		return p, nil
 	}
 	changed, _, err := v.Commit(c.Folder, at.Revision)
 	if err != nil {

@@ -46,8 +46,11 @@ func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool,
 		return d, false, nil
 	}
 	c, _, err := v.Commit(f, x.Revision)
-	if err != nil || c.Origin == meta.OriginForget {
+	if err != nil {
 		return d, false, err
+	}
+	if c.Origin == meta.OriginForget {
+		return d, false, nil
 	}
 	d.commit = c
 	d.discarded = c.Origin == meta.OriginResolve
@@ -216,8 +219,11 @@ type plannedDir struct {
 // add considers the newest version of a path. Parents must be added before their children.
 func (u *undeletePlan) add(x meta.Version) error {
 	d, ok, err := deletionOf(u.view, u.folder, x)
-	if err != nil || !ok {
+	if err != nil {
 		return err
+	}
+	if !ok {
+		return nil
 	}
 	if d.last.Purged {
 		u.res.Purged++
@@ -271,8 +277,11 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 		return d, nil
 	}
 	parent, err := u.dir(p.Dir())
-	if err != nil || parent.occupied {
+	if err != nil {
 		return parent, err
+	}
+	if parent.occupied {
+		return parent, nil
 	}
 	x, _, err := u.view.At(u.folder, p, u.head)
 	if err != nil {
@@ -302,8 +311,11 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 
 func (u *undeletePlan) createDir(p id.Path, at id.Revision) error {
 	d, err := u.dir(p)
-	if err != nil || d.exists {
+	if err != nil {
 		return err
+	}
+	if d.exists {
+		return nil
 	}
 	d.exists = true
 	then, _, err := u.view.At(u.folder, p, at)

@@ -122,8 +122,11 @@ func (w *Waiter) waitMerged(ctx context.Context, name string) error {
 	for {
 		all, err := w.folders.Pending()
 		all = slices.DeleteFunc(all, func(p mappings.Pending) bool { return name != "" && p.Name != name })
-		if err != nil || len(all) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(all) == 0 {
+			return nil
 		}
 		for _, p := range all {
 			if p.Error != "" {

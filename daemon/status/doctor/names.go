@@ -27,8 +27,11 @@ func Clashes(walk func(func(path string) error) error, limit int) (list []Clash,
 		seen[h] = struct{}{}
 		return nil
 	})
-	if err != nil || len(twice) == 0 {
+	if err != nil {
 		return nil, false, err
+	}
+	if len(twice) == 0 {
+		return nil, false, nil
 	}
 	groups := make(map[string][]string)
 	err = walk(func(p string) error {

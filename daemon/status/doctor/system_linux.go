@@ -35,9 +35,12 @@ func openFiles() *Files {
 // inotify reads the inotify limits and the usage by the user's other processes from the procfs
 // mounted at proc.
 func inotify(proc string, uid, self int) *Inotify {
-	watches, err1 := readInt(filepath.Join(proc, "sys/fs/inotify/max_user_watches"))
-	instances, err2 := readInt(filepath.Join(proc, "sys/fs/inotify/max_user_instances"))
-	if err1 != nil || err2 != nil {
+	watches, err := readInt(filepath.Join(proc, "sys/fs/inotify/max_user_watches"))
+	if err != nil {
+		return nil
+	}
+	instances, err := readInt(filepath.Join(proc, "sys/fs/inotify/max_user_instances"))
+	if err != nil {
 		return nil
 	}
 	l := &Inotify{MaxWatches: watches, MaxInstances: instances}
