@@ -48,6 +48,16 @@ func TestEveryCodeRenders(t *testing.T) {
 	}
 }
 
+func TestTablesDoNotOverlap(t *testing.T) {
+	entries := 0
+	for _, part := range tables {
+		entries += len(part)
+	}
+	if entries != len(messages) {
+		t.Errorf("the tables have %d entries for %d codes", entries, len(messages))
+	}
+}
+
 func TestText(t *testing.T) {
 	queued := func(n int, nodes ...string) *reason.Reason {
 		return &reason.Reason{Code: reason.ChangesQueued, Count: n, Cause: &reason.Reason{Code: reason.NodesOffline, Nodes: nodes}}

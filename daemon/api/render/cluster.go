@@ -1,0 +1,129 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// clusterMessages describes the state of this node, the other nodes and the quorum.
+var clusterMessages = table{
+	reason.ClusterSuperseded: {
+		text: "the cluster was recovered from remote {detail:plain} on another machine, and this node is not part of it",
+		hint: "run `lockstep invite` on that machine and `lockstep join TOKEN` here, which keeps your files and edits",
+	},
+	reason.FolderSuperseded: {text: "not syncing with the recovered cluster"},
+
+	reason.NodesOffline: {
+		text: "{nodes} are offline",
+		one:  "{nodes} is offline",
+	},
+	reason.NodeLastSeen: {text: "{nodes} is offline (last seen {seconds} ago)"},
+	reason.NodesBehind: {
+		text: "{nodes} are behind",
+		one:  "{nodes} is behind",
+	},
+	reason.NodeStalled: {text: "{nodes} has been behind for {seconds}"},
+	reason.NodesUnknown: {
+		text: "{nodes} have not reported their state yet",
+		one:  "{nodes} has not reported its state yet",
+	},
+	reason.NodesPartial: {
+		text: "{nodes} sync only part of the folder",
+		one:  "{nodes} syncs only part of the folder",
+	},
+	reason.PeerSkipped: {
+		text: "{nodes} is send-only and has skipped {count} changes",
+		one:  "{nodes} is send-only and has skipped 1 change",
+	},
+	reason.PeerHeld: {
+		text: "{count} deletions are held for approval on {nodes}",
+		one:  "1 deletion is held for approval on {nodes}",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerLocalOnly: {
+		text: "{count} changes exist only on {nodes}",
+		one:  "1 change exists only on {nodes}",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerNeverSynced: {
+		text: "{count} special files or mount points on {nodes} are never synced",
+		one:  "1 special file or mount point on {nodes} is never synced",
+	},
+	reason.PausedOnNodes: {text: "syncing is paused on {nodes}"},
+
+	reason.Connecting:       {text: "the first attempt to connect is still running"},
+	reason.NoAddress:        {text: "no address is known for it"},
+	reason.NameNotResolved:  {text: "its host name cannot be resolved"},
+	reason.NoRoute:          {text: "there is no network route to its address"},
+	reason.NoResponse:       {text: "nothing answers at its address"},
+	reason.PortClosed:       {text: "nothing is listening on its port"},
+	reason.ConnectionClosed: {text: "the connection was closed"},
+	reason.WrongNode:        {text: "a different node or program answers at its address"},
+	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
+	reason.NotRecognized:    {text: "it does not recognize this node as a member"},
+
+	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
+	reason.VotersRequired: {text: "commits require {nodes} to be online"},
+	reason.NoQuorum: {
+		text: "no quorum",
+		hint: "changes are queued until enough voters are online",
+	},
+	reason.StartVoters:     {text: "to restore the quorum, switch on or reconnect {nodes:all}"},
+	reason.StartSomeVoters: {text: "to restore the quorum, switch on or reconnect any {count} of {nodes:all}"},
+	reason.HeadUnknown:     {text: "this node cannot check for newer revisions because {cause}"},
+	reason.NoLeader:        {text: "this node cannot reach a leader"},
+	reason.NodeRemoved: {
+		text: "this node was removed from the cluster",
+		hint: "its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite",
+	},
+	reason.NodeHalted: {text: "this node is halted"},
+
+	reason.FolderProblem: {text: "{folder}: {cause}"},
+	reason.Corruption: {
+		text: "{count} corrupt items have not been repaired",
+		one:  "1 corrupt item has not been repaired",
+		hint: "run `lockstep verify --repair`",
+	},
+
+	reason.DaemonFailed:    {text: "the previous daemon stopped with an error: {detail}"},
+	reason.DaemonLostPower: {text: "the previous daemon was interrupted by a power loss or a disconnected disk"},
+	reason.DaemonKilled:    {text: "the previous daemon was killed or crashed"},
+	reason.Recovering:      {text: "interrupted work is recovered automatically and all files are rescanned"},
+	reason.MachineSlept:    {text: "this machine slept for {seconds} until {time}"},
+	reason.DaemonSuspended: {text: "this daemon was suspended for {seconds} until {time}"},
+	reason.DaemonStarved:   {text: "this daemon got no CPU time for {seconds} until {time}"},
+	reason.Disconnected:    {text: "{nodes} could not be reached for {seconds} until {time}"},
+	reason.CatchingUp:      {text: "this node is catching up"},
+	reason.CaughtUp:        {text: "this node has caught up"},
+
+	reason.VotersUnreachable: {text: "local changes are queued while this node cannot reach {nodes}"},
+	reason.Rejoined:          {text: "this node rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
+	reason.VersionsArchived:  {text: "old versions that only this node had are archived in its home directory"},
+	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
+	reason.RecoveredWithout: {
+		text: "the cluster was recovered without these nodes: {nodes:plain}",
+		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`; " +
+			"after a recovery from a bucket, they must join as new nodes instead",
+	},
+	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},
+	reason.FolderPendingFailed: {
+		text: "folder {folder:quoted} has not synced since this node joined the cluster: {detail:plain}",
+		hint: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
+	},
+	reason.FolderRestored: {
+		text: "folder {folder:quoted} was restored, but is not synced on this node",
+		hint: "resume with `lockstep folder add {path} --name {folder}`, or dismiss this with `lockstep folder rm {folder}`",
+	},
+	reason.PurgePending:  {text: "this node has not erased all purged data yet, and keeps trying: {detail:plain}"},
+	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
+
+	reason.StoppedPreparing:         {text: "this node stopped: {detail:plain}. It is preparing to repair its state"},
+	reason.StoppedRecovering:        {text: "this node stopped: {detail:plain}. It is recovering the cluster from its own data"},
+	reason.StoppedRejoining:         {text: "this node stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
+	reason.StoppedAwaitingAdmission: {text: "this node stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
+	reason.StoppedUnreachable: {text: "this node stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
+		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedIncompatible: {text: "this node stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
+	reason.StoppedRemoved:      {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedDuplicate:    {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
+
+	reason.CommitNoQuorum: {text: "{detail:plain}: no quorum; {nodes:or} must be online to commit"},
+	reason.CommitTimedOut: {text: "{detail:plain}: the cluster did not commit in time"},
+}

@@ -1,0 +1,151 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// folderMessages describes the state of a folder, and why it is halted or a wait for it failed.
+var folderMessages = table{
+	reason.InSync:          {text: "in sync at revision {revision} on {count} of {total} nodes"},
+	reason.InSyncAlone:     {text: "in sync at revision {revision} on this node only"},
+	reason.AllCommitted:    {text: "all local changes are committed"},
+	reason.Propagating:     {text: "revision {revision} has reached {count} of {total} nodes"},
+	reason.OutOfSync:       {text: "out of sync at revision {revision}"},
+	reason.AwaitingLog:     {text: "checking the cluster for newer revisions"},
+	reason.Scanning:        {text: "scanning for local changes"},
+	reason.TransactionOpen: {text: "a transaction is open on {path}"},
+	reason.Ingesting: {
+		text: "processing {count} local changes",
+		one:  "processing 1 local change",
+	},
+	reason.Receiving: {
+		text: "receiving {count} paths",
+		one:  "receiving 1 path",
+	},
+	reason.Applying: {text: "applying revision {revision}"},
+	reason.ChangesQueued: {
+		text: "{count} local changes are queued because {cause}",
+		one:  "1 local change is queued because {cause}",
+	},
+	reason.CannotCommit: {text: "changes cannot be committed because {cause}"},
+	reason.ChangesStranded: {
+		text: "{count} local changes cannot be committed because {cause}",
+		one:  "1 local change cannot be committed because {cause}",
+	},
+	reason.Paused: {
+		text: "syncing is paused on this node",
+		hint: "resume it with `lockstep folder resume {folder}`",
+	},
+	reason.Halted: {text: "halted: {cause}"},
+
+	reason.DatabaseBusy:    {text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode"},
+	reason.DatabaseOpen:    {text: "a program has a database open here; close it to receive the change"},
+	reason.AwaitingClose:   {text: "{path} is out of date until you close the program that has its database open"},
+	reason.DatabaseDamaged: {text: "the SQLite database {path} is damaged and syncs as it is ({detail}); find an intact version with: lockstep log"},
+	reason.DatabaseSidecar: {text: "it is part of the SQLite database {path}, which syncs as one file"},
+
+	reason.BytesLeft: {text: "{bytes} left"},
+	reason.BytesDone: {text: "{bytes} of {total_bytes} done"},
+	reason.TimeLeft:  {text: "about {seconds} to go at {rate}"},
+	reason.NoSources: {text: "no other node with this folder is online, so downloads wait for {nodes:or}"},
+	reason.Sources:   {text: "downloading from {nodes}"},
+
+	reason.Uncommitted: {
+		text: "{count} local changes are not committed",
+		one:  "1 local change is not committed",
+	},
+	reason.DeletionsHeld: {
+		text: "{count} deletions are held for approval",
+		one:  "1 deletion is held for approval",
+		hint: "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
+	},
+	reason.SuspectFiles: {
+		text: "{count} files are not committed because a power loss may have damaged them",
+		one:  "1 file is not committed because a power loss may have damaged it",
+		hint: "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
+	},
+	reason.LocalOnlyChanges: {
+		text: "{count} local changes are not committed because this node is receive-only",
+		one:  "1 local change is not committed because this node is receive-only",
+		hint: "to undo local changes, run `lockstep folder revert {folder}`",
+	},
+	reason.RemoteChangesSkipped: {
+		text: "{count} remote changes are not applied because this node is send-only",
+		one:  "1 remote change is not applied because this node is send-only",
+	},
+	reason.PathsBlocked: {
+		text: "{count} paths are blocked",
+		one:  "1 path is blocked",
+	},
+	reason.PathsNeverSynced: {
+		text: "{count} special files or mount points are never synced",
+		one:  "1 special file or mount point is never synced",
+	},
+	reason.SpaceNeeded: {
+		text: "a disk is full",
+		hint: "free some space and syncing will resume",
+	},
+	reason.Unwatched: {
+		text: "{count} directories cannot be watched and are scanned periodically",
+		one:  "1 directory cannot be watched and is scanned periodically",
+		hint: "see `lockstep doctor`",
+	},
+	reason.Rescanning: {text: "the system dropped file events at {time}, so the folder is being rescanned"},
+	reason.Rescanned:  {text: "the system dropped file events at {time}, so the folder was rescanned"},
+	reason.ConflictsOpen: {
+		text: "{count} conflicts are open",
+		one:  "1 conflict is open",
+		hint: "see `lockstep conflicts`",
+	},
+
+	reason.DiskFull: {
+		text: "a disk is full: {detail}",
+		hint: "free some space (or inodes, if `df -i` shows none) and syncing will resume",
+	},
+	reason.RootMissing: {
+		text: "the directory {path} is missing: it was moved or deleted, or its disk is not mounted",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
+	},
+	reason.RootEmpty: {
+		text: "the directory {path} is empty and has no folder marker: its disk is not mounted, or it was moved or emptied",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
+	},
+	reason.RootUnreadable: {
+		text: "the directory {path} cannot be read: {detail}",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
+	},
+	reason.MarkerMissing: {
+		text: "the directory {path} has no folder marker: another disk is mounted there, or its .lockstep directory was deleted",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if only .lockstep was deleted, run `lockstep folder rm` and then `lockstep folder add`, which leaves identical files untouched",
+	},
+	reason.MarkerUnreadable: {
+		text: "the folder marker {path} cannot be read: {detail}",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
+	},
+	reason.MarkerMismatch: {
+		text: "the marker {path} belongs to another folder ({detail}): another disk is mounted there, or that folder was copied there with its .lockstep directory",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if it is a copy, delete the marker, then run `lockstep folder rm` and `lockstep folder add`",
+	},
+
+	reason.FolderNotLocal: {
+		text: "folder \"{folder}\" is not on this node",
+		hint: "add it with `lockstep folder add PATH --name {folder}`",
+	},
+	reason.WaitTimedOut: {text: "timed out waiting for folder \"{folder}\": {cause}"},
+	reason.WaitFailed:   {text: "folder \"{folder}\" cannot finish syncing: {cause}"},
+	reason.PeersPending: {
+		text: "revision {revision} has not reached {nodes} yet",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerHalted: {
+		text: "the folder is halted on {nodes}",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerPaused: {
+		text: "it is paused on {nodes}",
+		hint: "run `lockstep folder resume {folder}` there",
+	},
+	reason.PeerBlocked: {
+		text: "{count} paths are blocked on {nodes}",
+		one:  "1 path is blocked on {nodes}",
+		hint: "run `lockstep status` there for details",
+	},
+}

@@ -1,0 +1,118 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// pathMessages describes the state of one path, and why it is blocked, held or ignored.
+var pathMessages = table{
+	reason.NeverSynced:  {text: "{detail}"},
+	reason.ScanFailed:   {text: "{detail}"},
+	reason.Inaccessible: {text: "it cannot be read"},
+	reason.ReadFailed:   {text: "it cannot be read: {detail}"},
+	reason.WriteFailed:  {text: "it cannot be written: {detail}"},
+	reason.StageFailed:  {text: "it cannot be staged: {detail}"},
+	reason.NotOwner: {
+		text: "its permissions cannot be changed because it belongs to another user",
+		hint: "have its owner run `chmod {detail}` on it, or chown it to the daemon's user",
+	},
+	reason.ParentMode: {
+		text: "it cannot be read because the directory {path} has mode {detail}",
+		hint: "run `chmod u+rwx` on that directory, on this node or another",
+	},
+	reason.ParentBlocked:    {text: "the parent directory {path} is blocked: {cause}"},
+	reason.ChildBlocked:     {text: "the directory cannot be removed because it contains {path}: {cause}"},
+	reason.GitLocked:        {text: "the Git lock file {path} exists; finish the git command, or delete the lock file if none is running"},
+	reason.SpecialFileInWay: {text: "a special file is in the way"},
+	reason.IgnoredFilesInWay: {
+		text: "a directory that contains ignored files is in the way",
+		hint: "move or delete them",
+	},
+	reason.ExcludedFilesInWay: {
+		text: "files excluded by this node's \"only\" setting are in the way",
+		hint: "move or delete them",
+	},
+	reason.NameCollision:      {text: "this filesystem cannot distinguish its name from {path}"},
+	reason.NameUnsupported:    {text: "this filesystem cannot store the name ({detail}); rename it on another node"},
+	reason.SymlinkUnsupported: {text: "this filesystem cannot store symlinks; exclude it here with the folder's `only` setting"},
+	reason.Rejected:           {text: "the cluster rejected the change: {detail}"},
+	reason.IgnoreFileBlocked:  {text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}"},
+
+	reason.MassDelete: {
+		text: "{count} of {total} files were deleted at once, so the deletions are held for approval",
+		hint: "commit them with `lockstep folder allow {folder}`, or restore the files with `lockstep folder revert {folder}`",
+	},
+	reason.DeletionHeld: {
+		text: "its deletion is held for approval",
+		hint: "commit it with `lockstep folder allow {folder}`, or restore it with `lockstep folder revert {folder}`",
+	},
+	reason.CreatedLocally: {
+		text: "it was created on this receive-only node",
+		hint: "`lockstep folder revert {folder}` moves it to .lockstep/reverted",
+	},
+	reason.ChangedLocally: {
+		text: "it was changed on this receive-only node",
+		hint: "`lockstep folder revert {folder}` restores the committed version",
+	},
+	reason.DeletedLocally: {
+		text: "it was deleted on this receive-only node",
+		hint: "`lockstep folder revert {folder}` restores the committed version",
+	},
+	reason.ContainsLocalFiles: {
+		text: "it was deleted on another node but contains files created on this receive-only node",
+		hint: "`lockstep folder revert {folder}` restores the committed version",
+	},
+	reason.SendOnly: {text: "the remote change is not applied because this node is send-only"},
+	reason.EmptyAfterPowerLoss: {
+		text: "it has been empty since a power loss",
+		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
+	},
+	reason.ZerosAfterPowerLoss: {
+		text: "a power loss may have left it partly written",
+		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
+	},
+
+	reason.TransactionFailed: {
+		text: "a failed transaction keeps {path} from syncing, and edits there will move to .lockstep/reverted",
+		hint: "stop the processes that have {detail} open",
+	},
+
+	reason.InTransaction:           {text: "it is part of an open transaction"},
+	reason.AwaitingCommit:          {text: "a local change is waiting to be committed"},
+	reason.GitCheckFailed:          {text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}"},
+	reason.AwaitingPull:            {text: "it is about to be updated"},
+	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},
+	reason.DirectoryNotEmpty:       {text: "the directory is not empty"},
+	reason.FileBusy:                {text: "a program has it open for writing"},
+	reason.ContentUnavailable:      {text: "no online node has its content"},
+	reason.IgnoreFileUnavailable:   {text: "no online node has this ignore file, so new files in and below its directory are not committed yet"},
+	reason.IgnoreUpdateUnavailable: {text: "no online node has the new version of this ignore file, so the previous rules still apply"},
+
+	reason.IgnoreRule:          {text: "it matches the rule {detail}"},
+	reason.IgnoreFileInvalid:   {text: "the ignore file {path} cannot be used: {detail}"},
+	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
+	reason.Excluded:            {text: "it is excluded on this node by {detail}"},
+
+	reason.PathInSync:      {text: "in sync"},
+	reason.PathCurrent:     {text: "in sync at revision {revision}, committed by {nodes}"},
+	reason.PathDeleted:     {text: "deleted in revision {revision} by {nodes}"},
+	reason.PathHere:        {text: "this node has revision {revision}, committed by {nodes}"},
+	reason.PathUnchanged:   {text: "it has no pending changes on this node"},
+	reason.PathOnPeer:      {text: "{path} is not synced on {nodes}: {detail}"},
+	reason.PathUnconfirmed: {text: "it may differ elsewhere because {cause}"},
+	reason.PathUnknown:     {text: "it exists neither on this node nor in the folder's history"},
+	reason.PathOpen: {
+		text: "a program has it open for writing",
+		hint: "it is committed once it is closed, or has not changed for a minute (2 s if it is already tracked)",
+	},
+	reason.PathSettling:  {text: "it was changed locally and will be committed once writes stop"},
+	reason.PathHashing:   {text: "it was changed locally and is being read"},
+	reason.PathHashed:    {text: "it was changed locally and is about to be committed"},
+	reason.PathQueued:    {text: "the local change is queued"},
+	reason.PathMissing:   {text: "waiting for content stored on {nodes}"},
+	reason.PathReceiving: {text: "receiving revision {revision}, committed by {nodes}"},
+	reason.PathDeleting:  {text: "applying the deletion from revision {revision}, committed by {nodes}"},
+	reason.PathStaging:   {text: "writing revision {revision}, committed by {nodes}"},
+	reason.PathStaged:    {text: "revision {revision}, committed by {nodes}, is about to be moved into place"},
+	reason.PathIgnored:   {text: "ignored: {cause}"},
+	reason.PathBlocked:   {text: "blocked: {cause}"},
+	reason.Elapsed:       {text: "this started {seconds} ago"},
+}

@@ -1,0 +1,21 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// requestMessages describes refused requests and the notices in results.
+var requestMessages = table{
+	reason.RollbackHeld: {text: "deletions are held for approval; run `lockstep folder allow {folder}` to sync them"},
+	reason.ClockAhead: {
+		text: "the system clock is {count:plain} days ahead of the last trusted time and no other member is online to confirm it; " +
+			"for the next {seconds} of uptime, revision ages are computed as of {time:day}; correct the clock if it is wrong",
+	},
+	reason.SavedBeforeJoining: {text: "local files saved before joining with --prefer cluster"},
+	reason.RecoverRequested:   {text: "`lockstep recover` was run"},
+
+	reason.InvalidPreference: {text: "invalid --prefer {detail:quoted}: use cluster, mine or both"},
+	reason.InvalidAdvertise:  {text: "--advertise: {detail:plain}"},
+	reason.InvalidListen:     {text: "--listen {path}: {detail:plain}; use HOST:PORT, such as 0.0.0.0:7417"},
+	reason.VerifyRunning:     {text: "another `lockstep verify` is already running on this node"},
+
+	reason.Other: {text: "{detail}"},
+}

@@ -1,0 +1,124 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// storageMessages describes the copies of history, buckets and damaged data.
+var storageMessages = table{
+	reason.RemoteProblem:     {text: "remote {detail:plain} on {nodes}: {cause}"},
+	reason.RemoteUnreachable: {text: "the bucket's server is not responding", hint: "check the network and the endpoint"},
+	reason.RemoteDenied: {
+		text: "access to the bucket was denied",
+		hint: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run `lockstep remote add` again",
+	},
+	reason.RemoteWrongKey:  {text: "the recovery key does not match the bucket", hint: "use the key that `lockstep remote add` printed"},
+	reason.RemoteGone:      {text: "the bucket holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
+	reason.RemoteCorrupt:   {text: "data in the bucket is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
+	reason.RemoteAhead:     {text: "the bucket has history that this cluster lacks", hint: "get it back with `lockstep remote recover` in a new home directory, or use another prefix"},
+	reason.RemoteTakenOver: {text: "another node has taken over the bucket", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
+	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
+	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
+
+	reason.OlderVersion: {text: "it runs an older version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on that machine"},
+	reason.NewerVersion: {text: "it runs a newer version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on this machine"},
+	reason.UpgradeThisNode: {
+		text: "not syncing with {nodes}, which run a newer version of Lockstep",
+		one:  "not syncing with {nodes}, which runs a newer version of Lockstep",
+		hint: "upgrade Lockstep on this machine",
+	},
+	reason.UpgradeOtherNodes: {
+		text: "not syncing with {nodes}, which run an older version of Lockstep",
+		one:  "not syncing with {nodes}, which runs an older version of Lockstep",
+		hint: "upgrade Lockstep on {nodes:all}",
+	},
+	reason.JoinNeedsUpgrade: {text: "join: a machine in the cluster answered, but {cause}"},
+
+	reason.Replicated: {
+		text: "history is stored on {nodes}",
+		one:  "history is stored only on {nodes}",
+	},
+	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
+	reason.TooFewKeepers: {
+		text: "too few nodes can store it",
+		hint: "sync the whole folder on another node, set history=full on a node that has only= or history=thin, " +
+			"add a bucket with `lockstep remote add`, or lower copies=",
+	},
+	reason.CopiesTooLow: {
+		text: "the folder is set to copies={count}",
+		hint: "run `lockstep folder set {folder} copies={total}`",
+	},
+	reason.KeepersCopying: {text: "copying it to {nodes}"},
+	reason.KeepersOffline: {
+		text: "copying resumes when {nodes} are online",
+		one:  "copying resumes when {nodes} is online",
+	},
+	reason.KeepersSuspended: {text: "history is not copied while the folder is paused or halted on {nodes}"},
+	reason.KeepersGone: {
+		text: "{nodes} have been unavailable for three days, so their copies of history do not count",
+		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",
+		hint: "reconnect or resume what is unavailable, or add a node or a bucket",
+	},
+	reason.KeeperFailed: {text: "this node cannot store history: {detail}"},
+	reason.KeepersFull: {
+		text: "{nodes} have no room for history",
+		one:  "{nodes} has no room for history",
+		hint: "free some space, or add a node or a bucket",
+	},
+	reason.KeepersIncomplete: {
+		text: "{nodes} could not obtain some versions",
+		hint: "list them with `lockstep verify {folder}`",
+	},
+
+	reason.IndexQuarantined:     {text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})"},
+	reason.LocationsQuarantined: {text: "{time:date}: the backup copy of the folder locations was corrupt and was rewritten; nothing was lost (you can delete the corrupt copy at {path:plain})"},
+	reason.MetadataQuarantined:  {text: "{time:date}: the metadata store was corrupt and is rebuilt from the Raft log and other members (you can delete the corrupt copy at {path:plain})"},
+	reason.ChunksRepaired:       {text: "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members"},
+	reason.ChunksMissing:        {text: "corrupt packs were found: {total:rest} chunks were recovered and {count:plain} are not on any online member; they will be fetched when a member that has them comes online"},
+	reason.VersionsAffected:     {text: "{cause}; affected versions include {detail:plain}"},
+	reason.GCBlocked:            {text: "{cause}; no space can be freed until then unless you run `lockstep gc --accept-loss`"},
+	reason.DiskError: {
+		text: "{time}: a disk reported an error: {detail:plain}",
+		hint: "failed operations are retried automatically; check the system log for signs of a failing disk",
+	},
+	reason.SnapshotCorrupt:  {text: "{time:date}: a Raft snapshot was corrupt and is being replaced"},
+	reason.SnapshotReplaced: {text: "{time:date}: a Raft snapshot was corrupt and has been replaced; nothing was lost"},
+	reason.SnapshotFailed: {
+		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
+		hint: "it will be retried automatically",
+	},
+	reason.GitRefsSaved: {
+		text: "the Git repository {path} in folder {folder} changed on two nodes at once, so some commits were saved under refs/lockstep",
+		hint: "list them with `git for-each-ref refs/lockstep`, merge what you need, and delete each with `git update-ref -d REF`",
+	},
+	reason.HistoryDiskFull: {
+		text: "there is no room for the history of {folder} on this node, so a version that you overwrite is lost unless another node has stored it",
+		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up",
+	},
+	reason.HistoryLeft: {
+		text: "part of this node's history of {folder} was left in {path:plain}, which is no longer synced",
+		hint: "keep that directory if you may need the history; a purge erases data there only while it is available",
+	},
+	reason.HistoryDetached: {
+		text: "part of this node's history of {folder} is in that folder's .lockstep directory, which is not available",
+		hint: "mount its disk",
+	},
+	reason.SnapshotDiskFull: {
+		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
+		hint: "free some space (or inodes, if `df -i` shows none) and it will be retried",
+	},
+
+	reason.CorruptOrEdited: {
+		text: "it is corrupt, or was edited without changing its size and time; touch it to sync it, or replace it with `lockstep restore --force`",
+	},
+	reason.HistoryRepairable: {
+		text: "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this node",
+	},
+	reason.HistoryRefetching: {
+		text: "after this check the node will rejoin and fetch the history from the other members; " +
+			"its files and queued changes are preserved, and the old history is archived in its home directory. " +
+			"Verify again when `lockstep status` shows that it has rejoined",
+	},
+	reason.DatabaseRebuilding: {
+		text: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
+	},
+	reason.RemoteUnchecked: {text: "see `lockstep remote ls`"},
+}
