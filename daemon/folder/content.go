@@ -42,7 +42,7 @@ func (e *Engine) upload() (u content.Upload) {
 
 // reinstall pulls an entry that is off disk, and waits until it is on disk or cannot be installed for now.
 func (e *Engine) reinstall(ctx context.Context, target entry.ID) error {
-	if err := e.do(ctx, func() error { e.pulls.Recheck(target); return nil }); err != nil {
+	if err := e.tell(ctx, func() { e.pulls.Recheck(target) }); err != nil {
 		return err
 	}
 	const minRate = 1 << 20 // bytes per second
@@ -50,5 +50,8 @@ func (e *Engine) reinstall(ctx context.Context, target entry.ID) error {
 	limit := time.Minute + time.Duration(tree.Get(target).Size/minRate)*time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errors.New("its committed version has not been installed yet"))
 	defer cancel()
-	return e.until(ctx, func(snapshot) (bool, error) { return !tree.Get(target).OffDisk(), tree.Err() })
+	return e.until(ctx, func(snapshot) (bool, error) {
+		row := tree.Get(target)
+		return !row.OffDisk(), tree.Err()
+	})
 }

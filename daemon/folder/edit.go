@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -36,37 +37,61 @@ func (e *Engine) Includes(x Edit) bool {
 func (e *Engine) Edit(ctx context.Context, edits []Edit) error {
 	defer e.ws.Chunks.Lease()()
 	ops, err := e.planEdits(edits)
-	if err := cmp.Or(err, e.ws.Local.Sync()); err != nil { // The queue has the versions that are replaced.
-		return fmt.Errorf("nothing was changed: %w", err)
+	if err != nil {
+		return nothingChanged(err)
+	}
+	if err := e.ws.Local.Sync(); err != nil { // The queue has the versions that are replaced.
+		return nothingChanged(err)
 	}
 	job := e.puller.Stage(ctx, ops, 0)
 	defer job.Discard()
-	results, err := job.CheckEdit(ctx)
-	if err := cmp.Or(ctx.Err(), err, failedOps(ops, results)); err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
+	if err := checkEdits(ctx, job, ops); err != nil {
+		return nothingChanged(err)
 	}
-	return e.do(ctx, func() error {
-		for _, x := range edits {
-			if e.reserved.Contains(x.Path) {
-				return fmt.Errorf("nothing was changed: %w", blockedError([]Blocked{{x.Path, reason.New(reason.InTransaction)}}))
-			}
+	return e.do(ctx, func() error { return e.commitEdits(job, ops, edits) })
+}
+
+func nothingChanged(err error) error { return fmt.Errorf("nothing was changed: %w", err) }
+
+// checkEdits returns an error if one of a staged job's operations is known to fail.
+func checkEdits(ctx context.Context, job *pull.Job, ops []reconcile.Op) error {
+	results, err := job.CheckEdit(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		return err
+	}
+	return failedOps(ops, results)
+}
+
+// commitEdits changes the disk. It runs on the loop.
+func (e *Engine) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) error {
+	for _, x := range edits {
+		if e.reserved.Contains(x.Path) {
+			return nothingChanged(blockedError([]Blocked{{x.Path, reason.New(reason.InTransaction)}}))
 		}
-		results, e.editErr = job.CommitEdit()
-		for _, x := range edits { // Some filesystems have no events.
-			e.watch.Recheck(x.Path)
-		}
-		if err := cmp.Or(e.editErr, failedOps(ops, results)); err != nil {
-			return fmt.Errorf("not all paths were changed: %w", err)
-		}
-		return nil
-	})
+	}
+	results, err := job.CommitEdit()
+	e.editErr = err
+	for _, x := range edits { // Some filesystems have no events.
+		e.watch.Recheck(x.Path)
+	}
+	if err == nil {
+		err = failedOps(ops, results)
+	}
+	if err != nil {
+		return fmt.Errorf("not all paths were changed: %w", err)
+	}
+	return nil
 }
 
 // planEdits returns the removals, children first, followed by the installs.
 func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 	var removals, installs []reconcile.Op
 	var blocked []Blocked
-	synced, newID := e.ws.Local.Tree(e.ws.ID), workspace.NewIDs()
+	synced := e.ws.Local.Tree(e.ws.ID)
+	newID := workspace.NewIDs()
 	for _, x := range edits {
 		row := synced.Lookup(x.Path)
 		if !row.SameContent(x.Old) || row.OffDisk() { // A later pull would undo the edit.
@@ -82,8 +107,14 @@ func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 			installs = append(installs, reconcile.Op{Kind: reconcile.Install, Update: reconcile.Update{Path: x.Path, Old: row, New: next}})
 		}
 	}
+	if err := synced.Err(); err != nil {
+		return nil, err
+	}
+	if len(blocked) > 0 {
+		return nil, blockedError(blocked)
+	}
 	slices.Reverse(removals)
-	return append(removals, installs...), cmp.Or(synced.Err(), blockedError(blocked))
+	return append(removals, installs...), nil
 }
 
 func failedOps(ops []reconcile.Op, results []materialize.Result) error {

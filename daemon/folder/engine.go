@@ -7,8 +7,8 @@
 //	Raft ----> schedule -> reconcile.PlanRemote -> pull ---> disk
 //
 // One goroutine, the loop (loop.go), owns the synced tree, the outbox and both queues, and calls the
-// planner. Workers hash, download and install, and report back to it. Other goroutines read the
-// snapshots that it publishes (status.go), or send it a function to run.
+// planner. Workers hash, download and install (jobs.go), and report back to it. Other goroutines read
+// the snapshots that it publishes (status.go), or send it a function to run (wait.go).
 //
 // Content that is not in history is never overwritten. An operation runs only if its entry has no
 // queued change and the file still matches its record.
@@ -177,7 +177,7 @@ func New(o Options) *Engine {
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
 	}
-	e.transactions = &Transactions{e: e, opened: make(chan *transaction)}
+	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Only: o.Only, ReceiveOnly: e.policy.ReceiveOnly,
@@ -238,27 +238,37 @@ func (e *Engine) run(ctx context.Context) error {
 	if err := e.checker.Load(); err != nil {
 		return err
 	}
-	components := []func(context.Context) error{e.packer.Run}
 	if e.opts.Paused {
-		components = append(components, e.serveWhilePaused)
-	} else {
-		open, err := e.transactions.load()
-		if err != nil {
-			return err
-		}
-		components = append(components, func(ctx context.Context) error { return e.transactions.run(ctx, open) })
-		l := newLoop(e)
-		if err := e.start(ctx, l); err != nil {
-			return err
-		}
-		defer e.recovery.Stop()
-		components = append(components, func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) })
-		components = append(components, l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run)
-		if e.opts.Mode == ModeBoth {
-			merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
-			components = append(components, merger.Run, e.git.Run)
-		}
+		return runAll(ctx, e.packer.Run, e.serveWhilePaused)
 	}
+	return e.runUnpaused(ctx)
+}
+
+func (e *Engine) runUnpaused(ctx context.Context) error {
+	open, err := e.transactions.load()
+	if err != nil {
+		return err
+	}
+	l := newLoop(e)
+	if err := e.start(ctx, l); err != nil {
+		return err
+	}
+	defer e.recovery.Stop()
+	components := []func(context.Context) error{
+		e.packer.Run,
+		func(ctx context.Context) error { return e.transactions.run(ctx, open) },
+		func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) },
+		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run,
+	}
+	if e.opts.Mode == ModeBoth {
+		merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
+		components = append(components, merger.Run, e.git.Run)
+	}
+	return runAll(ctx, components...)
+}
+
+// runAll runs components concurrently. The first error stops them all.
+func runAll(ctx context.Context, components ...func(context.Context) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range components {
 		g.Go(func() error { return run(ctx) })
@@ -275,7 +285,10 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.puller.Recover(ctx); err != nil {
 		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
 	}
-	if err := cmp.Or(e.outbox.Load(), e.git.Load()); err != nil {
+	if err := e.outbox.Load(); err != nil {
+		return err
+	}
+	if err := e.git.Load(); err != nil {
 		return err
 	}
 	e.board.update(func(s *snapshot) {

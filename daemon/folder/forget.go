@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,12 +58,14 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revis
 	})
 	if err != nil && queued {
 		return 0, 0, &QueuedError{err}
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, 0, err
 	}
 	v := e.ws.Machine.View()
 	defer v.Close()
-	if remote, top := v.Entries(e.ws.ID), changes[len(changes)-1].ID; remote.Head(top).IsLive() {
+	remote := v.Entries(e.ws.ID)
+	if top := changes[len(changes)-1].ID; remote.Head(top).IsLive() {
 		return 0, 0, &NotForgettableError{
 			Code: reason.ForgetChanged,
 			Why:  fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
@@ -79,7 +80,11 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 	v := e.ws.Machine.View()
 	defer v.Close()
 	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
-	defer func() { err = cmp.Or(synced.Err(), remote.Err(), err) }()
+	defer func() { // A failed read makes any other answer wrong.
+		if readErr := errors.Join(synced.Err(), remote.Err()); readErr != nil {
+			err = readErr
+		}
+	}()
 	top := synced.Lookup(p)
 	switch {
 	case !top.Exists() && !e.opts.Only.Includes(p, true):
@@ -102,7 +107,9 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 		}
 	}
 	ruleFile := match.Dir.Join(ignore.Name)
-	if row := synced.Lookup(ruleFile); !match.Rule.BuiltIn() && (!row.Exists() || row.Content != remote.Head(row.ID).Content) {
+	rules := synced.Lookup(ruleFile)
+	committed := rules.Exists() && rules.Content == remote.Head(rules.ID).Content
+	if !match.Rule.BuiltIn() && !committed {
 		return nil, &NotForgettableError{
 			Code: reason.ForgetRuleNotCommitted,
 			Why:  fmt.Errorf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(ruleFile)),

@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +80,12 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 		return out, err
 	}
 	e.ws.Log.Warn("held changes were approved", "deletes", out.Deletes, "sent", out.Sent, "by", who)
-	return out, cmp.Or(e.Capture(ctx), e.ws.Local.Sync())
+	err = e.Capture(ctx)
+	syncErr := e.ws.Local.Sync() // The approval must last even if the wait was interrupted.
+	if err != nil {
+		return out, err
+	}
+	return out, syncErr
 }
 
 func (a *Allowed) count(ws *workspace.Workspace, m deleteguard.Missing) error {
@@ -96,7 +100,7 @@ func (a *Allowed) count(ws *workspace.Workspace, m deleteguard.Missing) error {
 			a.Stay++
 		}
 	}
-	return cmp.Or(synced.Err(), remote.Err())
+	return errors.Join(synced.Err(), remote.Err())
 }
 
 // Reverted is the result of Revert.
@@ -130,7 +134,8 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 			out.Restored = len(paths)
 		}
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
-			if out.Restored += m.Deletes; dryRun {
+			out.Restored += m.Deletes
+			if dryRun {
 				return "", nil
 			}
 			return "", e.ws.Untrack(m.Roots)
@@ -144,16 +149,24 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 func restoreParents(ws *workspace.Workspace, parked ingest.Status, p id.Path) {
 	var dirs []id.Path
 	for dir := p.Dir(); dir != ""; dir = dir.Dir() {
-		if dirs = append(dirs, dir); parked.Held[dir] == nil && !parked.LocalOnly[dir].Is(reason.DeletedLocally) {
-			continue
+		dirs = append(dirs, dir)
+		if parked.Held[dir] != nil || parked.LocalOnly[dir].Is(reason.DeletedLocally) {
+			recreateDirs(ws, dirs)
 		}
-		if f, err := ws.Open(); err == nil {
-			for _, d := range slices.Backward(dirs) {
-				if row := ws.Local.Tree(ws.ID).Lookup(d); row.Kind == entry.Dir && f.Mkdir(d, row.Stat.Mode) == nil {
-					_ = f.Chmod(d, row.Stat.Mode)
-				}
-			}
-			_ = f.Close()
+	}
+}
+
+// recreateDirs creates synced directories with their recorded modes. dirs has children first.
+func recreateDirs(ws *workspace.Workspace, dirs []id.Path) {
+	f, err := ws.Open()
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	for _, dir := range slices.Backward(dirs) {
+		row := ws.Local.Tree(ws.ID).Lookup(dir)
+		if row.Kind == entry.Dir && f.Mkdir(dir, row.Stat.Mode) == nil {
+			_ = f.Chmod(dir, row.Stat.Mode)
 		}
 	}
 }

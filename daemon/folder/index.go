@@ -28,10 +28,13 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 	}
 	tree := x.ws.Local.Tree(x.ws.ID)
 	for r := range tree.ChildrenAfter(parent, after) {
-		if x.only == nil || x.only.Includes(dir.Join(r.Name), r.Kind == entry.Dir) {
-			if stats[r.Name] = x.stat(dir.Join(r.Name), r); len(stats) == limit {
-				break
-			}
+		p := dir.Join(r.Name)
+		if x.only != nil && !x.only.Includes(p, r.Kind == entry.Dir) {
+			continue
+		}
+		stats[r.Name] = x.stat(p, r)
+		if len(stats) == limit {
+			break
 		}
 	}
 	return stats, tree.Err()
@@ -47,7 +50,11 @@ func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 
 // stat returns a row's stat. It is invalidated if p has become a sidecar or its log has changed.
 func (x watcherIndex) stat(p id.Path, r reconcile.Record) vfs.Stat {
-	if r.Stat.Kind != vfs.File || !r.HasOverlay() && !x.ws.Databases.Has(p) && !sqlite.HasSidecarName(p) {
+	if r.Stat.Kind != vfs.File {
+		return r.Stat
+	}
+	involvesDatabase := r.HasOverlay() || x.ws.Databases.Has(p) || sqlite.HasSidecarName(p)
+	if !involvesDatabase {
 		return r.Stat
 	}
 	if f, err := x.ws.Open(); err == nil { // The watcher reports a missing root.

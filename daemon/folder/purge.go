@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // DropPurged deletes partial downloads, and the copies of purged content that were set aside in the
@@ -22,43 +22,69 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 	v := e.ws.Machine.View()
 	defer v.Close()
 	purges, err := v.Purges(e.ws.ID)
-	if err != nil || len(purges) == 0 {
+	if err != nil {
 		return err
 	}
-	wait, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("it is still syncing"))
-	defer cancel()
-	if err := e.running(wait); err != nil {
+	if len(purges) == 0 {
+		return nil
+	}
+	if err := e.awaitPurge(ctx, purges[len(purges)-1].Revision); err != nil {
 		return err
 	}
-	last := int64(purges[len(purges)-1].Revision)
-	if err := e.until(wait, func(s snapshot) (bool, error) { return s.pulls.Attempted >= last, nil }); err != nil {
-		return err
-	}
-	remote, purged := v.Entries(e.ws.ID), contentSet{map[int64]bool{}, map[id.Digest]bool{}}
-	for x := range remote.All() {
-		if x.Purged {
-			purged.sizes[x.Size] = true
-			purged.hashes[x.Hash] = true
-		}
-	}
+	remote := v.Entries(e.ws.ID)
+	purged := purgedContent(remote)
 	// Rows come first, because a file is displaced before its row changes.
-	err = e.ws.Local.Below(e.ws.ID, "", func(p id.Path, r local.Row) error {
-		if purged.hashes[r.Hash] && (!remote.Head(r.ID).IsLive() || remote.Head(r.ID).Hash != r.Hash) {
+	rowsErr := e.checkRowsReplaced(ctx, remote, purged)
+	f, err := e.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	// As much as possible is deleted, whatever fails.
+	var failure firstError
+	failure.add(remote.Err())
+	failure.add(rowsErr)
+	for _, dir := range []id.Path{"reverted", "torn", "damaged"} {
+		failure.add(purged.find(f, id.ReservedName+"/"+dir, f.Unlink))
+	}
+	failure.add(e.puller.DropLeftovers())
+	failure.add(purged.find(f, id.ReservedName+"/kept", func(p id.Path) error {
+		return fmt.Errorf("%q is being checked for late writes", string(p))
+	}))
+	return failure.err
+}
+
+// awaitPurge waits briefly until all entries up to a purge's revision have been tried.
+func (e *Engine) awaitPurge(ctx context.Context, revision id.Revision) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("it is still syncing"))
+	defer cancel()
+	if err := e.running(ctx); err != nil {
+		return err
+	}
+	return e.until(ctx, func(s snapshot) (bool, error) { return s.pulls.Attempted >= int64(revision), nil })
+}
+
+// checkRowsReplaced fails if a synced file has purged content that it does not have in the head.
+func (e *Engine) checkRowsReplaced(ctx context.Context, remote *history.Tree, purged contentSet) error {
+	return e.ws.Local.Below(e.ws.ID, "", func(p id.Path, r local.Row) error {
+		if !purged.hashes[r.Hash] {
+			return ctx.Err()
+		}
+		if head := remote.Head(r.ID); !head.IsLive() || head.Hash != r.Hash {
 			return fmt.Errorf("%q is still on disk", string(p))
 		}
 		return ctx.Err()
 	})
-	f, openErr := e.ws.Open()
-	if openErr != nil {
-		return openErr
+}
+
+// firstError remembers the first failure among steps that must all run.
+type firstError struct{ err error }
+
+func (f *firstError) add(err error) {
+	if f.err == nil {
+		f.err = err
 	}
-	defer f.Close()
-	for _, dir := range []id.Path{"reverted", "torn", "damaged"} {
-		err = cmp.Or(err, purged.find(f, id.ReservedName+"/"+dir, f.Unlink))
-	}
-	return cmp.Or(remote.Err(), err, e.puller.DropLeftovers(), purged.find(f, id.ReservedName+"/kept", func(p id.Path) error {
-		return fmt.Errorf("%q is being checked for late writes", string(p))
-	}))
 }
 
 type contentSet struct {
@@ -66,25 +92,29 @@ type contentSet struct {
 	hashes map[id.Digest]bool
 }
 
-// find calls fn for each file at or below p whose content is in the set.
+// purgedContent returns the content of all purged versions.
+func purgedContent(remote *history.Tree) contentSet {
+	s := contentSet{sizes: map[int64]bool{}, hashes: map[id.Digest]bool{}}
+	for x := range remote.All() {
+		if x.Purged {
+			s.sizes[x.Size] = true
+			s.hashes[x.Hash] = true
+		}
+	}
+	return s
+}
+
+// find calls fn for each file at or below p whose content is in the set. It continues after an error.
 func (s contentSet) find(f vfs.FS, p id.Path, fn func(id.Path) error) error {
 	st, err := f.Lstat(p)
 	switch {
 	case err != nil:
 	case st.Kind == vfs.Dir:
-		var names []string
-		names, err = f.ReadDir(p)
-		for _, name := range names {
-			err = cmp.Or(err, s.find(f, p.Join(name), fn))
-		}
+		err = s.findInDir(f, p, fn)
 	case st.Kind == vfs.File && s.sizes[st.Size]:
-		var h vfs.Handle
-		if h, err = f.Open(p); err != nil {
-			break
-		}
-		sum := blake3.New()
-		_, err = io.Copy(sum, io.NewSectionReader(h, 0, st.Size))
-		if err = cmp.Or(err, h.Close()); err == nil && s.hashes[id.Digest(sum.Sum(nil))] {
+		var sum id.Digest
+		sum, err = hashFile(f, p, st.Size)
+		if err == nil && s.hashes[sum] {
 			err = fn(p)
 		}
 	}
@@ -92,4 +122,27 @@ func (s contentSet) find(f vfs.FS, p id.Path, fn func(id.Path) error) error {
 		return nil
 	}
 	return err
+}
+
+func (s contentSet) findInDir(f vfs.FS, dir id.Path, fn func(id.Path) error) error {
+	names, err := f.ReadDir(dir)
+	failure := firstError{err}
+	for _, name := range names {
+		failure.add(s.find(f, dir.Join(name), fn))
+	}
+	return failure.err
+}
+
+// hashFile returns the hash of a file's first size bytes.
+func hashFile(f vfs.FS, p id.Path, size int64) (id.Digest, error) {
+	h, err := f.Open(p)
+	if err != nil {
+		return id.Digest{}, err
+	}
+	sum := blake3.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(h, 0, size)); err != nil {
+		_ = h.Close()
+		return id.Digest{}, err
+	}
+	return id.Digest(sum.Sum(nil)), h.Close()
 }

@@ -29,19 +29,25 @@ func findIntact(ctx context.Context, ws *workspace.Workspace, paths []id.Path) m
 		return nil
 	}
 	defer f.Close()
-	tree, intact := ws.Local.Tree(ws.ID), map[id.Path]vfs.Stat{}
+	tree := ws.Local.Tree(ws.ID)
+	intact := map[id.Path]vfs.Stat{}
 	for _, p := range paths {
 		row := tree.Lookup(p)
 		st, _ := f.Lstat(p)
 		switch {
 		case st.Kind != vfs.File, row.Stat.Kind != vfs.File, st.Size != row.Size:
 		case row.HasOverlay(), sqlite.HasLog(f, p, st):
-		case st.Ino != row.Stat.Ino && (st.Nlink > 1 || tree.ByInode(st.Ino).Exists()): // It belongs to another path.
+		case st.Ino != row.Stat.Ino && belongsToOtherPath(tree, st):
 		case hasContent(ctx, f, p, row.Content):
 			intact[p] = st
 		}
 	}
 	return intact
+}
+
+// belongsToOtherPath reports whether an inode that is new at its path is also known by another.
+func belongsToOtherPath(tree *local.Tree, st vfs.Stat) bool {
+	return st.Nlink > 1 || tree.ByInode(st.Ino).Exists()
 }
 
 func hasContent(ctx context.Context, f vfs.FS, p id.Path, c entry.Content) bool {
@@ -67,8 +73,11 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[i
 	var untrack, edited, aside []id.Path
 	for _, p := range paths {
 		st, err := workspace.Lstat(f, p)
-		switch row := tree.Lookup(p); {
-		case err != nil || tree.Err() != nil:
+		row := tree.Lookup(p)
+		switch {
+		case err != nil:
+		case tree.Err() != nil:
+			err = tree.Err()
 		case st.Kind == vfs.Absent:
 			untrack = append(untrack, p)
 		case st.Kind == vfs.Dir && row.Kind == entry.Dir:
@@ -78,17 +87,19 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[i
 		case isOpenDatabase(f, p, st):
 			err = sqlite.ErrBusy
 		case reconcile.KindOf(st) != row.Kind:
-			untrack, aside = append(untrack, p), append(aside, p)
+			untrack = append(untrack, p)
+			aside = append(aside, p)
 		default:
 			stays := st.Same(intact[p])
 			if stays && !dryRun {
 				stays = reset(ws, f, p, st, row) == nil // Another user's file can only be replaced.
 			}
 			if !stays {
-				edited, aside = append(edited, p), append(aside, p)
+				edited = append(edited, p)
+				aside = append(aside, p)
 			}
 		}
-		if err := cmp.Or(err, tree.Err()); err != nil {
+		if err != nil {
 			return fmt.Errorf("revert %q: %w", string(p), err)
 		}
 	}
@@ -101,7 +112,13 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[i
 		return err
 	}
 	dir := id.Path(r.Where)
-	if err := cmp.Or(markOffDisk(ws, f, edited, dir), ws.Untrack(untrack), failpoint.Hit("folder/reverting")); err != nil {
+	if err := markOffDisk(ws, f, edited, dir); err != nil {
+		return err
+	}
+	if err := ws.Untrack(untrack); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("folder/reverting"); err != nil {
 		return err
 	}
 	for _, p := range aside { // Parents come first, and take their children along.
@@ -152,7 +169,8 @@ func (r *Reverted) chooseDir(f vfs.FS, paths []id.Path) error {
 
 // markOffDisk records that files are about to move to dir, where the puller finds their local metadata.
 func markOffDisk(ws *workspace.Workspace, f vfs.FS, paths []id.Path, dir id.Path) error {
-	tree, b := ws.Local.Tree(ws.ID), ws.Local.NewBatch()
+	tree := ws.Local.Tree(ws.ID)
+	b := ws.Local.NewBatch()
 	for _, p := range paths {
 		row := tree.Lookup(p)
 		next := row
@@ -161,20 +179,30 @@ func markOffDisk(ws *workspace.Workspace, f vfs.FS, paths []id.Path, dir id.Path
 			next.Attributes = ws.ObserveAttrs(f, p, next, false)
 		}
 		next.Stat = vfs.Stat{}
-		next.Storage = reconcile.Storage{Aside: reconcile.Aside{Path: dir + "/" + p, Mode: cmp.Or(row.Stat.Mode, row.Aside.Mode, row.Mode)}}
+		syncedMode := cmp.Or(row.Stat.Mode, row.Aside.Mode, row.Mode)
+		next.Storage = reconcile.Storage{Aside: reconcile.Aside{Path: dir + "/" + p, Mode: syncedMode}}
 		b.Update(ws.ID, reconcile.Update{Path: p, Old: row, New: next})
 		ws.DropFile(b, row.File)
 	}
-	return cmp.Or(b.Commit(true), tree.Err())
+	if err := b.Commit(true); err != nil {
+		return err
+	}
+	return tree.Err()
 }
 
 // moveAside renames p if it exists, even if it or its directory is read-only.
 func moveAside(f vfs.FS, p, to id.Path) error {
 	st, err := workspace.Lstat(f, p)
-	if err != nil || st.Kind == vfs.Absent {
+	if err != nil {
 		return err
 	}
-	if err := cmp.Or(vfs.Mkdirs(f, to.Dir()), failpoint.Hit("folder/before-aside")); err != nil {
+	if st.Kind == vfs.Absent {
+		return nil
+	}
+	if err := vfs.Mkdirs(f, to.Dir()); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("folder/before-aside"); err != nil {
 		return err
 	}
 	// The step that needs the permission reports a failure to add it.
@@ -190,6 +218,9 @@ func moveAside(f vfs.FS, p, to id.Path) error {
 	if statErr != nil || parent.Mode&0o200 != 0 || f.ChmodSame(p.Dir(), parent, parent.Mode|0o200) != nil {
 		return err
 	}
+	renameErr := sqlite.Rename(f, p, to)
+	modeErr := f.Chmod(p.Dir(), parent.Mode)
 	// After a chmod, a new time would look as if the user had set it.
-	return errors.Join(sqlite.Rename(f, p, to), f.Chmod(p.Dir(), parent.Mode), vfs.UnlessUnstorable(f.SetMTime(p.Dir(), parent.MTime)))
+	timeErr := vfs.UnlessUnstorable(f.SetMTime(p.Dir(), parent.MTime))
+	return errors.Join(renameErr, modeErr, timeErr)
 }

@@ -50,6 +50,14 @@ type snapshot struct {
 	changed chan struct{}
 }
 
+// interruption returns why the folder has halted or was ended, or nil.
+func (s snapshot) interruption() error {
+	if s.err != nil {
+		return s.err
+	}
+	return s.ended
+}
+
 // board holds the newest snapshot. It is safe for concurrent use.
 type board struct {
 	stopped chan struct{} // closed when Run returns
@@ -78,6 +86,14 @@ func (b *board) update(fn func(*snapshot)) {
 	fn(&b.current)
 	close(b.current.changed)
 	b.current.changed = make(chan struct{})
+}
+
+// stopCause returns why Run has returned. It is never nil.
+func (b *board) stopCause() error {
+	if err := b.get().interruption(); err != nil {
+		return err
+	}
+	return errStopped
 }
 
 // setUndiscarded records why the transaction on p cannot be discarded. A nil cause clears that.
@@ -184,7 +200,8 @@ type Info struct {
 // Info returns the folder's state without waiting for the engine.
 func (e *Engine) Info() (Info, error) {
 	// A change moves from the watcher to the loop to the head, so they are read in that order.
-	watch, s := e.watch.Status(), e.board.get()
+	watch := e.watch.Status()
+	s := e.board.get()
 	head, _, err := e.Progress()
 	counts := s.pulls.Counts
 	info := Info{
@@ -212,7 +229,7 @@ func (e *Engine) Info() (Info, error) {
 		}
 	}
 	info.Transactions = s.reserved
-	info.LocalChanges = info.LocalChanges + len(s.reserved)
+	info.LocalChanges += len(s.reserved)
 	for _, p := range s.reserved {
 		info.Waiting = append(info.Waiting, Blocked{p, reason.New(reason.InTransaction)})
 	}
@@ -254,7 +271,8 @@ func (e *Engine) Problems(limit int) Problems {
 		}
 	}
 	for _, b := range s.blocked(e.watch) {
-		if sample(b); b.Reason.Code == reason.NeverSynced {
+		sample(b)
+		if b.Reason.Code == reason.NeverSynced {
 			out.NeverSynced++
 		} else {
 			out.Blocked++

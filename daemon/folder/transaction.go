@@ -35,7 +35,8 @@ import (
 // A transaction is named by a lock file that its processes inherit. It is not discarded while the lock
 // is held, because their later writes would sync as ordinary edits.
 type Transactions struct {
-	e      *Engine
+	engine *Engine
+	ws     *workspace.Workspace
 	opened chan *transaction
 	byLock sync.Map       // includes those that ended within the last minute
 	open   []*transaction // owned by the loop
@@ -77,11 +78,14 @@ func (e *Engine) Transactions() *Transactions { return e.transactions }
 
 // load reserves the subtrees of an earlier run's transactions. It must precede the first plan.
 func (ts *Transactions) load() (open []*transaction, err error) {
-	records, err := ts.e.ws.Local.Transactions(ts.e.ws.ID)
+	records, err := ts.ws.Local.Transactions(ts.ws.ID)
+	if err != nil {
+		return nil, err
+	}
 	for lock, record := range records {
 		open = append(open, ts.add(lock, record))
 	}
-	return open, cmp.Or(err, ts.updateReserved())
+	return open, ts.updateReserved()
 }
 
 // add runs on the loop, and must be followed by updateReserved.
@@ -99,8 +103,9 @@ func (ts *Transactions) add(lock string, record local.Transaction) *transaction 
 func (tx *transaction) roots() []id.Path { return slices.Compact([]id.Path{tx.Path, tx.current}) }
 
 // updateReserved reserves the subtrees of the open transactions, wherever they are now. It runs on the loop.
-func (ts *Transactions) updateReserved() (err error) {
-	e := ts.e
+func (ts *Transactions) updateReserved() error {
+	e := ts.engine
+	var failure firstError // The subtrees are reserved even after a failed read.
 	var reserved reconcile.Subtrees
 	for _, tx := range ts.open {
 		if tx.Parent != entry.Root {
@@ -108,7 +113,7 @@ func (ts *Transactions) updateReserved() (err error) {
 			if parent := synced.Get(tx.Parent); parent.Exists() {
 				tx.current = reconcile.SyncedPaths(synced).Of(parent.Location).Join(tx.Path.Base())
 			}
-			err = cmp.Or(err, synced.Err())
+			failure.add(synced.Err())
 		}
 		reserved = append(reserved, tx.roots()...)
 	}
@@ -116,7 +121,7 @@ func (ts *Transactions) updateReserved() (err error) {
 		e.reserved = reserved
 		e.ingester.Reserve(reserved)
 	}
-	return err
+	return failure.err
 }
 
 // run supervises the given transactions and all later ones until ctx is done.
@@ -139,7 +144,7 @@ func (ts *Transactions) run(ctx context.Context, open []*transaction) error {
 // transaction, and reserves it. lock must come from lockfile.Create. It returns a *BlockedError if p
 // cannot be brought up to date.
 func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error {
-	e := ts.e
+	e := ts.engine
 	if e.opts.Mode != ModeBoth {
 		return fmt.Errorf("the folder is %s-only on this node", e.opts.Mode)
 	}
@@ -157,16 +162,21 @@ func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error
 
 // tryBegin is like Begin, but instead of waiting for a local change that is not committed, it returns its path.
 func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (changed id.Path, err error) {
-	e := ts.e
+	e := ts.engine
 	if err := ts.awaitDatabases(ctx, p); err != nil {
 		return "", err
 	}
-	if err := cmp.Or(e.Flush(ctx), e.Stopped()); err != nil {
+	if err := e.Flush(ctx); err != nil {
 		return "", err
 	}
-	if x, _, _, err := e.Why(p); err != nil {
+	if err := e.Stopped(); err != nil {
 		return "", err
-	} else if x.Step == Ignored {
+	}
+	x, _, _, err := e.Why(p)
+	if err != nil {
+		return "", err
+	}
+	if x.Step == Ignored {
 		return "", fmt.Errorf("it is not synced: %w", reason.Because(reason.Failed, x.Reason))
 	}
 	var tx *transaction
@@ -186,7 +196,7 @@ func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (c
 // reserve opens a transaction if p matches the synced tree, and otherwise returns a path that differs.
 // It runs on the loop.
 func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, error) {
-	e := ts.e
+	e := ts.engine
 	synced := e.ws.Local.Tree(e.ws.ID)
 	parent, ok := synced.Dir(p.Dir())
 	if !ok {
@@ -199,10 +209,14 @@ func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, 
 		return nil, "", err
 	}
 	changed, rules, err := e.ingester.Subtree(p, e.policy).Check()
-	if err != nil || changed != "" {
+	if err != nil {
+		return nil, changed, err
+	}
+	if changed != "" {
 		s := e.board.get()
-		blocked := slices.DeleteFunc(append(s.blocked(e.watch), sorted(s.local.LocalOnly)...), func(b Blocked) bool { return b.Path != changed })
-		return nil, changed, cmp.Or(err, blockedError(blocked))
+		blocked := append(s.blocked(e.watch), sorted(s.local.LocalOnly)...)
+		blocked = slices.DeleteFunc(blocked, func(b Blocked) bool { return b.Path != changed })
+		return nil, changed, blockedError(blocked)
 	}
 	record := local.Transaction{Path: p, Parent: parent, Rules: rules}
 	if err := e.ws.Local.OpenTransaction(e.ws.ID, lock, record); err != nil {
@@ -214,7 +228,7 @@ func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, 
 
 // checkSpelling fails if the filesystem takes p for another name, which would not be reserved.
 func (ts *Transactions) checkSpelling(p id.Path) error {
-	f, err := ts.e.ws.Open()
+	f, err := ts.ws.Open()
 	if err != nil {
 		return err
 	}
@@ -231,14 +245,17 @@ const closePoll = 250 * time.Millisecond
 
 // awaitDatabases waits until no synced database in p is open, because changes to it could not be discarded.
 func (ts *Transactions) awaitDatabases(ctx context.Context, p id.Path) error {
-	f, err := ts.e.ws.Open()
+	f, err := ts.ws.Open()
 	if err != nil {
-		return cmp.Or(ts.e.Stopped(), err)
+		if stopped := ts.engine.Stopped(); stopped != nil {
+			return stopped
+		}
+		return err
 	}
 	defer f.Close()
 	for {
-		open := slices.DeleteFunc(ts.e.ws.OpenDatabases(f, p), func(db id.Path) bool {
-			x, _, _, _ := ts.e.Why(db)
+		open := slices.DeleteFunc(ts.ws.OpenDatabases(f, p), func(db id.Path) bool {
+			x, _, _, _ := ts.engine.Why(db)
 			return x.Step == Ignored
 		})
 		if len(open) == 0 {
@@ -257,22 +274,22 @@ func (ts *Transactions) isInPlace(tx *transaction) bool {
 	if tx.Parent == entry.Root {
 		return true
 	}
-	f, err := ts.e.ws.Open()
+	f, err := ts.ws.Open()
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	row := ts.e.ws.Local.Tree(ts.e.ws.ID).Lookup(tx.Path.Dir())
+	row := ts.ws.Local.Tree(ts.ws.ID).Lookup(tx.Path.Dir())
 	st, err := workspace.Lstat(f, tx.Path.Dir())
 	return err == nil && row.ID == tx.Parent && st.Kind == vfs.Dir && st.Ino == row.Stat.Ino
 }
 
 // whenInstalled runs fn on the loop as soon as p is not reserved and has nothing left to pull.
 func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func() error) error {
-	head, _, err := ts.e.Progress()
+	head, _, err := ts.engine.Progress()
 	for pause := time.Millisecond; err == nil; pause = min(2*pause, time.Second/4) {
 		var awaited *Blocked
-		err = ts.e.do(ctx, func() (err error) {
+		err = ts.engine.do(ctx, func() (err error) {
 			if awaited, err = ts.awaited(p, head.Revision); awaited != nil || err != nil {
 				return err
 			}
@@ -292,7 +309,7 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func() 
 
 // awaited returns a path that whenInstalled has to wait for, or nil. It runs on the loop.
 func (ts *Transactions) awaited(p id.Path, revision id.Revision) (*Blocked, error) {
-	e := ts.e
+	e := ts.engine
 	if e.reserved.Overlaps(p) {
 		return &Blocked{p, reason.New(reason.InTransaction)}, nil
 	}
@@ -324,7 +341,7 @@ func (ts *Transactions) Commit(ctx context.Context, lock, message string, patien
 	select {
 	case <-tx.submitted:
 	case <-tx.done:
-	case <-ts.e.board.stopped:
+	case <-ts.engine.board.stopped:
 	case <-ctx.Done():
 	}
 	return ts.Result(ctx, lock, patience)
@@ -340,8 +357,11 @@ func (ts *Transactions) Result(ctx context.Context, lock string, patience time.D
 	}
 	select {
 	case <-tx.done:
-	case <-ts.e.board.stopped:
-		return TransactionResult{}, cmp.Or(ts.e.board.get().err, errStopped)
+	case <-ts.engine.board.stopped:
+		if halt := ts.engine.board.get().err; halt != nil {
+			return TransactionResult{}, halt
+		}
+		return TransactionResult{}, errStopped
 	case <-ctx.Done():
 		return TransactionResult{}, context.Cause(ctx)
 	}
@@ -352,7 +372,7 @@ func (ts *Transactions) Result(ctx context.Context, lock string, patience time.D
 }
 
 func (ts *Transactions) find(ctx context.Context, lock string) (*transaction, error) {
-	if err := ts.e.running(ctx); err != nil {
+	if err := ts.engine.running(ctx); err != nil {
 		return nil, err
 	}
 	if tx, ok := ts.byLock.Load(lock); ok {
@@ -367,27 +387,28 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 	for ended, reported := false, false; !ended; {
 		select {
 		case message := <-tx.commit:
-			ended, err = true, ts.propose(ctx, tx, message)
+			ended = true
+			err = ts.propose(ctx, tx, message)
 		case <-time.After(pollInterval):
 			if lockfile.RemoveIfUnlocked(tx.lock) {
 				ended = true
 				tx.result.Failure = ErrAbandoned
 			} else if !reported && lockfile.IsAbandoned(tx.lock) {
 				reported = true
-				ts.e.board.setUndiscarded(tx.Path, tx.failedReason(tx.lock))
+				ts.engine.board.setUndiscarded(tx.Path, tx.failedReason(tx.lock))
 			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	ts.e.board.setUndiscarded(tx.Path, nil)
+	ts.engine.board.setUndiscarded(tx.Path, nil)
 	if err == nil && tx.result.Failure != nil {
 		err = ts.discard(ctx, tx)
 	}
 	if err == nil {
 		err = ts.release(ctx, tx)
 	}
-	if err != nil && ts.e.board.get().ended == nil {
+	if err != nil && ts.engine.board.get().ended == nil {
 		return fmt.Errorf("end the transaction on %q: %w", string(tx.Path), err)
 	}
 	return nil
@@ -402,15 +423,15 @@ func (tx *transaction) failedReason(inUse string) *reason.Reason {
 // ctimes, which files were edited. If the folder is stopping, the caller's next step fails.
 func (ts *Transactions) awaitEvents(ctx context.Context, tx *transaction) {
 	if !ts.isInPlace(tx) {
-		_ = ts.e.Capture(ctx)
-	} else if ts.e.ws.Capabilities().NoCTime {
-		_ = ts.e.watch.Flush(ctx)
+		_ = ts.engine.Capture(ctx)
+	} else if ts.ws.Capabilities().NoCTime {
+		_ = ts.engine.watch.Flush(ctx)
 	}
 }
 
 // propose commits a transaction's changes, or sets its Failure.
 func (ts *Transactions) propose(ctx context.Context, tx *transaction, message string) error {
-	e := ts.e
+	e := ts.engine
 	defer e.ws.Chunks.Lease()()
 	ts.awaitEvents(ctx, tx)
 	plan, err := e.ingester.Subtree(tx.Path, e.policy).Plan(ctx, meta.MaxChanges)
@@ -428,7 +449,7 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 		case err != nil:
 			return err
 		case out.Reason == meta.ReasonStale:
-			tx.result.Failure = cmp.Or(ts.checkExcluded(plan), ts.staleError(plan))
+			tx.result.Failure = ts.staleError(plan)
 			return nil
 		case out.Kind == meta.Refused:
 			tx.result.Failure = fmt.Errorf("the cluster refused the commit: %s", out.Reason)
@@ -448,11 +469,15 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 	})
 }
 
-// staleError returns ErrStale, with the first entry of plan that has a newer version.
+// staleError explains why the cluster has found plan stale. Unless checkExcluded knows better, it returns
+// ErrStale, with the first entry of plan that has a newer version.
 func (ts *Transactions) staleError(plan reconcile.LocalPlan) error {
-	v := ts.e.ws.Machine.View()
+	if err := ts.checkExcluded(plan); err != nil {
+		return err
+	}
+	v := ts.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(ts.e.ws.ID)
+	remote := v.Entries(ts.ws.ID)
 	for _, u := range plan.Updates {
 		if head := remote.Head(u.Old.ID); u.Old.Exists() && u.New.Version != u.Old.Version && head.Version != u.Old.Version {
 			return fmt.Errorf("%w, including %q", ErrStale, string(u.Path))
@@ -464,9 +489,9 @@ func (ts *Transactions) staleError(plan reconcile.LocalPlan) error {
 // checkExcluded fails if plan would delete or replace an entry that this node does not sync. The
 // cluster takes that for a conflict, but a retry cannot succeed.
 func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
-	v := ts.e.ws.Machine.View()
+	v := ts.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(ts.e.ws.ID)
+	remote := v.Entries(ts.ws.ID)
 	for _, c := range plan.Changes {
 		var displaced []entry.ID
 		if !c.New.Exists() {
@@ -475,7 +500,7 @@ func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
 			displaced = append(displaced, occupant)
 		}
 		for _, x := range displaced {
-			if p := remote.Path(x); !ts.e.opts.Only.Includes(p, remote.Head(x).Kind == entry.Dir) {
+			if p := remote.Path(x); !ts.engine.opts.Only.Includes(p, remote.Head(x).Kind == entry.Dir) {
 				return fmt.Errorf("it would delete %q, which this node's \"only\" setting excludes; run it on a node that syncs that path", string(p))
 			}
 		}
@@ -490,14 +515,17 @@ func countChanges(changes []entry.Change) (n int) {
 			n++
 		}
 	}
-	return cmp.Or(n, len(changes))
+	if n == 0 {
+		return len(changes)
+	}
+	return n
 }
 
 // discard undoes what a transaction changed. It retries until the folder stops, and meanwhile reports
 // the subtree as blocked.
 func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 	const maxPause = 10 * time.Second
-	e := ts.e
+	e := ts.engine
 	defer e.board.setUndiscarded(tx.Path, nil)
 	var out Reverted
 	err := ts.revert(ctx, tx, &out)
@@ -529,17 +557,20 @@ func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *Reverted) error {
 	ts.awaitEvents(ctx, tx)
 	var roots []id.Path
-	err := ts.e.do(ctx, func() error { roots = tx.roots(); return nil })
-	for _, root := range roots {
-		err = cmp.Or(err, ts.revertTree(ctx, tx, root, out))
+	if err := ts.engine.tell(ctx, func() { roots = tx.roots() }); err != nil {
+		return err
 	}
-	return err
+	var failure firstError
+	for _, root := range roots {
+		failure.add(ts.revertTree(ctx, tx, root, out))
+	}
+	return failure.err
 }
 
 // revertTree reverts one of tx's roots. Resetting the mode of an unreadable directory can reveal more
 // changes, so it repeats until it finds no new ones.
 func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id.Path, out *Reverted) error {
-	e := ts.e
+	e := ts.engine
 	var previous []id.Path
 	for {
 		paths, unreadable, err := e.ingester.Subtree(root, e.policy).Changed(tx.Rules)
@@ -554,8 +585,11 @@ func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id
 			e.pulls.RecheckAll()
 			return out.revert(e.ws, paths, intact, false)
 		})
-		if err != nil || unreadable == nil || slices.Equal(paths, previous) {
+		if err != nil {
 			return err
+		}
+		if unreadable == nil || slices.Equal(paths, previous) {
+			return nil
 		}
 		previous = paths
 	}
@@ -563,7 +597,7 @@ func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id
 
 // release lets a transaction's subtree sync again.
 func (ts *Transactions) release(ctx context.Context, tx *transaction) error {
-	e := ts.e
+	e := ts.engine
 	return e.do(ctx, func() error {
 		f, err := e.ws.Open()
 		if err != nil {

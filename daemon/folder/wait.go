@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,11 +54,18 @@ func (e *Engine) do(ctx context.Context, fn func() error) error {
 	case e.requests <- r:
 		return <-r.done
 	case <-e.board.stopped:
-		s := e.board.get()
-		return cmp.Or(s.err, s.ended, errStopped)
+		return e.board.stopCause()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// tell is like do, for a function that cannot fail.
+func (e *Engine) tell(ctx context.Context, fn func()) error {
+	return e.do(ctx, func() error {
+		fn()
+		return nil
+	})
 }
 
 func (e *Engine) serveWhilePaused(ctx context.Context) error {
@@ -80,12 +86,17 @@ func (e *Engine) End(why error) { e.board.update(func(s *snapshot) { s.ended = w
 // ends, because the loop may have delivered a result and be too busy to publish a snapshot.
 func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) error {
 	for {
-		expired, s := context.Cause(ctx), e.board.get()
-		if err := cmp.Or(s.err, s.ended); err != nil {
+		expired := context.Cause(ctx)
+		s := e.board.get()
+		if err := s.interruption(); err != nil {
 			return err
 		}
-		if ok, err := done(s); ok || err != nil {
+		finished, err := done(s)
+		if err != nil {
 			return err
+		}
+		if finished {
+			return nil
 		}
 		if expired != nil {
 			return expired
@@ -93,8 +104,7 @@ func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) e
 		select {
 		case <-s.changed:
 		case <-e.board.stopped:
-			s = e.board.get()
-			return cmp.Or(s.err, s.ended, errStopped)
+			return e.board.stopCause()
 		case <-ctx.Done():
 		}
 	}
@@ -116,7 +126,13 @@ func (e *Engine) Stopped() error {
 	if e.opts.Paused {
 		return ErrPaused
 	}
-	return cmp.Or(e.board.get().ended, e.deletes.Refresh(), e.heldError())
+	if err := e.board.get().ended; err != nil {
+		return err
+	}
+	if err := e.deletes.Refresh(); err != nil {
+		return err
+	}
+	return e.heldError()
 }
 
 func (e *Engine) heldError() error {
@@ -170,13 +186,16 @@ func (e *Engine) Capture(ctx context.Context) error {
 		if err := e.watch.Flush(ctx); err != nil {
 			return err
 		}
-		if err := e.do(ctx, func() error { e.ingester.Retry(); return nil }); err != nil {
+		if err := e.tell(ctx, e.ingester.Retry); err != nil {
 			return err
 		}
 		batch := e.board.get().local.Received
 		err := e.until(ctx, func(s snapshot) (bool, error) { return s.local.Handled >= batch && !s.local.Rechecking, nil })
-		if err != nil || e.board.get().local.Rescans == rescans {
+		if err != nil {
 			return err
+		}
+		if e.board.get().local.Rescans == rescans {
+			return nil
 		}
 	}
 	return nil
@@ -203,16 +222,19 @@ func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
 		return 0, err
 	}
 	head, before, err := e.Progress()
-	if err == nil {
-		err = e.WaitFor(ctx, head.Revision)
+	if err != nil {
+		return head.Revision, err
 	}
-	if err == nil && (before != head.Revision || e.watch.Status().Dirty > 0) {
+	if err := e.WaitFor(ctx, head.Revision); err != nil {
+		return head.Revision, err
+	}
+	if before != head.Revision || e.watch.Status().Dirty > 0 {
 		// Let the watcher dismiss the events of installed files, which count as local changes.
 		ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 		defer cancel()
 		_ = e.watch.Flush(ctx)
 	}
-	return head.Revision, err
+	return head.Revision, nil
 }
 
 // WaitFor waits until a revision is on disk. It retries blocked paths, and returns a *BlockedError
@@ -221,16 +243,18 @@ func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
 	if err := e.Stopped(); err != nil {
 		return err
 	}
-	err := e.do(ctx, func() error {
+	err := e.tell(ctx, func() {
 		e.pulls.Retry(materialize.Raced, materialize.Busy, materialize.Missing, materialize.Blocked, materialize.NoSpace)
-		return nil
 	})
 	if err != nil {
 		return err
 	}
 	return e.until(ctx, func(s snapshot) (bool, error) {
-		if err := e.heldError(); err != nil || s.pulls.Attempted < int64(revision) {
+		if err := e.heldError(); err != nil {
 			return false, err
+		}
+		if s.pulls.Attempted < int64(revision) {
+			return false, nil
 		}
 		blocked := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool {
 			return slices.Contains([]reason.Code{reason.NeverSynced, reason.IgnoreFileUnavailable, reason.IgnoreUpdateUnavailable}, b.Reason.Code)

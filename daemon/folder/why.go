@@ -162,18 +162,32 @@ func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explan
 			x = Explanation{Step: Stuck, Reason: &reason.Reason{Code: reason.ParentBlocked, Path: string(dir), Cause: parent.Reason}}
 		}
 	}
-	if work, ok := e.ingester.Progress(p); ok {
-		x = Explanation{Step: Hashing, Since: work.Started, Work: work}
-	} else if work, ok := e.puller.Progress(p); ok && (x.Step == Receiving || work.Pulled > 0) {
-		if x = (Explanation{Step: Staging, Since: work.Started, Work: work}); work.Pulling {
-			x.Step = Receiving
-		}
-	}
+	x = e.withProgress(p, x)
 	x.Path = p
-	if x.Head, _, err = v.At(e.ws.ID, p, math.MaxUint64); err == nil && x.Step == "" {
+	if x.Head, _, err = v.At(e.ws.ID, p, math.MaxUint64); err != nil {
+		return x, err
+	}
+	if x.Step == "" {
 		x.Step, x.Reason, err = e.compareWithDisk(p, x.Head.Entry)
 	}
 	return x, err
+}
+
+// withProgress replaces x if a worker is hashing, receiving or staging p.
+func (e *Engine) withProgress(p id.Path, x Explanation) Explanation {
+	if work, ok := e.ingester.Progress(p); ok {
+		return Explanation{Step: Hashing, Since: work.Started, Work: work}
+	}
+	work, ok := e.puller.Progress(p)
+	// A retry replaces the reason for waiting only once it receives something.
+	advancing := x.Step == Receiving || work.Pulled > 0
+	switch {
+	case !ok || !advancing:
+		return x
+	case work.Pulling:
+		return Explanation{Step: Receiving, Since: work.Started, Work: work}
+	}
+	return Explanation{Step: Staging, Since: work.Started, Work: work}
 }
 
 // compareWithDisk explains a path that no component is working on.
