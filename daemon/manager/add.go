@@ -124,7 +124,8 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, previous 
 		return f, false, err
 	}
 	// A dry run leaves the marker that a pending folder had before the join.
-	if err := checkMarker(root, f); err != nil && (!dryRun || checkMarker(root, previous) != nil) {
+	keptMarker := dryRun && checkMarker(root, previous) == nil
+	if err := checkMarker(root, f); err != nil && !keptMarker {
 		return f, false, fmt.Errorf("add folder: %w", err)
 	}
 	if joined || dryRun {
@@ -265,7 +266,8 @@ func planOf(r adopt.Report, prefer string, pruned bool) *api.FolderPlan {
 		Limit: PlanLimit, Prefer: prefer,
 	}
 	out.MayBeOutdated = pruned && out.Different.Count+out.LocalOnly.Count > 0
-	out.NeedsPreference = prefer == "" && (out.Different.Count > PlanLimit || out.MayBeOutdated)
+	risky := out.Different.Count > PlanLimit || out.MayBeOutdated
+	out.NeedsPreference = risky && prefer == ""
 	return out
 }
 

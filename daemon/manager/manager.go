@@ -476,9 +476,12 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 // read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
 // durable means that enough keepers hold the head, so that only newer changes need packing.
 func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (lost int, err error) {
-	rescue := !everywhere && !durable || m.needsRescue(f)
+	othersRelyOnFiles := !everywhere && !durable
+	rescue := othersRelyOnFiles || m.needsRescue(f)
 	if e := m.Engine(f); e != nil && rescue { // slow, so do most of it without the lock
-		if _, err := e.Content().Rescue(ctx); err != nil && (!everywhere || ctx.Err() != nil) {
+		_, err := e.Content().Rescue(ctx)
+		mayFail := everywhere && ctx.Err() == nil
+		if err != nil && !mayFail {
 			return 0, err
 		}
 	}

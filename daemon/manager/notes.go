@@ -121,11 +121,21 @@ func (m *Manager) HistoryLeft(f id.Folder) string {
 func packsDir(root string) string { return filepath.Join(root, string(chunks.FolderPacks)) }
 
 // needsRescue reports whether restoring a removed folder may need content that is only in its files.
+// If the metadata cannot be read, it assumes so.
 func (m *Manager) needsRescue(f id.Folder) bool {
 	v := m.opts.Machine.View()
 	defer v.Close()
-	rec, _, err1 := v.Folder(f)
-	head, err2 := v.Head(f)
-	r, err3 := v.Replication(f)
-	return errors.Join(err1, err2, err3) != nil || !rec.Destroyed() && r.Durable(1) < head.Revision
+	rec, _, err := v.Folder(f)
+	if err != nil {
+		return true
+	}
+	head, err := v.Head(f)
+	if err != nil {
+		return true
+	}
+	r, err := v.Replication(f)
+	if err != nil {
+		return true
+	}
+	return !rec.Destroyed() && r.Durable(1) < head.Revision
 }

@@ -81,7 +81,8 @@ func (s *Service) AddPending(ctx context.Context) error {
 				return err
 			}
 		}
-		if todo = retry; ctxutil.Sleep(ctx, backoff) != nil {
+		todo = retry
+		if ctxutil.Sleep(ctx, backoff) != nil {
 			return nil
 		}
 	}

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,8 +33,14 @@ func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 	err := update()
 	m.saveMappings()
 	mapping, ok, rerr := m.opts.Local.Folder(f)
-	if rerr != nil || !ok {
-		return cmp.Or(err, rerr, errors.New("the folder is no longer on this node"))
+	if rerr == nil && !ok {
+		rerr = errors.New("the folder is no longer on this node")
+	}
+	if rerr != nil {
+		if err != nil {
+			return err
+		}
+		return rerr
 	}
 	next, rerr := m.newRunner(f, mapping.Root)
 	if rerr != nil {

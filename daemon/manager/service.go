@@ -118,7 +118,8 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		return res, err
 	}
 	rec, err := s.manager.ByName(r.Name)
-	if pending && (err != nil || !r.Everywhere) {
+	alsoInCluster := r.Everywhere && err == nil
+	if pending && !alsoInCluster {
 		return res, nil
 	}
 	if err != nil {
@@ -357,7 +358,8 @@ func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(a
 	found := r.Folder == ""
 	for _, f := range recs {
 		e := s.manager.Engine(f.ID)
-		if e == nil || r.Folder != "" && f.Name != r.Folder {
+		selected := r.Folder == "" || f.Name == r.Folder
+		if e == nil || !selected {
 			continue
 		}
 		found = true
