@@ -95,7 +95,9 @@ func (b Body) check() error {
 	}
 	h := blake3.New()
 	for i, p := range b.Parts {
-		if len(p) == 0 || len(p) > MaxPart || i < len(b.Parts)-1 && len(p) != MaxPart {
+		mustBeFull := i < len(b.Parts)-1
+		tooShort := mustBeFull && len(p) < MaxPart
+		if len(p) == 0 || len(p) > MaxPart || tooShort {
 			return fmt.Errorf("%w: body part of %d bytes", ErrCorrupt, len(p))
 		}
 		_, _ = h.Write(p)

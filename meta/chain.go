@@ -106,7 +106,8 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 		return err
 	}
 	var previous id.Digest
-	if from = max(from, 1); from > 1 {
+	from = max(from, 1)
+	if from > 1 {
 		c, ok, err := v.d.commit(f, from-1)
 		if err != nil {
 			return err

@@ -244,12 +244,13 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 	if err != nil {
 		return Outcome{}, err
 	}
+	repeated := member && inv.UsedBy == c.Record.ID
 	switch {
 	case !ok || inv.Revoked:
 		return refused(ReasonUnknownInvite), nil
-	case !inv.UsedBy.IsZero() && (inv.UsedBy != c.Record.ID || !member):
+	case !inv.UsedBy.IsZero() && !repeated:
 		return refused(ReasonUsedInvite), nil
-	case member && inv.UsedBy == c.Record.ID:
+	case repeated:
 		return Outcome{Kind: Unchanged, Detail: []byte(old.Name)}, nil
 	case !inv.Expires.IsZero() && e.timestamp().After(inv.Expires):
 		return refused(ReasonExpiredInvite), nil

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -60,7 +59,10 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 		return refused("unknown origin %d", header.Origin), nil
 	}
 	s, err := reader{t}.state(f.ID)
-	if err := cmp.Or(err, t.flush()); err != nil { // A Tree reads only the store.
+	if err != nil {
+		return Outcome{}, err
+	}
+	if err := t.flush(); err != nil { // A Tree reads only the store.
 		return Outcome{}, err
 	}
 	head := id.Revision(s.Revision)
@@ -69,17 +71,28 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 	header.Node = e.env.Node
 	header.Sequence = e.env.Sequence
 	c := &commit{t: t, header: header, folder: f, state: s, head: head, base: history.Open(t.db, f.ID, head)}
-	c.tree, c.conflicts.c = c.base, c
+	c.tree = c.base
+	c.conflicts.c = c
 
 	var out Outcome
 	if err = do(c); err == nil {
 		out, err = c.finish()
 	}
-	err = cmp.Or(c.base.Close(), c.tree.Close(), err)
-	if _, ok := errors.AsType[refusalError](err); ok || errors.Is(err, rules.ErrInvalid) || errors.Is(err, rules.ErrStale) {
-		return refused("%v", err), cmp.Or(t.flush(), dropUnfinished(t.db, f.ID))
+	err = closeTree(c.tree, err)
+	err = closeTree(c.base, err)
+	if !isRefusal(err) {
+		return out, err
 	}
-	return out, err
+	if err := t.flush(); err != nil {
+		return Outcome{}, err
+	}
+	return refused("%v", err), dropUnfinished(t.db, f.ID)
+}
+
+// isRefusal reports whether err only refuses the command, and need not stop the state machine.
+func isRefusal(err error) bool {
+	_, ok := errors.AsType[refusalError](err)
+	return ok || errors.Is(err, rules.ErrInvalid) || errors.Is(err, rules.ErrStale)
 }
 
 // ReasonStale refuses a transaction that does not fit the head.
@@ -220,13 +233,19 @@ func (c *commit) finish() (Outcome, error) {
 	if h.DirTimes == h.Changes {
 		h.DirTimes = 0
 	}
-	if h.Changes -= h.DirTimes; h.Changes > 0 {
+	h.Changes -= h.DirTimes
+	if h.Changes > 0 {
 		c.state.Revision++
 	}
-	previous, err1 := getFixed[id.Digest](c.state.Hash)
-	records, err2 := getFixed[id.Digest](c.state.Records)
-	h.Records = records
-	if err := cmp.Or(err1, err2, c.conflicts.finish()); err != nil {
+	previous, err := getFixed[id.Digest](c.state.Hash)
+	if err != nil {
+		return Outcome{}, err
+	}
+	h.Records, err = getFixed[id.Digest](c.state.Records)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if err := c.conflicts.finish(); err != nil {
 		return Outcome{}, err
 	}
 	c.state.Records = putFixed(h.Records)
@@ -247,10 +266,13 @@ func (c *commit) finish() (Outcome, error) {
 // checkBase refuses the command unless b is a revision of this folder.
 func (c *commit) checkBase(b Base) error {
 	h, ok, err := reader{c.t}.commit(c.folder.ID, b.Revision)
-	if err == nil && (!ok || h.Base() != b) {
+	if err != nil {
+		return err
+	}
+	if !ok || h.Base() != b {
 		return refusef("revision %s is not in this folder's history or has a different hash", b.Revision)
 	}
-	return err
+	return nil
 }
 
 // derive returns a new identifier that is the same on every node. It depends on the head's hash, so
@@ -279,7 +301,8 @@ func dropUnfinished(db kv.Store, f id.Folder) error {
 	next := id.Revision(s.Revision) + 1
 	t, b := history.Open(db, f, next), db.NewBatch()
 	for p := range t.Between(next, next) {
-		if t.Discard(b, p); t.Err() == nil && b.Len() >= maxBatch {
+		t.Discard(b, p)
+		if t.Err() == nil && b.Len() >= maxBatch {
 			t.Fail(b.Commit(false))
 			b = db.NewBatch()
 		}

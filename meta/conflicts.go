@@ -18,11 +18,14 @@ import (
 // Conflicts calls fn for each of the folder's conflict records, oldest first.
 func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) (err error) {
 	t := v.paths(f)
-	defer func() { err = cmp.Or(t.Close(), err) }()
+	defer func() { err = closeTree(t.Tree, err) }()
 	return v.d.prefix(folderKey(keyConflict, f), func(k, b []byte) error {
 		x, err := decodeConflict(f, conflictNumber(k), b)
+		if err != nil {
+			return err
+		}
 		x.setPaths(t)
-		if err := cmp.Or(err, t.Err()); err != nil {
+		if err := t.Err(); err != nil {
 			return err
 		}
 		return fn(x)
@@ -48,7 +51,8 @@ func (c Conflict) revision() id.Revision { return cmp.Or(c.frozenAt, ^id.Revisio
 
 func (c *Conflict) setPaths(t history.Paths) {
 	_, r := t.Retained(c.revision())
-	c.Path, c.CopyPath = t.Locate(c.ID, r).Path, t.Locate(c.CopyID, r).Path
+	c.Path = t.Locate(c.ID, r).Path
+	c.CopyPath = t.Locate(c.CopyID, r).Path
 }
 
 // current returns the winning entry at r or, if it has been deleted, the one that took its place.
@@ -135,8 +139,11 @@ func (k *conflictTracker) finish() error {
 	stillOpen := map[entry.ID]bool{}
 	for _, n := range slices.Sorted(maps.Keys(k.affected)) {
 		x, ok, err := reader{c.t}.conflict(c.folder.ID, n)
+		if err != nil {
+			return err
+		}
 		if !ok || x.State != ConflictOpen {
-			return cmp.Or(err, fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrCorrupt, n))
+			return fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrCorrupt, n)
 		}
 		keep := cmp.Or(k.affected[n], k.impliedChoice(x))
 		if keep == 0 {
@@ -181,6 +188,7 @@ func (k *conflictTracker) finish() error {
 func (k *conflictTracker) impliedChoice(x Conflict) Keep {
 	oldWinner, oldLoser := x.current(k.c.base, k.c.head), k.c.base.Head(x.CopyID)
 	winner, loser := k.c.after(oldWinner.ID), k.c.after(x.CopyID)
+	inPlace := loser.Parent == oldLoser.Parent || loser.Parent == winner.Parent
 	switch {
 	case !loser.IsLive() && winner.IsLive() && winner.Kind != entry.Dir && winner.Content == loser.Content:
 		return KeepLoser
@@ -190,7 +198,7 @@ func (k *conflictTracker) impliedChoice(x Conflict) Keep {
 		return KeepWinner
 	case loser.Location == oldWinner.Location:
 		return KeepLoser
-	case !x.Hidden && loser.Name == oldLoser.Name && (loser.Parent == oldLoser.Parent || loser.Parent == winner.Parent):
+	case !x.Hidden && loser.Name == oldLoser.Name && inPlace:
 		return 0 // The copy was edited, or moved along with the original.
 	}
 	return KeepBoth
@@ -217,17 +225,21 @@ func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
 	}
 	switch found.Kind {
 	case rules.NameConflict:
-		if x.Kind = ConflictCreateCreate; loser.Kind != c.after(found.ID).Kind {
+		x.Kind = ConflictCreateCreate
+		if loser.Kind != c.after(found.ID).Kind {
 			x.Kind = ConflictKinds
 		}
 	case rules.MoveConflict:
 		x.Kind = ConflictRenameRename
 	case rules.DeleteConflict:
-		if x.Kind = ConflictEditDelete; !before.IsLive() {
-			x.Winner, x.WinnerNode, x.Loser, x.LoserNode = x.Loser, x.LoserNode, x.Winner, x.WinnerNode
+		x.Kind = ConflictEditDelete
+		if !before.IsLive() {
+			x.Winner, x.Loser = x.Loser, x.Winner
+			x.WinnerNode, x.LoserNode = x.LoserNode, x.WinnerNode
 		}
 	}
-	if x.Hidden = loser.State == entry.Hidden; !loser.Exists() || found.Automatic {
+	x.Hidden = loser.State == entry.Hidden
+	if !loser.Exists() || found.Automatic {
 		x.State = ConflictAutomatic
 		x.frozenAt = id.Revision(c.state.Revision)
 	}
@@ -242,14 +254,18 @@ const maxBaseSearch = 1 << 20
 func (k *conflictTracker) baseRevision(i entry.ID, change *entry.Change) (r id.Revision) {
 	limit := maxBaseSearch / len(k.reported)
 	for x := range k.c.base.Records(i, k.c.head) {
-		same := x.IsLive() && x.Content == change.Old.Content
-		if limit--; limit < 0 || r != 0 && !same {
+		limit--
+		if limit < 0 {
 			break
 		}
-		if same {
-			if r = x.Revision; x.Version.Version == change.Base {
+		sameContent := x.IsLive() && x.Content == change.Old.Content
+		if sameContent {
+			r = x.Revision
+			if x.Version.Version == change.Base {
 				break
 			}
+		} else if r != 0 {
+			break
 		}
 	}
 	return r

@@ -17,12 +17,16 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if c.Op == FolderRestore || c.Op == FolderDestroy {
+	switch c.Op {
+	case FolderCreate:
+	case FolderRestore, FolderDestroy:
 		if !old.Restorable {
 			return refused("the folder is not removed, or has been destroyed"), nil
 		}
-	} else if c.Op != FolderCreate && (!ok || old.Removed) {
-		return refused("no such folder"), nil
+	default:
+		if !ok || old.Removed {
+			return refused("no such folder"), nil
+		}
 	}
 	n := old
 	switch c.Op {
@@ -50,7 +54,10 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 		if err := (reader{t}).prefix(folderKey(keyKeeper, n.ID), func(k, _ []byte) error { t.delete(k); return nil }); err != nil {
 			return Outcome{}, err
 		}
-		n.Restorable, old.Options, c.Options = false, nil, nil // options would count against maxFoldersWeight forever
+		n.Restorable = false
+		// The options would count against maxFoldersWeight forever.
+		old.Options = nil
+		c.Options = nil
 	case FolderSet:
 		if c.Name != "" {
 			n.Name = c.Name
@@ -100,7 +107,8 @@ func (t *txn) folderFits(n, old Folder) (bool, error) {
 
 // checkFolderName returns the reason why n.Name cannot be used, or "".
 func (t *txn) checkFolderName(n, old Folder) (string, error) {
-	if n.Removed || n.Name == old.Name && n.ID == old.ID && !old.Removed {
+	keepsName := n.Name == old.Name && n.ID == old.ID && !old.Removed
+	if n.Removed || keepsName {
 		return "", nil
 	}
 	if err := id.CheckName(n.Name); err != nil {

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -141,21 +140,32 @@ func (d reader) keepers(f id.Folder) (out []Keeper, err error) {
 }
 
 func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
-	f, exists, e1 := reader{t}.folder(c.Folder)
-	_, member, e2 := reader{t}.node(c.Keeper.ID)
-	r, e3 := reader{t}.replication(c.Folder)
-	if err := cmp.Or(e1, e2, e3); err != nil || !exists || f.Destroyed() {
-		return refused("no such folder"), err
+	f, exists, err := reader{t}.folder(c.Folder)
+	if err != nil {
+		return Outcome{}, err
+	}
+	_, member, err := reader{t}.node(c.Keeper.ID)
+	if err != nil {
+		return Outcome{}, err
+	}
+	r, err := reader{t}.replication(c.Folder)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if !exists || f.Destroyed() {
+		return refused("no such folder"), nil
 	}
 	k := r.Keeper(c.Keeper.ID)
 	if k.ID.IsZero() && c.Op == KeeperOffer && len(r.Keepers) < 2*maxMembers {
 		k = Keeper{ID: c.Keeper.ID, Writer: e.env.Node}
 		k.void(e.time)
 	}
+	bucketWithMemberID := member && k.IsBucket()
+	ownedByAuthor := k.Writer == e.env.Node && !bucketWithMemberID
 	switch {
 	case k.ID.IsZero():
 		return refused("no such keeper"), nil
-	case c.Op.writerOnly() && (k.Writer != e.env.Node || member && k.IsBucket()):
+	case c.Op.writerOnly() && !ownedByAuthor:
 		return refused("the keeper belongs to another node"), nil
 	case c.Op == KeeperClaim && k.IsBucket() && !member:
 		k.Writer = e.env.Node
@@ -175,7 +185,9 @@ func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
 func (k *Keeper) apply(op KeeperOp, arg Keeper, r Replication, now int64) string {
 	switch op {
 	case KeeperOffer:
-		if arg.Offer > OfferFull || (k.IsBucket() || arg.Name != "") && id.CheckName(arg.Name) != nil {
+		named := k.IsBucket() || arg.Name != ""
+		invalidName := named && id.CheckName(arg.Name) != nil
+		if arg.Offer > OfferFull || invalidName {
 			return "invalid offer or bucket name"
 		}
 		k.Name = arg.Name

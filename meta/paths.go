@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"iter"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -45,9 +44,18 @@ func versionOf(x history.Item) Version {
 	return out
 }
 
+// closeTree closes t and returns its read error, or else err. The read error comes first because
+// err may only be its consequence.
+func closeTree(t *history.Tree, err error) error {
+	if readErr := t.Close(); readErr != nil {
+		return readErr
+	}
+	return err
+}
+
 // drain calls fn for each value until fn or t fails, and then closes t.
 func drain[T any](t history.Paths, values iter.Seq[T], fn func(T) error) (err error) {
-	defer func() { err = cmp.Or(t.Close(), err) }()
+	defer func() { err = closeTree(t.Tree, err) }()
 	for x := range values {
 		if err := t.Err(); err != nil {
 			return err
@@ -224,7 +232,8 @@ func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id
 		err = drain(t, t.All(), func(x history.Record) error {
 			_, retained := pruned.nearest(x.Revision)
 			superseded := newer.ID == x.ID && newer.Revision <= retained
-			if newer = (Position{Revision: x.Revision, ID: x.ID}); superseded || x.Purged {
+			newer = Position{Revision: x.Revision, ID: x.ID}
+			if superseded || x.Purged {
 				return nil
 			}
 			return fn(f.ID, versionOf(history.Item{Record: x, Path: t.PathOf(x.Location, id.Revision(s.Revision))}))

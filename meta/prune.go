@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"cmp"
-
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -54,7 +52,8 @@ func (t *txn) applyPrune(c PruneCmd, before, after prunedSet) (changed bool, err
 		if !ok {
 			continue
 		}
-		if changed = true; c.DeferSweep {
+		changed = true
+		if c.DeferSweep {
 			deferred = deferred.union(sweepRangeFor(run, first))
 		} else if err := p.sweep(sweepRangeFor(run, first)); err != nil {
 			return false, err
@@ -62,7 +61,8 @@ func (t *txn) applyPrune(c PruneCmd, before, after prunedSet) (changed bool, err
 	}
 	part, deferred := deferred.split(c.SweepUntil)
 	if !part.empty() {
-		changed, err = true, p.sweep(part)
+		changed = true
+		err = p.sweep(part)
 	}
 	if changed {
 		t.set(folderKey(keyPruned, c.Folder), packPruned(after, nil, deferred))
@@ -168,8 +168,12 @@ func (p *sweeper) sweep(u sweepRange) error {
 func (p *sweeper) commit() error {
 	p.b.Set(folderKey(keyPruned, p.folder), p.marker)
 	err := p.b.Commit(false)
-	if p.b = p.t.db.NewBatch(); err != nil || p.t.afterPruneBatch == nil {
+	p.b = p.t.db.NewBatch()
+	if err != nil {
 		return err
+	}
+	if p.t.afterPruneBatch == nil {
+		return nil
 	}
 	return p.t.afterPruneBatch()
 }
@@ -217,9 +221,17 @@ func (u sweepRange) split(at Position) (before, rest sweepRange) {
 // unswept returns the folder's deferred sweep range.
 func (d reader) unswept(f id.Folder) (sweepRange, error) {
 	w := new(rowPruned)
-	_, err := d.row(folderKey(keyPruned, f), w)
-	from, errID := getFixed[entry.ID](w.FromID)
-	return sweepRange{Position{Revision: id.Revision(w.From), ID: from}, Position{Revision: id.Revision(w.End)}}, cmp.Or(err, errID)
+	if _, err := d.row(folderKey(keyPruned, f), w); err != nil {
+		return sweepRange{}, err
+	}
+	fromID, err := getFixed[entry.ID](w.FromID)
+	if err != nil {
+		return sweepRange{}, err
+	}
+	return sweepRange{
+		from: Position{Revision: id.Revision(w.From), ID: fromID},
+		end:  Position{Revision: id.Revision(w.End)},
+	}, nil
 }
 
 // Unswept reports whether the folder has a deferred sweep. If so, until is the value of

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -86,11 +85,14 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 		return refused("a purge needs a valid path and at most %d versions", MaxPurge), nil
 	}
 	s, err := reader{t}.state(f.ID)
-	if err := cmp.Or(err, t.flush()); err != nil { // A Tree reads only the store.
+	if err != nil {
+		return Outcome{}, err
+	}
+	if err := t.flush(); err != nil { // A Tree reads only the store.
 		return Outcome{}, err
 	}
 	tree := history.Open(t.db, f.ID, id.Revision(s.Revision))
-	defer func() { err = cmp.Or(tree.Close(), err) }()
+	defer func() { err = closeTree(tree, err) }()
 	for _, p := range c.Versions {
 		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && isCurrent(tree.Head(p.ID), x) {
 			return refused("%q exists and has content that would be purged", string(tree.Path(p.ID))), nil
@@ -110,7 +112,8 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 }
 
 func hasContent(x history.Record) bool {
-	return x.Kind == entry.File && x.Size > 0 && !x.Purged && (x.IsLive() || x.State == entry.Hidden)
+	readable := x.IsLive() || x.State == entry.Hidden
+	return readable && x.Kind == entry.File && x.Size > 0 && !x.Purged
 }
 
 func isCurrent(head entry.Version, x history.Record) bool {

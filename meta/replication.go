@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
@@ -29,17 +28,31 @@ type Replication struct {
 func (v *View) Replication(f id.Folder) (Replication, error) { return v.d.replication(f) }
 
 func (d reader) replication(f id.Folder) (Replication, error) {
-	folder, _, e1 := d.folder(f)
-	state, e2 := d.state(f)
-	keepers, e3 := d.keepers(f)
-	members, e4 := d.nodes()
-	r := Replication{Copies: 2, Head: id.Revision(state.Revision), Keepers: keepers}
+	r := Replication{Copies: 2}
+	folder, _, err := d.folder(f)
+	if err != nil {
+		return r, err
+	}
+	state, err := d.state(f)
+	if err != nil {
+		return r, err
+	}
+	keepers, err := d.keepers(f)
+	if err != nil {
+		return r, err
+	}
+	members, err := d.nodes()
+	if err != nil {
+		return r, err
+	}
+	r.Head = id.Revision(state.Revision)
+	r.Keepers = keepers
 	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
 		r.Copies = n
 	} else if len(members) == 1 && !slices.ContainsFunc(keepers, Keeper.IsBucket) {
 		r.Copies = 1
 	}
-	return r, cmp.Or(e1, e2, e3, e4)
+	return r, nil
 }
 
 // ParseCopies parses a value of OptionCopies, and reports whether it is valid.
@@ -93,10 +106,12 @@ func (r Replication) Covered(p Position, n int) bool { return r.Holders(p) >= n 
 // CanResign reports whether enough other keepers hold all that keeper n holds. Enough means Copies,
 // or all that are willing if those are fewer, but at least one.
 func (r Replication) CanResign(n id.Node) bool {
-	k, willing, ready := r.Keeper(n), 0, 0
+	k := r.Keeper(n)
+	var willing, ready int
 	for _, other := range r.Keepers {
 		if other.ID != n && other.Willing() && !other.Gone {
-			if willing++; other.includes(k) {
+			willing++
+			if other.includes(k) {
 				ready++
 			}
 		}

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -30,7 +29,13 @@ func (cmd ResolveCmd) apply(c *commit) error {
 		return refusef("the conflict is already resolved: %s", x.Resolution)
 	}
 	r := resolution{c: c, seen: cmd.Seen.Revision, current: x.current(c.base, c.head), other: c.base.At(x.CopyID, c.head)}
-	if err := cmp.Or(c.checkBase(cmd.Seen), r.checkSeen(r.current), r.checkSeen(r.other)); err != nil {
+	if err := c.checkBase(cmd.Seen); err != nil {
+		return err
+	}
+	if err := r.checkSeen(r.current); err != nil {
+		return err
+	}
+	if err := r.checkSeen(r.other); err != nil {
 		return err
 	}
 	if err := r.plan(cmd); err != nil {
@@ -48,7 +53,8 @@ func (r *resolution) checkSeen(x history.Record) error {
 }
 
 func (r *resolution) plan(cmd ResolveCmd) error {
-	if r.other.Purged && (cmd.Keep == KeepLoser || cmd.Keep == KeepBoth) {
+	keepsOther := cmd.Keep == KeepLoser || cmd.Keep == KeepBoth
+	if keepsOther && r.other.Purged {
 		return refusef("the other version was purged; keep the current one")
 	}
 	switch cmd.Keep {
@@ -77,13 +83,25 @@ func (r *resolution) plan(cmd ResolveCmd) error {
 // replace leaves value at the conflict's path in place of both sides.
 func (r *resolution) replace(value entry.Entry) error {
 	value.Location = r.current.Location
+	var survivor entry.ID
+	var removed []history.Record
 	switch {
 	case value.Kind == r.current.Kind && value.Kind != entry.Dir:
-		return cmp.Or(r.remove(r.other), r.put(r.current.ID, value))
+		survivor = r.current.ID
+		removed = []history.Record{r.other}
 	case value.Kind == r.other.Kind:
-		return cmp.Or(r.remove(r.current), r.put(r.other.ID, value))
+		survivor = r.other.ID
+		removed = []history.Record{r.current}
+	default:
+		survivor = r.c.derive("entry", r.current.ID)
+		removed = []history.Record{r.current, r.other}
 	}
-	return cmp.Or(r.remove(r.current), r.remove(r.other), r.put(r.c.derive("entry", r.current.ID), value))
+	for _, side := range removed {
+		if err := r.remove(side); err != nil {
+			return err
+		}
+	}
+	return r.put(survivor, value)
 }
 
 // put gives an entry a value and restores its deleted ancestors.
@@ -108,7 +126,8 @@ func (r *resolution) remove(side history.Record) error {
 	t := r.c.base
 	for queue := []entry.ID{side.ID}; len(queue) > 0; queue = slices.AppendSeq(queue[1:], t.Children(queue[0])) {
 		i := queue[0]
-		if i != side.ID && (i == r.current.ID || i == r.other.ID) {
+		isSide := i == r.current.ID || i == r.other.ID
+		if isSide && i != side.ID {
 			return refusef("%q is inside %q; move it out and try again", string(t.Path(i)), string(t.Path(side.ID)))
 		}
 		if err := r.checkSeen(t.At(i, r.c.head)); err != nil {

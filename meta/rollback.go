@@ -94,16 +94,21 @@ const changeMemory = 2 << 10
 // so only the second has to fit in memory. run reads the plan up to twice.
 func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 	var batch []entry.Change
-	add := func(x entry.Change) (err error) {
-		if batch = append(batch, x); len(batch)*changeMemory >= r.c.t.limit {
-			batch, err = batch[:0], r.c.transact(batch)
+	add := func(x entry.Change) error {
+		batch = append(batch, x)
+		if len(batch)*changeMemory < r.c.t.limit {
+			return nil
 		}
+		err := r.c.transact(batch)
+		batch = batch[:0]
 		return err
 	}
 	createsFile := func(x entry.Change) bool { return !x.Old.Exists() && x.New.Exists() && x.New.Kind != entry.Dir }
 	creates, needed := false, len(r.structural) > 0
 	for x := range plan {
-		needed = needed || x.Old != x.New && !entry.OnlyDirTime(x.Old, x.New)
+		if !needed {
+			needed = x.Old != x.New && !entry.OnlyDirTime(x.Old, x.New)
+		}
 		switch {
 		case x.Old == x.New:
 		case createsFile(x):
@@ -119,7 +124,8 @@ func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 	if !needed {
 		return nil
 	}
-	if batch = append(batch, r.structural...); creates {
+	batch = append(batch, r.structural...)
+	if creates {
 		for x := range plan {
 			if !createsFile(x) {
 				continue
@@ -161,17 +167,23 @@ func (r *rollback) planSubtree(root id.Path) iter.Seq[entry.Change] {
 			obsolete := now.IsLive() && !inside(now.ID, r.target)
 			i := then.ID
 			if r.paths.Head(i).IsLive() && !inside(i, r.c.head) {
-				if i = r.c.derive("entry", i); obsolete && now.Kind == then.Kind {
-					i, obsolete = now.ID, false
+				i = r.c.derive("entry", i)
+				if obsolete && now.Kind == then.Kind {
+					i = now.ID
+					obsolete = false
 				}
 				if then.Kind == entry.Dir {
 					substitutes[then.ID] = i
 				}
 			}
-			if then.Parent = cmp.Or(substitutes[then.Parent], then.Parent); then.Path == root {
+			then.Parent = cmp.Or(substitutes[then.Parent], then.Parent)
+			if then.Path == root {
 				then.Parent = r.dirs[root.Dir()]
 			}
-			if obsolete && !yield(r.c.change(now.ID, entry.Entry{})) || then.IsLive() && !yield(r.c.change(i, r.value(then.Record))) {
+			if obsolete && !yield(r.c.change(now.ID, entry.Entry{})) {
+				return
+			}
+			if then.IsLive() && !yield(r.c.change(i, r.value(then.Record))) {
 				return
 			}
 		}
@@ -200,7 +212,8 @@ func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
 
 // restore plans to create x in parent. It returns the ID, which is new if the entry lives elsewhere.
 func (r *rollback) restore(x entry.Version, parent entry.ID) entry.ID {
-	if x.Parent = parent; r.paths.Head(x.ID).IsLive() {
+	x.Parent = parent
+	if r.paths.Head(x.ID).IsLive() {
 		x.ID = r.c.derive("entry", x.ID)
 	}
 	r.structural = append(r.structural, r.c.change(x.ID, x.Entry))
@@ -221,10 +234,13 @@ func (r *rollback) undelete(paths []id.Path) error {
 		if !then.IsLive() || then.Purged || r.paths.Live(p, r.c.head).IsLive() {
 			continue
 		}
-		if parent, err := r.ensureDir(p.Dir()); err == nil {
-			if i := r.restore(then.Version, parent); then.Kind == entry.Dir {
-				r.dirs[p] = i
-			}
+		parent, err := r.ensureDir(p.Dir())
+		if err != nil {
+			continue // Something else is in the way.
+		}
+		restored := r.restore(then.Version, parent)
+		if then.Kind == entry.Dir {
+			r.dirs[p] = restored
 		}
 	}
 	return r.c.transact(r.structural)

@@ -49,14 +49,14 @@ func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, e
 		return timeRange{nanos(c.Time), nanos(c.Time), nanos(c.SavedAt())}, err
 	}
 	b, ok, err := d.r.Get(timeKey(f, level, r))
+	if err != nil {
+		return timeRange{}, err
+	}
 	if len(b) == 16 { // Older rows have no save time.
 		b = append(b, b[:8]...)
 	}
-	if err == nil && (!ok || len(b) != 24) {
-		err = fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrCorrupt, r)
-	}
-	if err != nil {
-		return timeRange{}, err
+	if !ok || len(b) != 24 {
+		return timeRange{}, fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrCorrupt, r)
 	}
 	return timeRange{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:])), int64(binary.BigEndian.Uint64(b[16:]))}, nil
 }
@@ -116,7 +116,9 @@ func (v *View) CommitsBetween(f id.Folder, newest, oldest id.Revision, since, un
 		return err
 	}
 	within := func(s timeRange) bool {
-		return (since.IsZero() || !fromNanos(s.last).Before(since)) && (until.IsZero() || !fromNanos(s.first).After(until))
+		tooEarly := !since.IsZero() && fromNanos(s.last).Before(since)
+		tooLate := !until.IsZero() && fromNanos(s.first).After(until)
+		return !tooEarly && !tooLate
 	}
 	for r := min(newest, head); ; r-- {
 		if r, err = v.d.searchTimes(f, r, within); err != nil || r < max(oldest, 1) {

@@ -289,7 +289,8 @@ func (v *View) FormerNodes() (map[id.Node]bool, error) {
 	}
 	former := make(map[id.Node]bool)
 	for _, inv := range invites {
-		former[inv.AddedBy], former[inv.UsedBy] = true, true
+		former[inv.AddedBy] = true
+		former[inv.UsedBy] = true
 	}
 	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
 		n, err := getFixed[id.Node](key[1:])

@@ -45,7 +45,10 @@ func (e Entry) Check() error {
 }
 
 func (l Location) valid() bool {
-	if l.Name == "" || l.Name == "." || l.Name == ".." || l.Parent == Root && id.IsReserved(l.Name) {
+	if l.Name == "" || l.Name == "." || l.Name == ".." {
+		return false
+	}
+	if l.Parent == Root && id.IsReserved(l.Name) {
 		return false
 	}
 	return len(l.Name) <= id.MaxComponent && !strings.ContainsAny(l.Name, "/\x00")

@@ -23,9 +23,14 @@ func (t Paths) change(p Position) (before, after Item, ok bool) {
 		after.Path = before.Path
 		// In a pruned revision, a successor is reported under the path that it has at the next retained one.
 		successor := t.Live(before.Path, p.Revision)
-		return before, after, before.IsLive() && (!successor.IsLive() || t.Locate(successor.ID, p.Revision).Path != before.Path)
+		if !before.IsLive() {
+			return before, after, false
+		}
+		replaced := successor.IsLive() && t.Locate(successor.ID, p.Revision).Path == before.Path
+		return before, after, !replaced
 	case !before.IsLive():
-		if before = t.Live(after.Path, previous); after.CopyOf != entry.Root {
+		before = t.Live(after.Path, previous)
+		if after.CopyOf != entry.Root {
 			after.From = t.Locate(after.CopyOf, p.Revision).Path
 		}
 	case before.Path != after.Path:
@@ -97,13 +102,15 @@ func (t Paths) versionsBelow(root id.Path, newest, oldest id.Revision, limit int
 	out := map[id.Revision][]Position{}
 	for ; len(queue) > 0 && limit > 0; queue = queue[1:] {
 		for x := range t.Records(queue[0], newest) {
-			if limit--; limit <= 0 || x.Revision < oldest {
+			limit--
+			if limit <= 0 || x.Revision < oldest {
 				break
 			}
 			out[x.Revision] = append(out[x.Revision], Position{x.Revision, x.ID})
 		}
 		for name, dir := range t.namesIn([]span{{binding{id: queue[0]}, 1, end}}, "") {
-			if limit--; limit <= 0 {
+			limit--
+			if limit <= 0 {
 				break
 			}
 			t.childSpans(slices.Values(dir), name)(add)
@@ -130,7 +137,8 @@ func (s *changeScan) revision(r id.Revision, versions iter.Seq[Position]) bool {
 		s.add(p)
 	}
 	for p := range versions {
-		if s.add(p); len(s.pending) >= s.group && !s.flush() {
+		s.add(p)
+		if len(s.pending) >= s.group && !s.flush() {
 			return false
 		}
 	}
@@ -138,7 +146,9 @@ func (s *changeScan) revision(r id.Revision, versions iter.Seq[Position]) bool {
 }
 
 func (s *changeScan) add(p Position) {
-	if before, after, ok := s.t.change(p); ok && (after.Path.Within(s.root) || before.Path.Within(s.root)) {
+	before, after, ok := s.t.change(p)
+	withinRoot := after.Path.Within(s.root) || before.Path.Within(s.root)
+	if ok && withinRoot {
 		s.pending = append(s.pending, &[2]Item{before, after})
 	} else {
 		s.skipped++

@@ -26,7 +26,8 @@ const (
 
 // appendEntry encodes an entry that does not exist as one zero byte.
 func appendEntry(b []byte, e *entry.Entry) []byte {
-	if b = append(b, byte(e.Kind)); !e.Exists() {
+	b = append(b, byte(e.Kind))
+	if !e.Exists() {
 		return b
 	}
 	b = fields.AppendText(append(b, e.Parent[:]...), e.Name)
@@ -52,7 +53,8 @@ func appendEntry(b []byte, e *entry.Entry) []byte {
 func readEntry(r *fields.Reader) entry.Entry { return readEntryOf(r, r.Byte()) }
 
 func readEntryOf(r *fields.Reader, kind byte) (e entry.Entry) {
-	if e.Kind = entry.Kind(kind); !e.Exists() {
+	e.Kind = entry.Kind(kind)
+	if !e.Exists() {
 		return e
 	}
 	e.Location = readLocation(r)
@@ -160,7 +162,8 @@ func (x *Record) Append(b []byte) []byte {
 func (x *Record) appendRow(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(x.Gap))
 	state := len(b)
-	if b = x.Append(b); x.Purged {
+	b = x.Append(b)
+	if x.Purged {
 		b[state] |= isPurged
 	}
 	return b
@@ -175,7 +178,8 @@ func (x *Record) decodeRow(b []byte) bool {
 	if state&isCopy != 0 {
 		r.Copy(x.CopyOf[:])
 	}
-	if x.State = entry.State(state &^ (isCopy | isPurged)); x.State == entry.Redirected {
+	x.State = entry.State(state &^ (isCopy | isPurged))
+	if x.State == entry.Redirected {
 		r.Copy(x.Redirect[:])
 	}
 	r.Copy(x.Version.Version[:])

@@ -148,7 +148,8 @@ func (t Paths) Lookup(p id.Path, r id.Revision) Item { return t.newestItem(p, t.
 func (t Paths) Live(p id.Path, r id.Revision) Item {
 	s := span{last: r}
 	for name := range strings.SplitSeq(string(p), "/") {
-		if s.binding = t.binding(entry.Location{Parent: s.id, Name: name}, r); s.state != entry.Live {
+		s.binding = t.binding(entry.Location{Parent: s.id, Name: name}, r)
+		if s.state != entry.Live {
 			return Item{Path: p}
 		}
 		s.first = max(s.first, s.revision)
@@ -176,7 +177,8 @@ func (t Paths) History(p id.Path, r id.Revision) iter.Seq[Item] {
 		for s := range t.spans(p, at) {
 			for at >= s.first {
 				x := t.item(p, s, at)
-				if at = t.retainedBefore(max(x.Revision, s.first)); at < s.first && x.State != entry.Deleted {
+				at = t.retainedBefore(max(x.Revision, s.first))
+				if at < s.first && x.State != entry.Deleted {
 					x.From = t.origin(p, s)
 				}
 				if x.Revision != 0 && x.Revision <= r && !yield(x) {
@@ -211,7 +213,8 @@ func (t Paths) Lineage(p id.Path) iter.Seq[Segment] {
 					break
 				}
 			}
-			if p = from; p == "" {
+			p = from
+			if p == "" {
 				return
 			}
 		}

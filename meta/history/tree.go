@@ -117,7 +117,8 @@ func (t *Tree) seek(x *table, key []byte, n int) (rest []byte, ok bool) {
 	if t.err != nil {
 		return nil, false
 	}
-	if x.it.Seek(key); !x.it.Next() {
+	x.it.Seek(key)
+	if !x.it.Next() {
 		t.Fail(x.it.Err())
 		return nil, false
 	}
@@ -143,11 +144,13 @@ func (t *Tree) record(key []byte, n int) (x Record) {
 
 // At returns an entry's newest stored version at or before r.
 func (t *Tree) At(i entry.ID, r id.Revision) Record {
-	if r = min(r, t.head); i == entry.Root || r == 0 || t.err != nil {
+	r = min(r, t.head)
+	if i == entry.Root || r == 0 || t.err != nil {
 		return Record{}
 	}
 	if i != t.lastQuery.ID || r > t.lastQuery.Revision || r < t.last.Revision {
-		t.lastQuery, t.last = Position{r, i}, t.record(t.versionKey(i, r), prefixLen+idLen)
+		t.lastQuery = Position{r, i}
+		t.last = t.record(t.versionKey(i, r), prefixLen+idLen)
 	}
 	return t.last
 }
@@ -197,11 +200,13 @@ func (t *Tree) binding(l entry.Location, r id.Revision) (b binding) {
 		return b
 	}
 	value := t.names.it.Value()
-	if len(rest) != revisionLen || len(value) != 0 && len(value) != 1+idLen {
+	validValue := len(value) == 0 || len(value) == 1+idLen
+	if len(rest) != revisionLen || !validValue {
 		t.corrupt(&t.names)
 		return b
 	}
-	if b.revision = readInverted(rest); len(value) != 0 {
+	b.revision = readInverted(rest)
+	if len(value) != 0 {
 		b.state = entry.State(value[0])
 		b.id = entry.ID(value[1:])
 	}

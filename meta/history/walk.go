@@ -57,7 +57,10 @@ func (d *descents) push(dir id.Path, walk func() bool) {
 // runBefore walks the subdirectories that sort before p, or all if p is empty. It reports whether
 // to continue.
 func (d *descents) runBefore(p id.Path) bool {
-	for n := len(*d) - 1; n >= 0 && (p == "" || (*d)[n].prefix < p); n-- {
+	for n := len(*d) - 1; n >= 0; n-- {
+		if p != "" && (*d)[n].prefix >= p {
+			break
+		}
 		if !(*d)[n].walk() {
 			return false
 		}
@@ -181,7 +184,8 @@ const maxIndexed = 1 << 16
 func (c *comparison) readChanges(limit int) {
 	var ids []entry.ID
 	for p := range c.t.Between(c.revisions[0]+1, c.revisions[1]) {
-		if ids = append(ids, p.ID); len(ids) > limit {
+		ids = append(ids, p.ID)
+		if len(ids) > limit {
 			return
 		}
 	}
@@ -192,7 +196,8 @@ func (c *comparison) readChanges(limit int) {
 			for !seen[i] {
 				seen[i] = true
 				if x := c.t.At(i, r); x.IsLive() {
-					if i = x.Parent; c.changed[i] == nil {
+					i = x.Parent
+					if c.changed[i] == nil {
 						c.changed[i] = map[string]bool{}
 					}
 					c.changed[i][x.Name] = true
@@ -204,7 +209,9 @@ func (c *comparison) readChanges(limit int) {
 
 // visit compares one path, given its newest span on each side.
 func (c *comparison) visit(p id.Path, at [2]span, below *descents) bool {
-	if c.visited++; c.changed == nil && c.revisions[0] != 0 && c.visited&(c.visited-1) == 0 && c.visited <= maxIndexed {
+	c.visited++
+	powerOfTwo := c.visited&(c.visited-1) == 0
+	if c.changed == nil && c.revisions[0] != 0 && powerOfTwo && c.visited <= maxIndexed {
 		c.readChanges(c.visited)
 	}
 	items := [2]Item{{Path: p}, {Path: p}}
@@ -220,8 +227,11 @@ func (c *comparison) visit(p id.Path, at [2]span, below *descents) bool {
 		dirs := at
 		below.push(p, func() bool { return c.walk(p, dirs) })
 	}
+	if c.t.err != nil {
+		return false
+	}
 	same := items[0].ID == items[1].ID && items[0].Entry == items[1].Entry
-	return c.t.err == nil && (same || c.yield(items[0], items[1]))
+	return same || c.yield(items[0], items[1])
 }
 
 // walk compares the contents of p. A side on which p is not a directory has the zero span.

@@ -72,10 +72,12 @@ func (t *Tree) Prune(b *kv.Batch, x *Record, first id.Revision, limit int) (done
 			break
 		}
 		t.erase(b, Position{old.Revision, old.ID})
-		if x.Gap = old.Gap; x.Gap == 0 {
+		x.Gap = old.Gap
+		if x.Gap == 0 {
 			x.Gap = old.Revision
 		}
-		if done = b.Len() < limit; !done {
+		done = b.Len() < limit
+		if !done {
 			break
 		}
 	}

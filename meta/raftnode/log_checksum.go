@@ -52,7 +52,8 @@ func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
 		}
 		return fmt.Errorf("%w: entry %d: %w", ErrLogCorrupt, index, err)
 	}
-	if l.Index != index || len(l.Extensions) == sumLen && string(l.Extensions) != string(entrySum(l)) {
+	wrongSum := len(l.Extensions) == sumLen && string(l.Extensions) != string(entrySum(l))
+	if l.Index != index || wrongSum {
 		return fmt.Errorf("%w: entry %d does not match its checksum", ErrLogCorrupt, index)
 	}
 	l.Extensions = nil

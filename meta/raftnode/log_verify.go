@@ -205,7 +205,10 @@ type keyOrder struct{ last []byte }
 func (k *keyOrder) next(key []byte, first bool) bool {
 	c := bytes.Compare(key, k.last)
 	k.last = key
-	return c > 0 || first && c == 0
+	if first {
+		return c >= 0
+	}
+	return c > 0
 }
 
 // elements checks the elements of page p and walks the pages that they refer to.
@@ -214,7 +217,9 @@ func (b *boltFile) elements(p []byte, depth int, keys *keyOrder) error {
 		return errElement
 	}
 	kind, count := order.Uint16(p[8:]), int(order.Uint16(p[10:]))
-	if kind != boltBranch && kind != boltLeaf || kind == boltBranch && count == 0 || boltHeader+count*boltElement > len(p) {
+	unknownKind := kind != boltBranch && kind != boltLeaf
+	emptyBranch := kind == boltBranch && count == 0
+	if unknownKind || emptyBranch || boltHeader+count*boltElement > len(p) {
 		return fmt.Errorf("invalid page type or element count (%d elements in %d bytes)", count, len(p))
 	}
 	for i := range count {

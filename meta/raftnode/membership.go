@@ -130,8 +130,11 @@ func (m *membership) leading(ctx context.Context) bool {
 func (m *membership) plan(ctx context.Context) (voters.Step, []voters.Node, error) {
 	nodes, err := m.observe(m.node.opts.Online)
 	step := m.policy.Next(nodes)
-	if err != nil || step.Action != voters.Promote && step.Action != voters.Demote {
+	if err != nil {
 		return step, nodes, err
+	}
+	if step.Action != voters.Promote && step.Action != voters.Demote {
+		return step, nodes, nil
 	}
 	// A node appears to be online for several seconds after a crash. A change that needed its
 	// vote would never commit, and would block all later entries.
@@ -186,8 +189,11 @@ func (n *Node) ping(ctx context.Context, servers []Server) []id.Node {
 	responsive := make([]id.Node, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
+		if s.Node == n.self || !s.Online {
+			continue
+		}
 		wg.Go(func() {
-			if s.Node != n.self && s.Online && (n.opts.Ping == nil || n.opts.Ping(ctx, s.Node)) {
+			if n.opts.Ping == nil || n.opts.Ping(ctx, s.Node) {
 				responsive[i] = s.Node
 			}
 		})

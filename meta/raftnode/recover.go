@@ -24,7 +24,12 @@ type Mark struct {
 }
 
 // Less reports whether m is older than o.
-func (m Mark) Less(o Mark) bool { return m.Term < o.Term || m.Term == o.Term && m.Index < o.Index }
+func (m Mark) Less(o Mark) bool {
+	if m.Term != o.Term {
+		return m.Term < o.Term
+	}
+	return m.Index < o.Index
+}
 
 // Mark returns the node's current mark. The state that it covers is durable.
 func (n *Node) Mark() Mark {

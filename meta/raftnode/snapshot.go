@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -95,7 +94,9 @@ func (n *Node) setSnapshotError(err error) {
 
 func (n *Node) snapshotDue() bool {
 	bytes, entries, since := n.logs.sinceSnapshot()
-	return bytes >= n.timings.SnapshotBytes || entries > 0 && time.Since(since) >= n.timings.SnapshotAge || n.snaps.newestCorrupt() || n.rulesCompactionDue()
+	tooLarge := bytes >= n.timings.SnapshotBytes
+	tooOld := entries > 0 && time.Since(since) >= n.timings.SnapshotAge
+	return tooLarge || tooOld || n.snaps.newestCorrupt() || n.rulesCompactionDue()
 }
 
 // Snapshot takes a snapshot and compacts the log. It returns nil if there is nothing new to
@@ -117,7 +118,10 @@ func (n *Node) Snapshot(ctx context.Context) error {
 	}
 	n.fsm.mu.Lock()
 	defer n.fsm.mu.Unlock()
-	return cmp.Or(n.fsm.snapshotErr, err)
+	if n.fsm.snapshotErr != nil {
+		return n.fsm.snapshotErr
+	}
+	return err
 }
 
 // setTrailing converts Timings.TrailingBytes to an entry count, using the mean entry size since

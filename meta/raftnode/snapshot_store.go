@@ -365,7 +365,7 @@ func (k *sink) Write(p []byte) (int, error) {
 				// Discard any padding after the end of the archive.
 				_, err = io.Copy(io.Discard, io.LimitReader(r, 1<<20))
 			}
-			r.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
+			r.CloseWithError(err) // If err is nil, further writes fail with io.ErrClosedPipe.
 			k.result <- unpacked{m, err}
 		}()
 	}

@@ -107,7 +107,9 @@ func (n *Node) reconcileState() error {
 		return fmt.Errorf("%w: newest snapshot is at %d, log starts at %d", ErrLogGap, newest, first)
 	}
 	// A deleted log is recreated empty, so the missing term is the only sign of the loss.
-	if term, err := n.disk.GetUint64(keyCurrentTerm); applied > 0 && (err != nil || term == 0) {
+	term, err := n.disk.GetUint64(keyCurrentTerm)
+	hasTerm := err == nil && term != 0
+	if applied > 0 && !hasTerm {
 		return fmt.Errorf("%w: applied index is %d but no term is stored", ErrStateBehind, applied)
 	}
 	n.fsm.flushedTo(applied)

@@ -160,7 +160,8 @@ func (c *trackedConn) releaseLarge() {
 		return
 	}
 	c.large = false
-	if c.stream.large[c.from]--; c.stream.large[c.from] == 0 {
+	c.stream.large[c.from]--
+	if c.stream.large[c.from] == 0 {
 		delete(c.stream.large, c.from)
 	}
 }

@@ -30,7 +30,10 @@ func (n *Node) readRules() error {
 	lastOld := n.startupIndex
 	for lastOld > first { // skip trailing no-ops, which members that stopped earlier may be missing
 		var l raft.Log
-		if err := n.disk.GetLog(lastOld, &l); err != nil || l.Type == raft.LogCommand && len(l.Data) > 0 {
+		if err := n.disk.GetLog(lastOld, &l); err != nil {
+			break
+		}
+		if l.Type == raft.LogCommand && len(l.Data) > 0 {
 			break
 		}
 		lastOld--

@@ -101,7 +101,8 @@ func (b *streamValidator) check(p []byte) (good int, err error) {
 		switch {
 		case b.stringLeft > 0:
 			n, err := b.read(rest[:min(b.stringLeft, len(rest))])
-			if good += n; err != nil {
+			good += n
+			if err != nil {
 				return good, err
 			}
 		case !b.started && b.snapshot > 0:
@@ -131,14 +132,16 @@ func (b *streamValidator) step(c byte) error {
 		return nil
 	case b.numberLeft > 0:
 		b.number = b.number<<8 | uint64(c)
-		if b.numberLeft--; b.numberLeft > 0 {
+		b.numberLeft--
+		if b.numberLeft > 0 {
 			return nil
 		}
 		return b.endNumber()
 	}
 	b.head = c
 	b.number = 0
-	if b.atKey() && (c <= 0xa0 || c > 0xbf) { // an empty key would panic the decoder
+	validKey := c > 0xa0 && c <= 0xbf // a short string; an empty key would panic the decoder
+	if b.atKey() && !validKey {
 		return fmt.Errorf("bad message: invalid key type %#x", c)
 	}
 	switch {
@@ -185,7 +188,8 @@ func (b *streamValidator) endNumber() error {
 }
 
 func (b *streamValidator) container(n uint64, isMap bool) error {
-	if b.depth == 0 && !isMap || b.depth == maxNesting {
+	topLevelArray := b.depth == 0 && !isMap
+	if topLevelArray || b.depth == maxNesting {
 		return fmt.Errorf("bad message: unexpected container at depth %d", b.depth)
 	}
 	if isMap {
@@ -208,7 +212,9 @@ func (b *streamValidator) string(n uint64) error {
 		return fmt.Errorf("bad message: string of %d bytes is too long", n)
 	}
 	b.bytes -= int(n)
-	b.stringLeft, b.isKey, b.keyLen = int(n), b.atKey(), 0
+	b.stringLeft = int(n)
+	b.isKey = b.atKey()
+	b.keyLen = 0
 	if n == 0 {
 		return b.endValue()
 	}
@@ -227,7 +233,8 @@ func (b *streamValidator) read(p []byte) (int, error) {
 		}
 		b.keyLen += copy(b.key[b.keyLen:], p)
 	}
-	if b.stringLeft -= len(p); b.stringLeft > 0 {
+	b.stringLeft -= len(p)
+	if b.stringLeft > 0 {
 		return len(p), nil
 	}
 	return len(p), b.endValue()
@@ -251,7 +258,8 @@ func (b *streamValidator) integer(n int64) error {
 func (b *streamValidator) endValue() error {
 	for b.depth > 0 {
 		c := &b.open[b.depth-1]
-		if c.left--; c.left > 0 {
+		c.left--
+		if c.left > 0 {
 			return nil
 		}
 		b.depth--

@@ -117,7 +117,8 @@ func newPlanner(p Policy, now int64, h History) *planner {
 	for r := range numRules {
 		w.names[r] = p.rule(r)
 	}
-	if w.saved = h.Saved; w.saved == nil {
+	w.saved = h.Saved
+	if w.saved == nil {
 		w.saved = h.Times
 	}
 	latest := epoch

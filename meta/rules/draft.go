@@ -143,7 +143,8 @@ func (n *node) isNew() bool { return n.before.State == 0 }
 
 // arrives reports whether n needs a name that it did not have before the commit.
 func (n *node) arrives() bool {
-	return n.IsLive() && (!n.before.IsLive() || n.Location != n.before.Location)
+	hadName := n.before.IsLive() && n.Location == n.before.Location
+	return n.IsLive() && !hadName
 }
 
 func (d *draft) result() Result {

@@ -11,7 +11,8 @@ const maxLookback = 100
 
 // merge applies one change to its entry, regardless of the rest of the tree.
 func (d *draft) merge(c entry.Change) error {
-	c.Old.Location, c.New.Location = d.resolve(c.Old.Location), d.resolve(c.New.Location)
+	c.Old.Location = d.resolve(c.Old.Location)
+	c.New.Location = d.resolve(c.New.Location)
 	n, seenAt := d.resolveBase(c)
 	if err := checkKind(n, c); err != nil {
 		return err
@@ -110,7 +111,8 @@ func (d *draft) updateShared(n *node, c entry.Change) *node {
 		}
 		d.record(MoveConflict, shared)
 	}
-	c.Old.Location, c.New.Location = shared.Location, shared.Location
+	c.Old.Location = shared.Location
+	c.New.Location = shared.Location
 	if result := d.update(shared, c, shared.Location); result != shared {
 		return result
 	}
@@ -119,7 +121,7 @@ func (d *draft) updateShared(n *node, c entry.Change) *node {
 
 // update merges c with a known entry, and returns the entry that has the author's content.
 func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
-	edits := c.New.Content != c.Old.Content && (n.Content == c.Old.Content || !d.hadContent(n, c))
+	edits := d.bringsContent(n, c)
 	if !n.IsLive() {
 		if edits || c.Moves() || attributesDiffer(c.Old, c.New) {
 			if n.State != entry.Hidden {
@@ -157,6 +159,14 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 	return n
 }
 
+// bringsContent reports whether c changes the content to one that is new to n.
+func (d *draft) bringsContent(n *node, c entry.Change) bool {
+	if c.New.Content == c.Old.Content {
+		return false
+	}
+	return n.Content == c.Old.Content || !d.hadContent(n, c)
+}
+
 // hadContent reports whether n has the new content of c, or had it after it last had the old. The
 // past does not count if the commit takes that content from another entry, which may be its last copy.
 func (d *draft) hadContent(n *node, c entry.Change) bool {
@@ -169,7 +179,8 @@ func (d *draft) hadContent(n *node, c entry.Change) bool {
 			return found && !d.removes(c.New.Content)
 		}
 		found = found || v.Content == c.New.Content
-		if count++; count == maxLookback {
+		count++
+		if count == maxLookback {
 			break
 		}
 	}

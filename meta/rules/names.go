@@ -21,8 +21,11 @@ type nameTable struct {
 }
 
 func (t nameTable) occupant(l entry.Location) *node {
-	if n := t.assigned[l]; n != nil || t.draft.node(l.Parent).isNew() && l.Parent != entry.Root {
+	if n := t.assigned[l]; n != nil {
 		return n
+	}
+	if t.draft.node(l.Parent).isNew() && l.Parent != entry.Root {
+		return nil // A new directory has no stored children.
 	}
 	if child, ok := t.draft.tree.Child(l); ok {
 		if n := t.draft.node(child); n.IsLive() && t.draft.resolve(n.Location) == l {
@@ -40,7 +43,9 @@ func (t nameTable) rename(n *node) {
 	for first := numbered(1); ; {
 		t.lastNumber[first]++
 		if l := numbered(t.lastNumber[first]); t.occupant(l) == nil {
-			n.Location, n.renamed, t.assigned[l] = l, true, n
+			n.Location = l
+			n.renamed = true
+			t.assigned[l] = n
 			return
 		}
 	}

@@ -48,7 +48,8 @@ func (d *draft) measure(n *node) (broken []*node) {
 	for broken == nil && n.ID != entry.Root && n.depth == 0 {
 		n.depth = visiting
 		chain = append(chain, n)
-		switch n = d.node(n.Parent); {
+		n = d.node(n.Parent)
+		switch {
 		case n.Kind != entry.Dir:
 			broken = chain[len(chain)-1:]
 		case n.depth == visiting:
@@ -56,7 +57,8 @@ func (d *draft) measure(n *node) (broken []*node) {
 		}
 	}
 	for i, c := range chain {
-		if c.depth = 0; broken == nil {
+		c.depth = 0
+		if broken == nil {
 			c.depth = n.depth + len(chain) - i
 		}
 	}
@@ -89,7 +91,8 @@ func (d *draft) restore(dir *node, saved entry.Time) {
 	var top *node
 	for ; !dir.IsLive(); dir = d.node(dir.Parent) {
 		d.editIndirectly(dir, saved)
-		dir.State, top = entry.Live, dir
+		dir.State = entry.Live
+		top = dir
 	}
 	if top != nil {
 		d.record(DeleteConflict, top)
@@ -111,7 +114,8 @@ func (d *draft) assignNames() {
 	names := nameTable{draft: d, assigned: map[entry.Location]*node{}, lastNumber: map[entry.Location]int{}}
 	var losers []Conflict
 	for _, n := range sorted {
-		if n.Location = d.resolve(n.Location); !n.arrives() {
+		n.Location = d.resolve(n.Location)
+		if !n.arrives() {
 			continue
 		}
 		switch occupant := names.occupant(n.Location); {
@@ -129,7 +133,8 @@ func (d *draft) assignNames() {
 	for i, conflict := range losers {
 		n := d.node(conflict.Copy)
 		names.rename(n)
-		if (d.commit.HideCopies || n.hideCopy) && n.Kind != entry.Dir && !n.before.IsLive() {
+		hide := d.commit.HideCopies || n.hideCopy
+		if hide && n.Kind != entry.Dir && !n.before.IsLive() {
 			n.State = entry.Hidden
 			losers[i].Automatic = n.hideCopy
 		}
@@ -147,7 +152,8 @@ func (d *draft) duplicates(n, occupant *node) bool {
 		if v.Location != n.Location {
 			return false // The author may have the occupant elsewhere, and n may be its backup.
 		}
-		if count++; count == maxLookback {
+		count++
+		if count == maxLookback {
 			break
 		}
 	}

@@ -136,13 +136,15 @@ func Transact(t Tree, c Commit) (Result, error) {
 	}
 	for _, change := range d.commit.Changes {
 		n := d.node(change.ID)
-		if n.Version.Version != change.Base || n.State == entry.Redirected || n.State == 0 && change.Old.Exists() {
+		missing := n.State == 0 && change.Old.Exists()
+		if n.Version.Version != change.Base || n.State == entry.Redirected || missing {
 			return Result{}, fmt.Errorf("%w: entry %s has another version", ErrStale, change.ID)
 		}
 		if err := checkKind(n, change); err != nil {
 			return Result{}, err
 		}
-		if d.edit(n, change); change.New.Exists() {
+		d.edit(n, change)
+		if change.New.Exists() {
 			n.State = entry.Live
 			n.Entry = change.New
 		} else {
@@ -151,9 +153,17 @@ func Transact(t Tree, c Commit) (Result, error) {
 	}
 	d.repair()
 	for _, change := range d.commit.Changes {
-		if n := d.node(change.ID); len(d.conflicts) > 0 || n.IsLive() != change.New.Exists() || n.IsLive() && n.Entry != change.New {
+		if len(d.conflicts) > 0 || !d.node(change.ID).hasValue(change.New) {
 			return Result{}, fmt.Errorf("%w: the result would not be a valid tree", ErrStale)
 		}
 	}
 	return d.result(), nil
+}
+
+// hasValue reports whether n is live with the given value, or is not live if the value is zero.
+func (n *node) hasValue(value entry.Entry) bool {
+	if !n.IsLive() {
+		return !value.Exists()
+	}
+	return value.Exists() && n.Entry == value
 }

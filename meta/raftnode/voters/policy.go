@@ -83,7 +83,10 @@ type Policy struct {
 
 // Ready reports whether n could vote or lead without delaying commits.
 func (p Policy) Ready(n Node) bool {
-	return n.Leader || n.Online && n.For >= p.Stable && n.CaughtUp
+	if n.Leader {
+		return true
+	}
+	return n.Online && n.For >= p.Stable && n.CaughtUp
 }
 
 func (p Policy) absent(n Node) bool { return !n.Online && n.For >= p.Replace }

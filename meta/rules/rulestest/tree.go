@@ -110,12 +110,15 @@ func (t *Tree) check(v entry.Version) error {
 	if occupant, _ := t.Child(v.Location); v.IsLive() && occupant != v.ID {
 		return fmt.Errorf("its name belongs to %s", occupant)
 	}
-	if to := t.Head(v.Redirect); v.State == entry.Redirected && (to.Kind != v.Kind || to.State == entry.Redirected) {
-		return fmt.Errorf("invalid redirect to %s", v.Redirect)
+	if v.State == entry.Redirected {
+		if to := t.Head(v.Redirect); to.Kind != v.Kind || to.State == entry.Redirected {
+			return fmt.Errorf("invalid redirect to %s", v.Redirect)
+		}
 	}
 	for at, depth := v, 0; at.Parent != entry.Root; depth++ {
 		at = t.Head(at.Parent)
-		if at.Kind != entry.Dir || at.State == entry.Redirected || v.IsLive() && !at.IsLive() || depth > len(t.versions) {
+		orphaned := v.IsLive() && !at.IsLive()
+		if at.Kind != entry.Dir || at.State == entry.Redirected || orphaned || depth > len(t.versions) {
 			return fmt.Errorf("invalid ancestor %q at distance %d", at.Name, depth+1)
 		}
 	}
