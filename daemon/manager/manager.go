@@ -231,6 +231,10 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	}
 	wake, unwatch := m.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
+	cancel := func() {
+		unwatch()
+		stop()
+	}
 	o := folder.Options{
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
@@ -251,7 +255,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	}
 	return &runner{
 		id: f, options: o, engine: folder.New(o), root: root,
-		cancel: func() { unwatch(); stop() }, ctx: ctx, done: make(chan struct{}), retry: make(chan struct{}),
+		cancel: cancel, ctx: ctx, done: make(chan struct{}), retry: make(chan struct{}),
 	}, nil
 }
 
@@ -472,16 +476,16 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 // remove stops syncing a folder on this node. It leaves the files and deletes the marker, so
 // the directory can be added again.
 //
-// File contents that history needs are packed first, and lost counts the files that could not be
-// read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
+// File contents that history needs are packed first, and unreadable counts the files that could
+// not be read. If packing fails, the folder keeps syncing, unless it was removed everywhere.
 // durable means that enough keepers hold the head, so that only newer changes need packing.
-func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (lost int, err error) {
-	othersRelyOnFiles := !everywhere && !durable
-	rescue := othersRelyOnFiles || m.needsRescue(f)
+func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (unreadable int, err error) {
+	clusterNeedsFiles := !everywhere && !durable
+	rescue := clusterNeedsFiles || m.needsRescue(f)
 	if e := m.Engine(f); e != nil && rescue { // slow, so do most of it without the lock
 		_, err := e.Content().Rescue(ctx)
-		mayFail := everywhere && ctx.Err() == nil
-		if err != nil && !mayFail {
+		mustProceed := everywhere && ctx.Err() == nil
+		if err != nil && !mustProceed {
 			return 0, err
 		}
 	}
@@ -497,7 +501,7 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		rescue = err != nil || info.Phase != folder.StateRunning || info.LocalChanges > 0 || m.needsRescue(f)
 	}
 	if rescue {
-		if lost, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass
+		if unreadable, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass
 			err = e.Content().RescueDisplaced(ctx)
 		}
 	}
@@ -516,16 +520,16 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	}
 	m.opts.Proposer.Release(f) // queued proposals are still sent
 	if err := content.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {
-		return lost, err
+		return unreadable, err
 	}
 	m.saveMappings()
 	if err := checkMarker(e.Root(), f); errors.Is(err, errMarked) {
-		return lost, nil // the marker now belongs to another folder
+		return unreadable, nil // the marker now belongs to another folder
 	}
 	if err := os.Remove(folder.MarkerPath(e.Root())); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return lost, fmt.Errorf("remove folder marker: %w", err)
+		return unreadable, fmt.Errorf("remove folder marker: %w", err)
 	}
-	return lost, nil
+	return unreadable, nil
 }
 
 var errOnlyHistory = errors.New("no other keeper has all of its history")

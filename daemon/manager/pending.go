@@ -62,31 +62,48 @@ func (m *Manager) updatePending(match func(mappings.Pending) bool, update func(*
 // or ctx is done.
 func (s *Service) AddPending(ctx context.Context) error {
 	todo, err := s.manager.Pending()
-	for backoff := minRetry; err == nil && len(todo) > 0; backoff = min(2*backoff, maxRetry) {
-		var retry []mappings.Pending
+	if err != nil {
+		return err
+	}
+	for backoff := minRetry; len(todo) > 0; backoff = min(2*backoff, maxRetry) {
+		var failed []mappings.Pending
 		for _, next := range todo {
-			match := func(p mappings.Pending) bool { return p.Root == next.Root }
-			if _, err := s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
-				res, err := s.addPending(ctx, *p)
-				switch {
-				case err == nil || ctx.Err() != nil:
-				case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
-					p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer, "%w", err))
-				default:
-					p.Error = api.ErrorText(err)
-					retry = append(retry, next)
-				}
-				return err == nil, nil
-			}); err != nil || ctx.Err() != nil {
+			retry, err := s.tryPending(ctx, next.Root)
+			if err != nil {
 				return err
 			}
+			if ctx.Err() != nil {
+				return nil
+			}
+			if retry {
+				failed = append(failed, next)
+			}
 		}
-		todo = retry
+		todo = failed
 		if ctxutil.Sleep(ctx, backoff) != nil {
 			return nil
 		}
 	}
-	return err
+	return nil
+}
+
+// tryPending adds the pending folder at root, or records why that failed. It reports whether another
+// attempt could succeed.
+func (s *Service) tryPending(ctx context.Context, root string) (retry bool, err error) {
+	match := func(p mappings.Pending) bool { return p.Root == root }
+	_, err = s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
+		res, err := s.addPending(ctx, *p)
+		switch {
+		case err == nil || ctx.Err() != nil:
+		case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
+			p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer, "%w", err))
+		default:
+			p.Error = api.ErrorText(err)
+			retry = true
+		}
+		return err == nil, nil
+	})
+	return retry, err
 }
 
 // addPending merges p at its recorded root. It is idempotent.

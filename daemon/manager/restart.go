@@ -12,6 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
+var errNotLocal = errors.New("the folder is no longer on this node")
+
 // restart stops a folder's engine, calls update, and starts a new engine from the local store,
 // which performs a full scan. The folder stays visible throughout. Callers waiting on the old
 // engine receive cause. The caller must hold changeMu.
@@ -20,7 +22,7 @@ func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 	r := m.live[f]
 	m.mu.Unlock()
 	if r == nil {
-		return errors.New("the folder is no longer on this node")
+		return errNotLocal
 	}
 	m.Engine(f).End(cause)
 	r.cancel()
@@ -30,26 +32,26 @@ func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 		return errStopping
 	}
 	m.Engine(f).End(cause) // supervise may have replaced the engine since End
-	err := update()
+	updateErr := update()  // The folder must run again even if this fails.
 	m.saveMappings()
-	mapping, ok, rerr := m.opts.Local.Folder(f)
-	if rerr == nil && !ok {
-		rerr = errors.New("the folder is no longer on this node")
+	mapping, ok, err := m.opts.Local.Folder(f)
+	if err == nil && !ok {
+		err = errNotLocal
 	}
-	if rerr != nil {
-		if err != nil {
-			return err
+	if err != nil {
+		if updateErr != nil {
+			return updateErr
 		}
-		return rerr
+		return err
 	}
-	next, rerr := m.newRunner(f, mapping.Root)
-	if rerr != nil {
-		return errors.Join(err, rerr)
+	next, err := m.newRunner(f, mapping.Root)
+	if err != nil {
+		return errors.Join(updateErr, err)
 	}
 	m.mu.Lock()
 	m.live[f] = next
 	m.mu.Unlock()
-	return errors.Join(err, m.launch(next))
+	return errors.Join(updateErr, m.launch(next))
 }
 
 // errSettingsChanged is returned to callers that were waiting on a reconfigured folder.
