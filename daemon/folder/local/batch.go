@@ -13,8 +13,8 @@ import (
 
 // Batch is a set of changes that are applied atomically.
 type Batch struct {
-	d         *DB
-	b         *kv.Batch
+	db        *DB
+	kv        *kv.Batch
 	maxFile   uint64
 	dirty     dirtyFolders
 	movedDirs bool
@@ -29,18 +29,18 @@ type pair struct{ key, value []byte }
 
 // NewBatch starts a batch; end it with Commit or Discard.
 func (d *DB) NewBatch() *Batch {
-	return &Batch{d: d, b: d.kv.NewBatch(), dirty: dirtyFolders{}}
+	return &Batch{db: d, kv: d.kv.NewBatch(), dirty: dirtyFolders{}}
 }
 
 // SetDisplaced records that a numbered file was replaced or removed, and is now at p.
 func (b *Batch) SetDisplaced(f id.Folder, p id.Path, file uint64) {
-	b.b.Set(displacedKey(f, p), binary.BigEndian.AppendUint64(nil, file))
+	b.kv.Set(displacedKey(f, p), binary.BigEndian.AppendUint64(nil, file))
 	b.setFile(f, entry.Root, p, file)
 }
 
 // DropDisplaced forgets a displaced file and its number.
 func (b *Batch) DropDisplaced(f id.Folder, p id.Path, file uint64) {
-	b.b.Delete(displacedKey(f, p))
+	b.kv.Delete(displacedKey(f, p))
 	if file != 0 {
 		b.DropFile(file)
 	}
@@ -48,27 +48,27 @@ func (b *Batch) DropDisplaced(f id.Folder, p id.Path, file uint64) {
 
 // SetLateWrite records that new content of the displaced file at p has been queued.
 func (b *Batch) SetLateWrite(f id.Folder, p id.Path, content id.Digest) {
-	b.b.Set(lateWriteKey(f, p), content[:])
+	b.kv.Set(lateWriteKey(f, p), content[:])
 }
 
 // PruneLateWrites deletes the records of SetLateWrite, except for the paths in keep.
 func (b *Batch) PruneLateWrites(f id.Folder, keep map[id.Path]bool) (err error) {
 	prefix := folderKey(keyLateWrite, f)
-	it, err := b.d.kv.Iter(prefix, kv.PrefixEnd(prefix))
+	it, err := b.db.kv.Iter(prefix, kv.PrefixEnd(prefix))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for it.Next() {
 		if p := id.Path(it.Key()[len(prefix):]); !keep[p] {
-			b.b.Delete(lateWriteKey(f, p))
+			b.kv.Delete(lateWriteKey(f, p))
 		}
 	}
 	return nil
 }
 
 // DropFile deletes the path of a numbered file.
-func (b *Batch) DropFile(file uint64) { b.b.Delete(fileKey(file)) }
+func (b *Batch) DropFile(file uint64) { b.kv.Delete(fileKey(file)) }
 
 // SetFilePath records the path of a numbered file that has no row yet.
 func (b *Batch) SetFilePath(f id.Folder, p id.Path, file uint64) { b.setFile(f, entry.Root, p, file) }
@@ -78,21 +78,21 @@ func (b *Batch) SetFilePath(f id.Folder, p id.Path, file uint64) { b.setFile(f, 
 // folder may call it, and only once.
 func (b *Batch) SetCommitted(f id.Folder, n uint64) {
 	if b.err == nil {
-		b.err = b.d.raiseIndex(b.b, committedKey(f), n)
+		b.err = b.db.raiseIndex(b.kv, committedKey(f), n)
 	}
 }
 
 // Enqueue adds a proposal to the queue. Its sequence number is never used again.
 func (b *Batch) Enqueue(it Item) {
-	b.b.Set(queueKey(it.Lane, it.Sequence), it.Body)
-	b.b.Set(laneKey(it.Lane), binary.BigEndian.AppendUint64(nil, uint64(it.Sequence)))
+	b.kv.Set(queueKey(it.Lane, it.Sequence), it.Body)
+	b.kv.Set(laneKey(it.Lane), binary.BigEndian.AppendUint64(nil, uint64(it.Sequence)))
 }
 
 // Dequeue removes a proposal whose outcome this node has applied.
-func (b *Batch) Dequeue(lane id.Folder, s id.Sequence) { b.b.Delete(queueKey(lane, s)) }
+func (b *Batch) Dequeue(lane id.Folder, s id.Sequence) { b.kv.Delete(queueKey(lane, s)) }
 
 // SetFolder stores a folder's mapping.
-func (b *Batch) SetFolder(f Folder) { setFolder(b.b, f) }
+func (b *Batch) SetFolder(f Folder) { setFolder(b.kv, f) }
 
 func setFolder(b *kv.Batch, f Folder) {
 	v, err := json.Marshal(f)
@@ -106,14 +106,14 @@ func setFolder(b *kv.Batch, f Folder) {
 func (b *Batch) DropFolder(f id.Folder) {
 	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyDisplaced, keyJournal, keyLateWrite, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt, keyFilesystem, keyTransaction} {
 		prefix := folderKey(kind, f)
-		b.b.DeleteRange(prefix, kv.PrefixEnd(prefix))
+		b.kv.DeleteRange(prefix, kv.PrefixEnd(prefix))
 	}
-	b.b.Delete(committedKey(f))
+	b.kv.Delete(committedKey(f))
 	b.movedDirs = true
 }
 
 // Empty reports whether nothing was written.
-func (b *Batch) Empty() bool { return b.b.Empty() && len(b.rows) == 0 }
+func (b *Batch) Empty() bool { return b.kv.Empty() && len(b.rows) == 0 }
 
 // Commit makes the batch visible, and optionally durable.
 func (b *Batch) Commit(durable bool) error {
@@ -123,23 +123,23 @@ func (b *Batch) Commit(durable bool) error {
 	}
 	for _, kind := range [][]pair{b.rows, b.locations, b.inodes} {
 		for _, p := range kind {
-			b.b.Set(p.key, p.value)
+			b.kv.Set(p.key, p.value)
 		}
 	}
 	if b.maxFile != 0 {
-		b.b.Set(miscKey("last-file"), binary.BigEndian.AppendUint64(nil, max(b.maxFile, b.d.nextFile.Load())))
+		b.kv.Set(miscKey("last-file"), binary.BigEndian.AppendUint64(nil, max(b.maxFile, b.db.nextFile.Load())))
 	}
-	if err := b.b.Commit(durable || b.needsSync); err != nil {
+	if err := b.kv.Commit(durable || b.needsSync); err != nil {
 		return err
 	}
-	b.d.rows.Invalidate()
+	b.db.rows.Invalidate()
 	if b.movedDirs {
-		b.d.dirs.Store(new(sync.Map))
+		b.db.dirs.Store(new(sync.Map))
 	}
-	b.d.missingDirs.Store(new(sync.Map))
-	b.d.addDirty(b.dirty)
+	b.db.missingDirs.Store(new(sync.Map))
+	b.db.addDirty(b.dirty)
 	return nil
 }
 
 // Discard drops the batch.
-func (b *Batch) Discard() { b.b.Discard() }
+func (b *Batch) Discard() { b.kv.Discard() }

@@ -20,5 +20,5 @@ func (d *DB) Capabilities(f id.Folder) (c vfs.Capabilities, err error) {
 // SetCapabilities stores the result of Capabilities.
 func (b *Batch) SetCapabilities(f id.Folder, c vfs.Capabilities) {
 	v, _ := json.Marshal(c) // It has only booleans and integers.
-	b.b.Set(folderKey(keyFilesystem, f), v)
+	b.kv.Set(folderKey(keyFilesystem, f), v)
 }

@@ -47,7 +47,7 @@ func (d *DB) DiskState(f id.Folder) (s DiskState, ok bool, err error) {
 // SetDiskState stores a folder's disk state.
 func (b *Batch) SetDiskState(f id.Folder, s DiskState) {
 	v, _ := json.Marshal(s) // No field can fail.
-	b.b.Set(folderKey(keyDisk, f), v)
+	b.kv.Set(folderKey(keyDisk, f), v)
 }
 
 // maxDirty is the number of entries above which it is faster to sync the whole filesystem.
@@ -152,15 +152,15 @@ func (b *Batch) trackDurability(f id.Folder, old, r Row) uint64 {
 	case same && r.Epoch != 0:
 		return r.Epoch
 	}
-	epoch, dirty := b.d.epoch.Load(), b.dirty.of(f)
+	epoch, dirty := b.db.epoch.Load(), b.dirty.of(f)
 	if r.Exists() {
 		dirty.add(r.ID)
 		dirty.add(r.Parent)
 	}
 	if old.Exists() && !old.OffDisk() {
 		dirty.add(old.Parent)
-		key := binary.BigEndian.AppendUint64(undoKey(f, epoch), b.d.lastUndo.Add(1))
-		b.b.Set(fields.AppendText(append(key, old.Parent[:]...), old.Name), AppendRow(nil, old))
+		key := binary.BigEndian.AppendUint64(undoKey(f, epoch), b.db.lastUndo.Add(1))
+		b.kv.Set(fields.AppendText(append(key, old.Parent[:]...), old.Name), AppendRow(nil, old))
 	}
 	return epoch
 }
@@ -193,5 +193,5 @@ func (d *DB) UndoLog(f id.Folder) (rows []Row, err error) {
 
 // TrimUndoLog drops the undo log of the epochs in (after, last].
 func (b *Batch) TrimUndoLog(f id.Folder, after, last uint64) {
-	b.b.DeleteRange(undoKey(f, after+1), undoKey(f, last+1))
+	b.kv.DeleteRange(undoKey(f, after+1), undoKey(f, last+1))
 }

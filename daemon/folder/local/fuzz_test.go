@@ -27,9 +27,9 @@ func FuzzNotes(f *testing.F) {
 	f.Fuzz(func(t *testing.T, v []byte) {
 		b := d.NewBatch()
 		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk, keyFilesystem} {
-			b.b.Set(folderKey(k, goldenFolder), v)
+			b.kv.Set(folderKey(k, goldenFolder), v)
 		}
-		b.b.Set(corruptKey(goldenFolder, entry.ID{1}), v)
+		b.kv.Set(corruptKey(goldenFolder, entry.ID{1}), v)
 		commit(t, b)
 		all, err := d.Folders()
 		if _, _, one := d.Folder(goldenFolder); (err == nil) != (one == nil) || err == nil && len(all) != 1 {

@@ -12,9 +12,9 @@ func (d *DB) Journal(f id.Folder) ([]byte, error) {
 
 // SetJournal stores that record, and reserves all file numbers that have been handed out.
 func (b *Batch) SetJournal(f id.Folder, record []byte) {
-	b.b.Set(folderKey(keyJournal, f), record)
-	b.maxFile = b.d.nextFile.Load()
+	b.kv.Set(folderKey(keyJournal, f), record)
+	b.maxFile = b.db.nextFile.Load()
 }
 
 // DropJournal deletes that record.
-func (b *Batch) DropJournal(f id.Folder) { b.b.Delete(folderKey(keyJournal, f)) }
+func (b *Batch) DropJournal(f id.Folder) { b.kv.Delete(folderKey(keyJournal, f)) }

@@ -41,7 +41,7 @@ func (b *Batch) SetSettings(f id.Folder, s Settings) {
 	if err != nil {
 		panic("local: encode folder settings: " + err.Error()) // no field can fail
 	}
-	b.b.Set(folderKey(keySettings, f), v)
+	b.kv.Set(folderKey(keySettings, f), v)
 }
 
 // Held describes the deletions that await the user's approval.
@@ -70,11 +70,11 @@ func (b *Batch) SetHeld(f id.Folder, h Held) {
 	if err != nil {
 		panic("local: encode held deletions: " + err.Error()) // no field can fail
 	}
-	b.b.Set(folderKey(keyHeld, f), v)
+	b.kv.Set(folderKey(keyHeld, f), v)
 }
 
 // DropHeld records that no deletions are held.
-func (b *Batch) DropHeld(f id.Folder) { b.b.Delete(folderKey(keyHeld, f)) }
+func (b *Batch) DropHeld(f id.Folder) { b.kv.Delete(folderKey(keyHeld, f)) }
 
 // Initialized reports whether SetInitialized has been committed. It is false for a recreated store.
 func (d *DB) Initialized() (bool, error) {
@@ -83,7 +83,7 @@ func (d *DB) Initialized() (bool, error) {
 }
 
 // SetInitialized records that the store lists all folders on this node.
-func (b *Batch) SetInitialized() { b.b.Set(miscKey("initialized"), []byte{1}) }
+func (b *Batch) SetInitialized() { b.kv.Set(miscKey("initialized"), []byte{1}) }
 
 // Folder returns this node's mapping of one folder.
 func (d *DB) Folder(f id.Folder) (m Folder, ok bool, err error) {

@@ -216,13 +216,13 @@ func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 	moved := old.ID != r.ID || old.Location != r.Location
 	newInode := old.ID != r.ID || old.Stat.Ino != r.Stat.Ino
 	if old.Exists() && moved {
-		b.b.Delete(rowKey(f, old.Location))
-		b.b.Delete(locationKey(f, old.ID))
+		b.kv.Delete(rowKey(f, old.Location))
+		b.kv.Delete(locationKey(f, old.ID))
 		b.movedDirs = b.movedDirs || old.Kind == entry.Dir
 	}
 	// A stale inode row is harmless, so a failed read can be ignored.
-	if old.Exists() && newInode && slices.Equal(b.d.Tree(f).read(inodeKey(f, old.Stat.Ino)), old.ID[:]) {
-		b.b.Delete(inodeKey(f, old.Stat.Ino))
+	if old.Exists() && newInode && slices.Equal(b.db.Tree(f).read(inodeKey(f, old.Stat.Ino)), old.ID[:]) {
+		b.kv.Delete(inodeKey(f, old.Stat.Ino))
 	}
 	if !r.Exists() {
 		return
@@ -241,7 +241,7 @@ func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 }
 
 func (b *Batch) setFile(f id.Folder, dir entry.ID, p id.Path, file uint64) {
-	b.b.Set(fileKey(file), slices.Concat(f[:], dir[:], []byte(p)))
+	b.kv.Set(fileKey(file), slices.Concat(f[:], dir[:], []byte(p)))
 	b.maxFile = max(b.maxFile, file)
 }
 

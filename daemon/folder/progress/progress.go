@@ -122,12 +122,12 @@ func (m *Meter) Done(n int, pulled bool) {
 func (m *Meter) Reader(r io.ReaderAt) io.ReaderAt { return reader{r, m} }
 
 type reader struct {
-	r io.ReaderAt
-	m *Meter
+	source io.ReaderAt
+	meter  *Meter
 }
 
 func (r reader) ReadAt(b []byte, off int64) (int, error) {
-	n, err := r.r.ReadAt(b, off)
-	r.m.Done(n, false)
+	n, err := r.source.ReadAt(b, off)
+	r.meter.Done(n, false)
 	return n, err
 }

@@ -21,7 +21,7 @@ import (
 // their rows. It returns one result per operation. Only one Commit may run at a time, and nothing else
 // may change the rows involved. After an error, the folder must stop until Recover has run.
 func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, error) {
-	defer j.p.wakeSweeper()
+	defer j.puller.wakeSweeper()
 	defer j.Discard()
 	changing := &pathSet{make(map[id.Path]bool, len(j.tasks)), time.Now()}
 	for i, t := range j.tasks {
@@ -34,8 +34,8 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, er
 		}
 	}
 	j.failDependents()
-	j.p.installing.Store(changing)
-	defer j.p.installing.Store(nil)
+	j.puller.installing.Store(changing)
+	defer j.puller.installing.Store(nil)
 
 	var err error
 	switch pending := filter(j.tasks, (*task).pending); {
@@ -73,7 +73,7 @@ func (j *Job) install(pending []*task) error {
 		}
 		t.New.Fsynced = true
 		if t.New.Size > 0 {
-			t.New.File = j.p.ws.Local.NewFile()
+			t.New.File = j.ws.Local.NewFile()
 		}
 	}
 	// Once the journal may exist, the inodes that it names must stay allocated until it is dropped.
@@ -82,11 +82,11 @@ func (j *Job) install(pending []*task) error {
 	if err := j.writeJournal(pending); err != nil {
 		return err
 	}
-	j.p.trace(pending, trace.Staged)
+	j.puller.trace(pending, trace.Staged)
 	if staged == nil {
 		return j.finish(nil)
 	}
-	_, err := j.p.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, j.finish)
+	_, err := j.puller.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, j.finish)
 	return err
 }
 
@@ -105,7 +105,7 @@ func (j *Job) finish(results []materialize.Result) error {
 	if err := j.resolveFailures(); err != nil {
 		return err
 	}
-	return j.p.record(j.tasks)
+	return j.puller.record(j.tasks)
 }
 
 // accept takes the executor's result for t.
@@ -122,7 +122,7 @@ func (t *task) accept(r materialize.Result) {
 // move renames entries. On a filesystem that folds names, a name cannot be changed to an equivalent
 // one directly, so such an entry first gets a temporary name, as in a cycle of moves.
 func (j *Job) move(tasks []*task) error {
-	p := j.p
+	p := j.puller
 	if !p.ws.FoldsNames() {
 		return j.rename(tasks)
 	}
@@ -168,11 +168,11 @@ func (j *Job) rename(tasks []*task) error {
 	for i, t := range tasks {
 		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat, InUse: t.inUse()}
 	}
-	return j.p.exec.Move(moves, func(results []materialize.Result) error {
+	return j.puller.exec.Move(moves, func(results []materialize.Result) error {
 		for i, r := range results {
 			tasks[i].accept(r)
 		}
-		return j.p.record(tasks)
+		return j.puller.record(tasks)
 	})
 }
 

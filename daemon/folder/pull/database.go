@@ -19,15 +19,15 @@ import (
 // prepareDatabases makes sure that the job never separates a database from its sidecars or from a
 // program that uses it, and never puts one beside another's sidecars.
 func (j *Job) prepareDatabases(ctx context.Context, f vfs.FS) {
-	scanned := j.p.opts.Scanned != nil && j.p.opts.Scanned()
+	scanned := j.puller.opts.Scanned != nil && j.puller.opts.Scanned()
 	for _, t := range j.tasks {
 		if !t.pending() || !t.changesInode() {
 			continue
 		}
-		err := j.p.consolidate(ctx, f, t)
+		err := j.puller.consolidate(ctx, f, t)
 		arrives := t.Kind == reconcile.Move || t.Old.Stat.Kind == vfs.Absent
-		if err == nil && arrives && j.p.mayHaveOrphans(t, scanned) {
-			err = j.p.setOrphansAside(f, t.Path)
+		if err == nil && arrives && j.puller.mayHaveOrphans(t, scanned) {
+			err = j.puller.setOrphansAside(f, t.Path)
 		}
 		switch {
 		case errors.Is(err, sqlite.ErrBusy), errors.Is(err, vfs.ErrBusy):

@@ -13,7 +13,7 @@ import (
 // CheckEdit prepares a job of installs and removals for CommitEdit. It returns one result per
 // operation, which is zero unless the operation is known to fail.
 func (j *Job) CheckEdit(ctx context.Context) ([]materialize.Result, error) {
-	f, err := j.p.ws.Open()
+	f, err := j.ws.Open()
 	if err != nil {
 		return nil, err
 	}
@@ -45,8 +45,8 @@ func (j *Job) CommitEdit() ([]materialize.Result, error) {
 	if staged == nil {
 		return j.results(), nil
 	}
-	defer j.p.wakeSweeper()
-	results, err := j.p.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, nil)
+	defer j.puller.wakeSweeper()
+	results, err := j.puller.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -80,7 +80,7 @@ func (j *Job) resolveFailures() error {
 	if !slices.ContainsFunc(j.tasks, func(t *task) bool { return t.State > materialize.Stale }) {
 		return nil
 	}
-	f, err := j.p.ws.Open()
+	f, err := j.ws.Open()
 	if err != nil {
 		return err
 	}
@@ -91,9 +91,9 @@ func (j *Job) resolveFailures() error {
 		case d.unmet(t):
 			t.fail(stale)
 		case t.State == materialize.Busy && t.Old.Kind == entry.Dir && t.Kind != reconcile.Move:
-			j.p.resolveNotEmpty(f, t)
+			j.puller.resolveNotEmpty(f, t)
 		case t.State == materialize.Raced || t.State == materialize.Blocked:
-			if why := j.p.obstacle(f, t); why != nil {
+			if why := j.puller.obstacle(f, t); why != nil {
 				t.fail(materialize.Result{State: materialize.Blocked, Reason: why})
 			}
 		}

@@ -40,7 +40,7 @@ func (j *Job) writeJournal(tasks []*task) error {
 		record = binary.AppendUvarint(record, uint64(len(row)))
 		record = append(record, row...)
 	}
-	ws := j.p.ws
+	ws := j.ws
 	b := ws.Local.NewBatch()
 	b.SetCommitted(ws.ID, j.logIndex)
 	b.SetJournal(ws.ID, record)

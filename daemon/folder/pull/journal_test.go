@@ -19,7 +19,7 @@ func FuzzDecodeJournal(f *testing.F) {
 	p := &Puller{ws: &workspace.Workspace{Local: db}}
 	row := local.Row{ID: entry.ID{1}, Entry: entry.Entry{Kind: entry.File, Location: entry.Location{Name: "a"}}}
 	op := reconcile.Op{Kind: reconcile.Install, Update: reconcile.Update{Path: "a", New: row}}
-	writeErr := (&Job{p: p}).writeJournal([]*task{{Op: op}})
+	writeErr := (&Job{puller: p, ws: p.ws}).writeJournal([]*task{{Op: op}})
 	seed, readErr := db.Journal(p.ws.ID)
 	tasks, err := decodeJournal(seed, db.Tree(p.ws.ID))
 	if err = errors.Join(writeErr, readErr, err); err != nil || len(tasks) != 1 || tasks[0].Op != op {

@@ -70,7 +70,7 @@ func (t *task) attrsToApply() attrs.Scope {
 		return 0
 	}
 	present := workspace.ValuesOf(t.previous().Old.Entry).Scope() | workspace.ValuesOf(t.New.Entry).Scope()
-	return t.job.p.ws.AppliedAttrs() & present
+	return t.job.ws.AppliedAttrs() & present
 }
 
 // adjuster returns the materialize.Item.Adjust for attrsToApply, or nil if there are none.
@@ -78,6 +78,6 @@ func (t *task) adjuster() func(vfs.Inode) {
 	if t.attrsToApply() == 0 {
 		return nil
 	}
-	ws, old := t.job.p.ws, t.previous().Old.Entry
+	ws, old := t.job.ws, t.previous().Old.Entry
 	return func(n vfs.Inode) { t.New.Unapplied = ws.ApplyAttrs(n, t.Path, old, t.New.Entry) }
 }

@@ -25,7 +25,8 @@ import (
 
 // A Job is a list of prepared operations. It must end with Commit or Discard.
 type Job struct {
-	p        *Puller
+	puller   *Puller
+	ws       *workspace.Workspace
 	logIndex uint64
 	tasks    []*task // one per operation
 	items    []*task // one per item of staged
@@ -120,7 +121,7 @@ func filter(tasks []*task, keep func(*task) bool) []*task {
 // Stage prepares one list of a reconcile.RemotePlan, which was planned at the given index of the log.
 // Calls may be concurrent. Failures appear in the results of Commit.
 func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64) *Job {
-	j := &Job{p: p, logIndex: logIndex, tasks: make([]*task, len(ops)), packs: p.ws.PacksOnArrival()}
+	j := &Job{puller: p, ws: p.ws, logIndex: logIndex, tasks: make([]*task, len(ops)), packs: p.ws.PacksOnArrival()}
 	for i, op := range ops {
 		j.tasks[i] = &task{Op: op, job: j}
 	}
@@ -140,7 +141,7 @@ func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64)
 // step, the Install is left to the next plan.
 func (j *Job) pairReplacements() {
 	key := func(t *task) string {
-		if j.p.ws.FoldsNames() {
+		if j.ws.FoldsNames() {
 			return strings.ToLower(norm.NFC.String(string(t.Path)))
 		}
 		return string(t.Path)
@@ -198,7 +199,7 @@ func (d *dependencies) add(t *task) {
 }
 
 func (j *Job) prepare(ctx context.Context) error {
-	f, err := j.p.ws.Open()
+	f, err := j.ws.Open()
 	if err != nil {
 		return err
 	}
@@ -209,7 +210,7 @@ func (j *Job) prepare(ctx context.Context) error {
 	j.checkDisk(f)
 	j.flushOld(f)
 	untracksNeededCopy := func(t *task) bool {
-		return t.Kind == reconcile.Untrack && !j.p.ws.Covered(t.Old.ID, t.Old.Hash)
+		return t.Kind == reconcile.Untrack && !j.ws.Covered(t.Old.ID, t.Old.Hash)
 	}
 	if err := j.packOld(ctx, f, untracksNeededCopy); err != nil {
 		return err
@@ -233,7 +234,7 @@ func (j *Job) checkDisk(f vfs.FS) {
 	defer dirs.Close()
 	for _, t := range filter(j.tasks, (*task).pending) {
 		expect := t.previous().Old.Stat
-		refusal := unstorable(j.p.ws.Capabilities(), t)
+		refusal := unstorable(j.ws.Capabilities(), t)
 		switch err := t.Path.Check(); {
 		case err != nil && t.Kind != reconcile.Untrack:
 			t.fail(ioFailure(reason.WriteFailed, err))
@@ -277,13 +278,13 @@ func (j *Job) flushOld(f vfs.FS) {
 		}
 	}
 	if err != nil {
-		j.p.ws.Log.Warn("failed to flush files before replacing them", "error", err)
+		j.ws.Log.Warn("failed to flush files before replacing them", "error", err)
 	}
 }
 
 // packOld copies into the chunk store what it would lose with the old files of the selected tasks.
 func (j *Job) packOld(ctx context.Context, f vfs.FS, selected func(*task) bool) error {
-	ws := j.p.ws
+	ws := j.ws
 	files := filter(j.tasks, func(t *task) bool { return selected(t) && t.Old.File != 0 })
 	if len(files) == 0 {
 		return nil
@@ -319,7 +320,7 @@ func (j *Job) download(ctx context.Context) (err error) {
 			items[i].CopyOf = t.Path.Dir().Join(name)
 		}
 	}
-	j.staged, err = j.p.exec.Stage(ctx, items)
+	j.staged, err = j.puller.exec.Stage(ctx, items)
 	return err
 }
 
@@ -348,7 +349,7 @@ type downloader struct{}
 
 func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []error {
 	j := files[0].Tag.(*task).job
-	p := j.p
+	p := j.puller
 	requests := make([]fetch.Request, len(files))
 	var packer *chunks.Packer // It delays garbage collection, so large downloads must not have one.
 	for i, r := range files {
@@ -381,28 +382,28 @@ func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []e
 
 func (j *Job) count(bytes int64) {
 	j.bytes.Add(bytes)
-	j.p.stagedBytes.Add(bytes)
-	j.p.rate.Add(time.Now(), bytes)
+	j.puller.stagedBytes.Add(bytes)
+	j.puller.rate.Add(time.Now(), bytes)
 }
 
 // release stops sharing and counting the job's downloads.
 func (j *Job) release() {
 	for _, t := range j.items {
 		t.source.Drop()
-		j.p.files.End(t.Path)
+		j.puller.files.End(t.Path)
 		if t.State != materialize.Done && t.New.Size >= largeFile {
-			j.p.interrupted.Store(true)
+			j.puller.interrupted.Store(true)
 		}
 	}
 	j.items = nil
-	j.p.stagedBytes.Add(-j.bytes.Swap(0))
+	j.puller.stagedBytes.Add(-j.bytes.Swap(0))
 }
 
 // Discard abandons the job. Large downloads stay available to a later one. After Commit it does nothing.
 func (j *Job) Discard() {
 	j.release()
 	if j.staged != nil {
-		j.p.exec.Discard(j.staged)
+		j.puller.exec.Discard(j.staged)
 		j.staged = nil
 	}
 }

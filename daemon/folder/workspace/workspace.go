@@ -178,12 +178,12 @@ func (w *Workspace) Store(ctx context.Context, r io.ReaderAt, size int64) (chunk
 }
 
 // Every returns a reader that calls fn before the first read and every 4 MiB, and fails if fn does.
-func Every(r io.ReaderAt, fn func() error) io.ReaderAt { return &intervalReader{r: r, fn: fn} }
+func Every(r io.ReaderAt, fn func() error) io.ReaderAt { return &intervalReader{source: r, fn: fn} }
 
 type intervalReader struct {
-	r    io.ReaderAt
-	fn   func() error
-	read atomic.Int64
+	source io.ReaderAt
+	fn     func() error
+	read   atomic.Int64
 }
 
 // ReadAt implements io.ReaderAt.
@@ -195,7 +195,7 @@ func (r *intervalReader) ReadAt(b []byte, off int64) (int, error) {
 			return 0, err
 		}
 	}
-	return r.r.ReadAt(b, off)
+	return r.source.ReadAt(b, off)
 }
 
 // HasStat reports whether an open file still has the given stat.

@@ -102,7 +102,7 @@ type Filler struct {
 // is complete. chunks.ErrMissing means that no reachable peer has one of its objects. The
 // content of a failed file is undefined.
 func (f *Filler) Fill(ctx context.Context, reqs []Request) []error {
-	r := &fill{f: f, reqs: reqs, errs: make([]error, len(reqs)), reader: f.Store.Reader()}
+	r := &fill{filler: f, reqs: reqs, errs: make([]error, len(reqs)), reader: f.Store.Reader()}
 	defer r.reader.Close()
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxWindows)
@@ -131,8 +131,8 @@ func (f *Filler) Fill(ctx context.Context, reqs []Request) []error {
 
 // fill is the state of one call to Fill. mu guards errs. Only the calling goroutine uses win.
 type fill struct {
-	f    *Filler
-	reqs []Request
+	filler *Filler
+	reqs   []Request
 
 	mu   sync.Mutex
 	errs []error
@@ -173,7 +173,7 @@ func (r *fill) failed(i int) bool {
 func (r *fill) prefetchManifests(ctx context.Context) {
 	var roots []id.Digest
 	for _, req := range r.reqs {
-		if d := req.File.Manifest; !d.IsZero() && !slices.Contains(roots, d) && !r.f.Store.HasKind(chunks.Node, []id.Digest{d})[0] {
+		if d := req.File.Manifest; !d.IsZero() && !slices.Contains(roots, d) && !r.filler.Store.HasKind(chunks.Node, []id.Digest{d})[0] {
 			roots = append(roots, d)
 		}
 	}
@@ -197,7 +197,7 @@ func (r *fill) fillFile(ctx context.Context, g *errgroup.Group, i int) error {
 	}
 	local := &localCopier{fill: r, req: i, pull: func(p chunks.Piece) { r.pull(ctx, g, i, p) }}
 	defer local.wait()
-	for p, err := range r.f.Store.Assemble(ctx, req.File, r.fetchNodes) {
+	for p, err := range r.filler.Store.Assemble(ctx, req.File, r.fetchNodes) {
 		switch {
 		case err != nil:
 			return err
@@ -230,8 +230,8 @@ func (r *fill) pull(ctx context.Context, g *errgroup.Group, i int, p chunks.Piec
 
 // progress reports n completed bytes of request i.
 func (r *fill) progress(i, n int, pulled bool) {
-	if r.f.Progress != nil {
-		r.f.Progress(int64(n))
+	if r.filler.Progress != nil {
+		r.filler.Progress(int64(n))
 	}
 	if m := r.reqs[i].Meter; m != nil {
 		m.Done(n, pulled)
@@ -261,7 +261,7 @@ func (r *fill) flush(ctx context.Context, g *errgroup.Group) {
 	if len(w.want) == 0 {
 		return
 	}
-	done := r.f.Share.expect(w.want)
+	done := r.filler.Share.expect(w.want)
 	g.Go(func() error {
 		defer done()
 		missing, err := r.pullObjects(ctx, w.want, func(k int, o peers.Object) error {
@@ -301,22 +301,22 @@ func (r *fill) flush(ctx context.Context, g *errgroup.Group) {
 }
 
 func (r *fill) pullObjects(ctx context.Context, want []Want, got func(int, peers.Object) error) (missing []int, err error) {
-	if p, ok := r.f.Peers.(objectPuller); ok {
-		return p.PullObjects(ctx, r.f.Folder, r.prefer(), want, got)
+	if p, ok := r.filler.Peers.(objectPuller); ok {
+		return p.PullObjects(ctx, r.filler.Folder, r.prefer(), want, got)
 	}
-	return r.f.Peers.Pull(ctx, r.f.Folder, r.prefer(), want, func(i int, data []byte) error { return got(i, peers.Object{Data: data}) })
+	return r.filler.Peers.Pull(ctx, r.filler.Folder, r.prefer(), want, func(i int, data []byte) error { return got(i, peers.Object{Data: data}) })
 }
 
 func (r *fill) prefer() []id.Node {
-	if r.f.Prefer == nil {
+	if r.filler.Prefer == nil {
 		return nil
 	}
-	return r.f.Prefer()
+	return r.filler.Prefer()
 }
 
 // fetchNodes is a chunks.Fetch that pulls from peers.
 func (r *fill) fetchNodes(ctx context.Context, ids []id.Digest) error {
-	return PullNodes(ctx, r.f.Store, r.f.Peers, r.f.Folder, r.prefer(), ids)
+	return PullNodes(ctx, r.filler.Store, r.filler.Peers, r.filler.Folder, r.prefer(), ids)
 }
 
 // PullNodes pulls manifest nodes into the store. It skips nodes that no peer has.

@@ -25,11 +25,11 @@ var (
 
 // commit holds the state of one call to Commit or Move, which is called a batch.
 type commit struct {
-	x          *Executor
+	exec       *Executor
 	fs         vfs.FS
 	dirs       vfs.DirPool // caches directories of fs for per-file operations
 	staged     *Staged
-	res        []Result         // indexed by item; a zero State means undecided
+	results    []Result         // indexed by item; a zero State means undecided
 	exchanged  vfs.Stat         // stat of the new file immediately after the latest exchange
 	unfinished map[id.Path]bool // directories in which an item has failed
 
@@ -48,7 +48,7 @@ func (x *Executor) begin(s *Staged) (*commit, error) {
 		return nil, err
 	}
 	return &commit{
-		x: x, fs: fsys, dirs: vfs.NewDirPool(fsys), staged: s, res: make([]Result, len(s.entries)), batch: randomName(),
+		exec: x, fs: fsys, dirs: vfs.NewDirPool(fsys), staged: s, results: make([]Result, len(s.entries)), batch: randomName(),
 		unfinished: map[id.Path]bool{}, dirtyDirs: map[id.Path]bool{}, overrides: map[id.Path]modeOverride{},
 	}, nil
 }
@@ -85,12 +85,12 @@ func (x *Executor) Commit(s *Staged, confirm func(item int) bool, record func([]
 		return nil, fmt.Errorf("install files: %w", err)
 	}
 	x.discard(c.fs, s)
-	return c.res, nil
+	return c.results, nil
 }
 
 // rejectItems sets the result of each item that failed to stage or is not confirmed.
 func (c *commit) rejectItems(confirm func(int) bool) {
-	for i := range c.res {
+	for i := range c.results {
 		switch err := c.staged.entries[i].err; {
 		case errors.Is(err, ErrMissing):
 			c.setResult(i, Missing, err)
@@ -106,9 +106,9 @@ func (c *commit) rejectItems(confirm func(int) bool) {
 
 // setResult records why item i failed, unless it already has a result.
 func (c *commit) setResult(i int, s State, err error) {
-	if c.res[i].State == 0 {
-		c.res[i].State = s
-		c.res[i].Err = err
+	if c.results[i].State == 0 {
+		c.results[i].State = s
+		c.results[i].Err = err
 		c.unfinished[c.item(i).Path.Dir()] = true
 	}
 }
@@ -123,13 +123,13 @@ func (c *commit) assemble() {
 	defer func() { c.syncStagedDirs(changed) }()
 	for _, i := range p.order {
 		owner, st := p.roles[i].owner, &c.staged.entries[i]
-		if p.roles[i].stage == entry.Absent || owner == i || c.res[owner].State != 0 {
+		if p.roles[i].stage == entry.Absent || owner == i || c.results[owner].State != 0 {
 			continue
 		}
 		if rejected[p.items[i].Path.Dir()] {
 			c.setResult(i, Raced, ErrChanged)
 		}
-		if c.res[i].State == 0 && st.path != st.treePath {
+		if c.results[i].State == 0 && st.path != st.treePath {
 			err := c.modifyStagedDir(st.treePath.Dir(), func() error { return c.fs.Rename(st.path, st.treePath, vfs.NoReplace) })
 			if err == nil {
 				changed[st.treePath.Dir()] = owner
@@ -139,7 +139,7 @@ func (c *commit) assemble() {
 				c.setResult(i, Blocked, err)
 			}
 		}
-		if c.res[i].State != 0 {
+		if c.results[i].State != 0 {
 			rejected[p.items[i].Path] = true
 			changed[st.treePath.Dir()] = owner
 			if err := c.modifyStagedDir(st.treePath.Dir(), func() error { return removeAll(c.fs, st.treePath) }); err != nil {
@@ -187,7 +187,7 @@ func (c *commit) runSteps() error {
 		p := tmpDir + "/" + intentsPrefix + id.Path(c.batch)
 		if err := writeIntents(c.fs, p, list); isNoSpace(err) {
 			// Nothing has changed yet, so a full disk need not stop the folder.
-			for i := range c.res {
+			for i := range c.results {
 				c.setResult(i, Blocked, err)
 			}
 			return nil
@@ -200,11 +200,11 @@ func (c *commit) runSteps() error {
 		return err
 	}
 	for n := range list {
-		if s := &c.staged.plan.steps[n]; !c.res[s.item].Failed() {
+		if s := &c.staged.plan.steps[n]; !c.results[s.item].Failed() {
 			c.runStep(s, &list[n])
 		}
 	}
-	for i := range c.res {
+	for i := range c.results {
 		c.inheritResult(i)
 	}
 	return nil
@@ -226,7 +226,7 @@ func (c *commit) finish(record func([]Result) error) error {
 		return err
 	}
 	if record != nil {
-		if err := record(c.res); err != nil {
+		if err := record(c.results); err != nil {
 			return fmt.Errorf("record results: %w", err)
 		}
 	}
@@ -245,7 +245,7 @@ func (c *commit) intents() (list []intent, needed bool) {
 	for n := range p.steps {
 		s := &p.steps[n]
 		it := &p.items[s.item]
-		if c.res[s.item].Failed() {
+		if c.results[s.item].Failed() {
 			// The step will be skipped and its staged file may be partial. Log an intent that
 			// Recover ignores, so that list indexes still match step numbers.
 			list = append(list, intent{op: opRmdir, path: s.path})
@@ -322,8 +322,8 @@ func (c *commit) sync() error {
 
 // inheritResult gives an item inside a staged subtree the outcome of that subtree's root.
 func (c *commit) inheritResult(i int) {
-	switch owner := &c.res[c.staged.plan.roles[i].owner]; {
-	case c.res[i].State != 0:
+	switch owner := &c.results[c.staged.plan.roles[i].owner]; {
+	case c.results[i].State != 0:
 	case owner.State == Done:
 		c.markDone(i, c.staged.entries[i].stat)
 	default:
@@ -345,10 +345,10 @@ func (c *commit) retireLogs() error {
 			return fmt.Errorf("remove intent log: %w", err)
 		}
 	}
-	c.x.mu.Lock()
-	defer c.x.mu.Unlock()
+	c.exec.mu.Lock()
+	defer c.exec.mu.Unlock()
 	for _, k := range c.displacedFiles {
-		c.x.displaced[k.File] = k
+		c.exec.displaced[k.File] = k
 	}
 	return nil
 }

@@ -54,10 +54,10 @@ func (c *commit) trackDisplaced(in *intent, p, path id.Path, st vfs.Stat, trustS
 		DisplacedFile: DisplacedFile{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
 		batch:         c.batch,
 		trustStat:     trustStat && time.Unix(0, st.CTime).Sub(st.MTime.Time()) > racyWindow,
-		due:           c.x.now().Add(leasedGrace),
+		due:           c.exec.now().Add(leasedGrace),
 	}
 	if !trustStat {
-		k.due = c.x.now().Add(unleasedGrace)
+		k.due = c.exec.now().Add(unleasedGrace)
 	}
 	c.displacedFiles = append(c.displacedFiles, k)
 }
@@ -88,7 +88,7 @@ func (c *commit) preserveUserEntry(in *intent, p, path id.Path) {
 		}
 		if err == nil {
 			c.trackDisplaced(in, to, path, st, false)
-			c.displacedFiles[len(c.displacedFiles)-1].due = c.x.now()
+			c.displacedFiles[len(c.displacedFiles)-1].due = c.exec.now()
 			return
 		}
 	}
@@ -277,7 +277,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 		}
 		unmodified = k.Was.Kind == entry.Symlink && info.Target == k.Was.Target
 	} else {
-		if g.h, err = openDisplaced(fsys, dirs, k.File, &st); err != nil {
+		if g.file, err = openDisplaced(fsys, dirs, k.File, &st); err != nil {
 			return false, err
 		}
 		info.Stat = st
@@ -290,9 +290,9 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 			// is only reliable once there are no writers. Until then, rescue the chunks that
 			// are still intact.
 			if err := g.checkNoWriters(); err != nil {
-				return false, x.rescueBusy(ctx, k, info, g.h, err)
+				return false, x.rescueBusy(ctx, k, info, g.file, err)
 			}
-			sum, err := hashHandle(g.h)
+			sum, err := hashHandle(g.file)
 			if err != nil {
 				return false, err
 			}
@@ -300,15 +300,15 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 		}
 	}
 	if unmodified {
-		if err = x.opts.Displaced.Rescue(ctx, info, g.h); errors.Is(err, ErrChanged) && k.trustStat {
+		if err = x.opts.Displaced.Rescue(ctx, info, g.file); errors.Is(err, ErrChanged) && k.trustStat {
 			k.trustStat = false // The content is corrupt. Hash it on the next sweep.
 			x.log.Warn("content of a displaced file changed without a write; check the disk for errors", "file", k.File, "path", k.Path, "error", err)
 		}
 	} else if err = g.checkNoWriters(); err != nil {
-		err = x.rescueBusy(ctx, k, info, g.h, err)
+		err = x.rescueBusy(ctx, k, info, g.file, err)
 	} else {
 		x.reingestMu.Lock()
-		err = x.opts.Displaced.Reingest(ctx, info, g.h)
+		err = x.opts.Displaced.Reingest(ctx, info, g.file)
 		x.reingestMu.Unlock()
 	}
 	if err != nil {
@@ -361,8 +361,8 @@ func openDisplaced(fsys vfs.FS, dirs vfs.DirPool, p id.Path, st *vfs.Stat) (vfs.
 
 // unlinkIfUnchanged removes a displaced file if it still matches st and has no writers.
 func unlinkIfUnchanged(dirs vfs.DirPool, p id.Path, st vfs.Stat, g *guard) error {
-	if g.h != nil {
-		l, err := g.h.Lease()
+	if g.file != nil {
+		l, err := g.file.Lease()
 		if err != nil && !errors.Is(err, vfs.ErrNotSupported) {
 			return err
 		}
@@ -392,7 +392,7 @@ func (c *commit) moveStagingToKept() {
 	}
 	to := keptDir.Join(s.dir.Base())
 	if err := c.fs.Rename(s.dir, to, vfs.NoReplace); err != nil {
-		c.x.logFallback("cannot move staging directory; moving displaced files individually", err)
+		c.exec.logFallback("cannot move staging directory; moving displaced files individually", err)
 		return
 	}
 	for i := range s.entries {

@@ -18,7 +18,7 @@ var errGone = fmt.Errorf("no longer exists: %w", ErrChanged)
 // one is available. It must be released quickly, because the lease blocks programs that open
 // the file for writing.
 type guard struct {
-	h     vfs.Handle
+	file  vfs.Handle
 	lease vfs.Lease
 }
 
@@ -36,8 +36,8 @@ func (c *commit) guard(path id.Path, expect vfs.Stat) (*guard, error) {
 	}
 	var st vfs.Stat
 	var err error
-	if g.h != nil {
-		st, err = g.h.Stat()
+	if g.file != nil {
+		st, err = g.file.Stat()
 	} else {
 		st, err = c.dirs.Lstat(path)
 	}
@@ -84,7 +84,7 @@ func (g *guard) acquire(dirs vfs.DirPool, path id.Path) error {
 	case err != nil:
 		return err
 	}
-	g.h = h
+	g.file = h
 	l, err := h.Lease()
 	if err != nil && !errors.Is(err, vfs.ErrNotSupported) {
 		g.release()
@@ -97,10 +97,10 @@ func (g *guard) acquire(dirs vfs.DirPool, path id.Path) error {
 // checkNoWriters returns vfs.ErrBusy if the file is known to be open for writing, which means
 // that its content is not final.
 func (g *guard) checkNoWriters() error {
-	if g.h == nil {
+	if g.file == nil {
 		return nil
 	}
-	l, err := g.h.Lease()
+	l, err := g.file.Lease()
 	if errors.Is(err, vfs.ErrBusy) {
 		return err
 	}
@@ -120,9 +120,9 @@ func (g *guard) detectsWrites(st vfs.Stat) bool { return g.leased() || st.Kind !
 func (g *guard) intact() bool { return g.lease == nil || g.lease.Held() }
 
 func (g *guard) release() {
-	if g.h != nil {
-		_ = g.h.Close() // The handle is read-only. Closing it releases the lease.
-		g.h = nil
+	if g.file != nil {
+		_ = g.file.Close() // The handle is read-only. Closing it releases the lease.
+		g.file = nil
 		g.lease = nil
 	}
 }
@@ -142,7 +142,7 @@ func (c *commit) updateAttrs(s *step) error {
 		c.markDone(s.item, expect)
 		return nil
 	}
-	if g.h == nil {
+	if g.file == nil {
 		if expect, err = c.openUnreadable(g, s.path, expect, vfs.WithoutSetID(it.Want.Mode)); err != nil {
 			return err
 		}
@@ -158,22 +158,22 @@ func (c *commit) updateAttrs(s *step) error {
 	if err := c.adjustInPlace(it, expect); err != nil {
 		return err
 	}
-	st, err := c.setAttrs(g.h, s.path, expect, it.Want)
+	st, err := c.setAttrs(g.file, s.path, expect, it.Want)
 	if err != nil {
 		return err
 	}
 	c.attrs++
 	if !useSyncAll(c.fs, c.attrs, syncfsMinFiles) {
-		if err := g.h.Sync(); err != nil {
+		if err := g.file.Sync(); err != nil {
 			// Restore the old attributes so that a retry dirties the inode again. The kernel
 			// may not retry a failed write by itself.
-			return errors.Join(err, g.h.Chmod(expect.Mode), g.h.SetMTime(expect.MTime))
+			return errors.Join(err, g.file.Chmod(expect.Mode), g.file.SetMTime(expect.MTime))
 		}
 	}
 	c.markDone(s.item, st)
 	if !g.leased() {
-		c.res[s.item].Stat.Invalidate()
-		c.res[s.item].Rescan = true
+		c.results[s.item].Stat.Invalidate()
+		c.results[s.item].Rescan = true
 	}
 	return nil
 }
@@ -187,10 +187,10 @@ func (c *commit) openUnreadable(g *guard, p id.Path, expect vfs.Stat, mode uint3
 		return expect, err
 	}
 	var err error
-	if g.h, err = c.fs.Open(p); err != nil {
+	if g.file, err = c.fs.Open(p); err != nil {
 		return expect, err
 	}
-	st, err := g.h.Stat()
+	st, err := g.file.Stat()
 	if err == nil && st.Ino != expect.Ino {
 		err = ErrChanged
 	}
@@ -235,7 +235,7 @@ func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want entry.Entr
 func (c *commit) setDirMode(s *step) error {
 	it := &c.staged.plan.items[s.item]
 	expect := s.expect
-	if st := c.res[s.item].Stat; st.Kind == vfs.Dir {
+	if st := c.results[s.item].Stat; st.Kind == vfs.Dir {
 		expect = st // An earlier step installed it.
 	}
 	st, err := c.fs.Lstat(s.path)

@@ -31,7 +31,7 @@ func (x *Executor) Move(moves []Move, record func([]Result) error) error {
 		r, err := c.move(m)
 		r.State = classify(err)
 		r.Err = err
-		c.res = append(c.res, r)
+		c.results = append(c.results, r)
 	}
 	if err := c.finish(record); err != nil {
 		return fmt.Errorf("move files: %w", err)

@@ -122,7 +122,7 @@ func (c *commit) restoreModes() {
 			c.markDirty(d)
 		}
 		if err != nil {
-			c.x.log.Warn("cannot restore directory permissions", "path", d, "mode", o.original, "err", err)
+			c.exec.log.Warn("cannot restore directory permissions", "path", d, "mode", o.original, "err", err)
 		}
 	}
 	clear(c.overrides)

@@ -106,7 +106,7 @@ func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
 		return err
 	}
 	touched := map[id.Path]bool{tmpDir: true}
-	r := &recovery{x: x, fs: fsys, markDirty: func(d id.Path) { touched[d] = true }}
+	r := &recovery{exec: x, fs: fsys, markDirty: func(d id.Path) { touched[d] = true }}
 	for i := len(list) - 1; i >= 0; i-- { // Undo the steps in reverse order.
 		if err := r.step(&list[i]); err != nil {
 			return fmt.Errorf("%v %q: %w", list[i].op, list[i].path, err)
@@ -129,7 +129,7 @@ func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
 }
 
 type recovery struct {
-	x         *Executor
+	exec      *Executor
 	fs        vfs.FS
 	markDirty func(id.Path)
 }

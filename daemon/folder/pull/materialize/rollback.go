@@ -91,7 +91,7 @@ func (c *commit) stagedUnmodified(in *intent) bool {
 func (c *commit) subtreeUnmodified(top int) bool {
 	names := 0
 	for i, r := range c.staged.plan.roles {
-		if r.owner != top || r.stage == entry.Absent || c.res[i].Failed() {
+		if r.owner != top || r.stage == entry.Absent || c.results[i].Failed() {
 			continue
 		}
 		p, was := c.staged.entries[i].treePath, c.staged.entries[i].stat

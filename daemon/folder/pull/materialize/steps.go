@@ -32,7 +32,7 @@ func (c *commit) runStep(s *step, in *intent) {
 	case opDirMode:
 		err = c.setDirMode(s)
 	}
-	r := &c.res[s.item]
+	r := &c.results[s.item]
 	if err != nil {
 		r.State = classify(err)
 		r.Err = fmt.Errorf("%v %q: %w", s.op, s.path, err)
@@ -72,8 +72,8 @@ func classify(err error) State {
 
 // markDone records that item i is installed and has the stat st.
 func (c *commit) markDone(i int, st vfs.Stat) {
-	c.res[i].State = Done
-	c.res[i].Stat = st
+	c.results[i].State = Done
+	c.results[i].Stat = st
 }
 
 // rename renames from to to and marks both parent directories for syncing.
@@ -122,7 +122,7 @@ func (c *commit) remove(s *step, in *intent) error {
 	if err := c.verifyDisplaced(g, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
-	c.res[s.item].Displaced = in.kept
+	c.results[s.item].Displaced = in.kept
 	c.markDone(s.item, vfs.Stat{})
 	return nil
 }
@@ -200,7 +200,7 @@ func (c *commit) doneIfVanished(s *step, now, installed vfs.Stat) bool {
 		return false
 	}
 	c.markDone(s.item, installed)
-	c.res[s.item].Rescan = true
+	c.results[s.item].Rescan = true
 	return true
 }
 
@@ -225,7 +225,7 @@ func (c *commit) verifyInstalled(s *step, in *intent) error {
 	st = c.withOriginalMode(s.path, st)
 	if written || !st.SameIgnoringCTime(in.new) {
 		c.markDone(s.item, in.new) // The user has modified the new version.
-		c.res[s.item].Rescan = true
+		c.results[s.item].Rescan = true
 		return nil
 	}
 	c.markDone(s.item, st)
@@ -254,7 +254,7 @@ func (c *commit) replace(s *step, in *intent) error {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
 	if in.displacesInPlace() {
-		c.res[s.item].Displaced = in.stage
+		c.results[s.item].Displaced = in.stage
 		return nil
 	}
 	if err := c.renameAt("materialize/before-keep", in.stage, in.kept, vfs.NoReplace); err != nil {
@@ -266,7 +266,7 @@ func (c *commit) replace(s *step, in *intent) error {
 	} else {
 		c.trackDisplaced(in, in.kept, s.path, s.expect, false)
 	}
-	c.res[s.item].Displaced = in.kept
+	c.results[s.item].Displaced = in.kept
 	return nil
 }
 
@@ -297,7 +297,7 @@ func (c *commit) replaceWithoutExchange(g *guard, s *step, in *intent) error {
 		c.untrackDisplaced(in.kept)
 		return c.putBack(in, in.kept, s.path, err)
 	}
-	c.res[s.item].Displaced = in.kept
+	c.results[s.item].Displaced = in.kept
 	return nil
 }
 

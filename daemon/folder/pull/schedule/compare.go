@@ -176,7 +176,7 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 
 // assignLanes queues the entries that have been found since the last call.
 func (c *comparer) assignLanes() {
-	q := c.q
+	q := c.queue
 	isExpress := c.found+c.express <= expressEntries
 	for _, d := range c.undecided {
 		if isExpress {
@@ -202,7 +202,7 @@ func (c *comparer) assignLanes() {
 // comparer finds the entries that differ between the synced tree and the head.
 type comparer struct {
 	reconcile.State
-	q                        *Queue
+	queue                    *Queue
 	syncedPaths, remotePaths reconcile.Paths
 	since                    id.Revision
 	arrived                  func(id.Path)
@@ -219,7 +219,7 @@ type comparer struct {
 
 func newComparer(q *Queue, s reconcile.State) *comparer {
 	return &comparer{
-		State: s, q: q, since: q.head, done: map[entry.ID]bool{},
+		State: s, queue: q, since: q.head, done: map[entry.ID]bool{},
 		syncedPaths: reconcile.SyncedPaths(s.Synced), remotePaths: reconcile.RemotePaths(s.Remote),
 	}
 }
@@ -263,14 +263,14 @@ func (c *comparer) differs(have reconcile.Record, want entry.Version) bool {
 }
 
 func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
-	c.q.wake(want.ID)
-	if c.q.items[want.ID] != nil {
+	c.queue.wake(want.ID)
+	if c.queue.items[want.ID] != nil {
 		c.arrived(c.add(have, want).path())
 	} else if c.differs(have, want) {
 		c.addOrDefer(have, want)
 	}
 	// With a filter, moving a directory can include or exclude anything in it.
-	descends := c.q.recheckAll || c.Includes != nil
+	descends := c.queue.recheckAll || c.Includes != nil
 	if descends && c.mayHaveChildren(have, want) {
 		c.done[want.ID] = true
 		c.compareTree(want.ID)
@@ -292,14 +292,14 @@ func (c *comparer) addOrDefer(have reconcile.Record, want entry.Version) {
 	p, size := c.pathOf(have, want), downloadSize(have, want)
 	c.arrived(p)
 	c.found++
-	if !c.q.isFull() || c.Includes != nil || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
+	if !c.queue.isFull() || c.Includes != nil || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
 		c.add(have, want)
 	} else {
 		c.undecided = append(c.undecided, deferred{want.ID, size})
 	}
 	if c.found > expressEntries {
 		for _, d := range c.undecided {
-			c.q.backlog.push(c.since, d)
+			c.queue.backlog.push(c.since, d)
 		}
 		c.undecided = c.undecided[:0]
 	}
@@ -322,15 +322,15 @@ func downloadSize(have reconcile.Record, want entry.Version) int64 {
 
 // add creates or updates the item of an entry.
 func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
-	it := c.q.items[want.ID]
+	it := c.queue.items[want.ID]
 	if it == nil {
 		it = &item{id: want.ID, since: c.since, lane: Normal}
 		c.added = append(c.added, it)
 	} else {
-		c.q.unindex(it)
+		c.queue.unindex(it)
 		it.since = min(it.since, c.since) // It is lower if the entry was also in the backlog.
 	}
-	defer c.q.index(it)
+	defer c.queue.index(it)
 	if it.phase == running {
 		it.changedSince = cmp.Or(it.changedSince, c.since)
 		return it
