@@ -16,7 +16,7 @@ func (fx *fixture) list(r api.ListRequest) (string, int) {
 	for pages := 1; ; pages++ {
 		page, err := fx.List(fx.T.Context(), r)
 		if err != nil {
-			return err.Error(), pages
+			return api.ErrorText(err), pages
 		}
 		if r.Limit > 0 && len(page.List) > r.Limit {
 			fx.T.Errorf("%d entries exceed the limit of %d", len(page.List), r.Limit)
@@ -159,7 +159,7 @@ func TestUndeleteSelection(t *testing.T) {
 	}
 	fx.Prune(1, 1)
 	for path, want := range map[string]string{"k": "not deleted", "d/moved": "renamed to", "typo": "no history", "d/old": "pruned"} {
-		if _, err := fx.Undelete(t.Context(), req{Target: docs(path), DryRun: true}, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := fx.Undelete(t.Context(), req{Target: docs(path), DryRun: true}, nil); err == nil || !strings.Contains(api.ErrorText(err), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}

@@ -246,7 +246,7 @@ func TestNotExistError(t *testing.T) {
 		{"e/c", 2, "docs:e/c does not exist at revision 2: it first appears in revision 4; see `lockstep log docs:e/c`"},
 		{"no", 2, `folder "docs" has no history of "no"; the path after the colon is relative to the folder's root, which ` + "`lockstep status` shows"},
 	} {
-		if err := fx.notExistError(v, f, c.path, c.r); err == nil || err.Error() != c.want {
+		if err := fx.notExistError(v, f, c.path, c.r); err == nil || api.ErrorText(err) != c.want {
 			t.Errorf("%v\nwant %s", err, c.want)
 		}
 	}
@@ -316,7 +316,7 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 			var listed []string
 			res, err := fx.Rollback(context.Background(), api.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
 				func(c api.RollbackChange) error { listed = append(listed, c.Path); return nil })
-			if renamedLater := path == "e" && target < 3; renamedLater != (err != nil) || err != nil && !strings.Contains(err.Error(), "was named d ") {
+			if renamedLater := path == "e" && target < 3; renamedLater != (err != nil) || err != nil && !strings.Contains(api.ErrorText(err), "was named d ") {
 				t.Fatalf("rollback %q to %d: %v", path, target, err)
 			} else if renamedLater {
 				continue
@@ -372,7 +372,7 @@ func TestTree(t *testing.T) {
 	if info, got, err = tree("f", 1); err != nil || info.Kind != "file" || !slices.Equal(got, []string{"f"}) {
 		t.Errorf("%+v %q %v", info, got, err)
 	}
-	if _, _, err := tree("f", 3); err == nil || !strings.Contains(err.Error(), "deleted in revision 2") {
+	if _, _, err := tree("f", 3); err == nil || !strings.Contains(api.ErrorText(err), "deleted in revision 2") {
 		t.Errorf("%v", err)
 	}
 }
@@ -419,7 +419,7 @@ func TestTimeBeforeFirstRevision(t *testing.T) {
 	_, rollbackErr := fx.Rollback(t.Context(), api.RollbackRequest{Target: docs(""), Rev: early}, nil)
 	restoreErr := fx.Tree(t.Context(), api.TreeRequest{Target: docs(""), Rev: early}, nil)
 	for name, err := range map[string]error{"rollback": rollbackErr, "restore": restoreErr} {
-		if err == nil || !strings.Contains(err.Error(), "before the folder's first revision") {
+		if err == nil || !strings.Contains(api.ErrorText(err), "before the folder's first revision") {
 			t.Errorf("%s: got %v, want a refusal", name, err)
 		}
 	}

@@ -59,6 +59,20 @@ var clusterMessages = table{
 	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
 	reason.NotRecognized:    {text: "it does not recognize this node as a member"},
 
+	reason.OlderVersion: {text: "it runs an older version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on that machine"},
+	reason.NewerVersion: {text: "it runs a newer version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on this machine"},
+	reason.UpgradeThisNode: {
+		text: "not syncing with {nodes}, which run a newer version of Lockstep",
+		one:  "not syncing with {nodes}, which runs a newer version of Lockstep",
+		hint: "upgrade Lockstep on this machine",
+	},
+	reason.UpgradeOtherNodes: {
+		text: "not syncing with {nodes}, which run an older version of Lockstep",
+		one:  "not syncing with {nodes}, which runs an older version of Lockstep",
+		hint: "upgrade Lockstep on {nodes:all}",
+	},
+	reason.JoinNeedsUpgrade: {text: "join: a machine in the cluster answered, but {cause}"},
+
 	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
 	reason.VotersRequired: {text: "commits require {nodes} to be online"},
 	reason.NoQuorum: {

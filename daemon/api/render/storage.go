@@ -18,20 +18,6 @@ var storageMessages = table{
 	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
 	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
 
-	reason.OlderVersion: {text: "it runs an older version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on that machine"},
-	reason.NewerVersion: {text: "it runs a newer version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on this machine"},
-	reason.UpgradeThisNode: {
-		text: "not syncing with {nodes}, which run a newer version of Lockstep",
-		one:  "not syncing with {nodes}, which runs a newer version of Lockstep",
-		hint: "upgrade Lockstep on this machine",
-	},
-	reason.UpgradeOtherNodes: {
-		text: "not syncing with {nodes}, which run an older version of Lockstep",
-		one:  "not syncing with {nodes}, which runs an older version of Lockstep",
-		hint: "upgrade Lockstep on {nodes:all}",
-	},
-	reason.JoinNeedsUpgrade: {text: "join: a machine in the cluster answered, but {cause}"},
-
 	reason.Replicated: {
 		text: "history is stored on {nodes}",
 		one:  "history is stored only on {nodes}",

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup/archive"
 )
@@ -82,7 +83,7 @@ func TestRestoreRefusesOccupiedHome(t *testing.T) {
 		if err := os.WriteFile(h.Path(name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := startRestore(h); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := startRestore(h); err == nil || !strings.Contains(api.ErrorText(err), want) {
 			t.Errorf("with %s: %v, want %q", name, err, want)
 		}
 		release, err := h.Lock()

@@ -183,7 +183,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 				Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Log: discard,
 			})
 			_, _, err := collector.collect(t.Context(), api.GCRequest{})
-			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
+			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(api.ErrorText(err), c.wantErr)) {
 				t.Errorf("got %v, want %q", err, c.wantErr)
 			}
 			_, err = fx.Chunks.Get(t.Context(), garbage.Content, chunks.Chunk, nil)
