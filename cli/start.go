@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"reflect"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -250,6 +251,9 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 func inWords(_ []string, attr slog.Attr) slog.Attr {
 	if attr.Value.Kind() != slog.KindAny {
 		return attr
+	}
+	if v := reflect.ValueOf(attr.Value.Any()); v.Kind() == reflect.Pointer && v.IsNil() {
+		return attr // The methods of a nil error may panic.
 	}
 	switch value := attr.Value.Any().(type) {
 	case error:
