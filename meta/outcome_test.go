@@ -24,7 +24,7 @@ func TestTrimAcrossSequenceGap(t *testing.T) {
 		t.Errorf("%d outcome rows remain, want 1", rows)
 	}
 	w.seqs[b2][id.Folder{}] = math.MaxUint64 - 1
-	w.must(w.do(b2, InviteCmd{Op: InviteAdd, Hash: id.Digest{1}, Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(b2, InviteCmd{Op: InviteAdd, Hash: id.Sum([]byte("last")), Expires: w.now.Add(time.Hour)}))
 }
 
 // A refusal reason that quotes its input is truncated.
