@@ -44,7 +44,7 @@ func exitCode(err error) int {
 	if code, ok := exitCodes[api.CodeOf(err)]; ok {
 		return code
 	}
-	return exitFailed // an unknown code from a newer daemon
+	return exitFailed
 }
 
 // usageError marks err as a usage error and adds a pointer to cmd's help.

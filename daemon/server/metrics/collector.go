@@ -21,7 +21,8 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	st, s := c.status(), sink{ch: ch}
+	st := c.status()
+	s := sink{ch: ch}
 	sink{ch, prometheus.Labels{"version": version.Version}}.flag("build_info", "The version of the daemon. Always 1.", true)
 	s.flag("healthy", "Whether /healthz succeeds.", health(st) == healthy)
 	if st == nil {
@@ -70,7 +71,8 @@ func collectFolderState(ch chan<- prometheus.Metric, f api.FolderStatus) {
 }
 
 func collectFolderTotals(ch chan<- prometheus.Metric, f api.FolderStatus) {
-	s, local := sink{ch, prometheus.Labels{"folder": f.Name}}, summary.LocalNode(f, "")
+	s := sink{ch, prometheus.Labels{"folder": f.Name}}
+	local := summary.LocalNode(f, "")
 	s.gauge("folder_head_revision", "The newest revision known to this node.", float64(f.HeadRevision))
 	s.gauge("folder_applied_revision", "The revision on this node's disk.", float64(f.AppliedRevision))
 	s.gauge("folder_files", "The number of files in the newest revision.", float64(f.Files))

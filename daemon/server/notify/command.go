@@ -2,7 +2,6 @@ package notify
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,7 +76,10 @@ func (c command) run(ctx context.Context, n notification) error {
 	cmd.WaitDelay = time.Second
 	procgroup.Set(cmd)
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %q: %w", c.args[0], cmp.Or(context.Cause(ctx), err))
+		if ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		return fmt.Errorf("start %q: %w", c.args[0], err)
 	}
 	err = cmd.Wait()
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) { // a background child may keep stderr open

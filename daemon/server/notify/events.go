@@ -74,7 +74,9 @@ func conditions(st api.Status) (out []event) {
 			reason.UpgradeThisNode, reason.UpgradeOtherNodes:
 			out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: p})
 		case reason.FolderProblem:
-			if c := p.Cause; !st.Cluster.Halted && (c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles)) {
+			c := p.Cause
+			needsUser := c.Is(reason.Halted) || c.Is(reason.DeletionsHeld) || c.Is(reason.SuspectFiles)
+			if needsUser && !st.Cluster.Halted {
 				out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: c})
 			}
 		}
@@ -115,7 +117,8 @@ type conditionState struct {
 
 // update returns the conditions in st that are now due to be reported.
 func (t *tracker) update(st api.Status, now time.Time) map[kind][]event {
-	due, active := make(map[kind][]event), make(map[conditionKey]conditionState)
+	due := make(map[kind][]event)
+	active := make(map[conditionKey]conditionState)
 	for _, e := range conditions(st) {
 		key := conditionKey{e.Folder, e.Cause.Code}
 		state, ok := t.active[key]

@@ -73,7 +73,8 @@ func (n *Notifier) Run(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		st, err := api.OpStatus.Call(ctx, n.node, api.StatusRequest{After: after})
-		pause, after = checkInterval, 0
+		pause = checkInterval
+		after = 0
 		if err != nil { // the node is starting or restarting
 			n.log.Debug("cannot read the status for notifications", "error", err)
 			continue
@@ -104,8 +105,9 @@ func (n *Notifier) check(ctx context.Context, st api.Status) bool {
 	due := n.conditions.update(st, time.Now())
 	conflicts := n.newConflicts(ctx, st)
 	n.send(ctx, kindConflict, conflicts)
+	changed := len(conflicts) > 0 || n.saved.ExitError != ""
 	// If a shutdown interrupted the command, the conflicts are reported after the next start.
-	if ctx.Err() == nil && (len(conflicts) > 0 || n.saved.ExitError != "") {
+	if changed && ctx.Err() == nil {
 		n.saved.ExitError = ""
 		n.save()
 	}

@@ -45,7 +45,8 @@ func (a *authenticator) token() string {
 func (a *authenticator) issue(reset bool) (token, code string, _ error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if token = a.token(); token == "" || reset {
+	token = a.token()
+	if token == "" || reset {
 		token = rand.Text()
 		a.codes = nil
 		if err := atomicfile.Write(a.file, []byte(token+"\n"), 0o600); err != nil {

@@ -65,7 +65,8 @@ func diff(before, after string) (comparison, error) {
 		if i > 0 {
 			lines = append(lines, diffLine{Op: "gap"})
 		}
-		oldLine, newLine = hunk.FromLine, newLine+hunk.FromLine-oldLine
+		newLine += hunk.FromLine - oldLine
+		oldLine = hunk.FromLine
 		for _, l := range hunk.Lines {
 			if len(lines) >= maxCompareLines {
 				return comparison{Kind: "text", Lines: lines[:maxCompareLines], More: true}, nil

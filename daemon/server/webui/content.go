@@ -40,7 +40,8 @@ func (h handlers) read(ctx context.Context, v fileVersion, limit int64) (info ap
 	var buf strings.Builder
 	v.Rev.Kind = cmp.Or(v.Rev.Kind, api.RevHead)
 	err := api.OpCat.Call(ctx, h.node, api.CatRequest{Target: v.Target, Rev: v.Rev}, func(i api.CatInfo) io.Writer {
-		if info = i; info.Size > limit {
+		info = i
+		if info.Size > limit {
 			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
 		}
 		return &buf
@@ -101,7 +102,8 @@ func (h handlers) download(ctx context.Context, w http.ResponseWriter, g grant) 
 	// Cat can fail after its last write. Staying one write behind keeps such a download incomplete.
 	var pending []byte
 	err := api.OpCat.Call(ctx, h.node, api.CatRequest{Target: g.Version.Target, Rev: g.Version.Rev}, func(info api.CatInfo) io.Writer {
-		if started = info.Content == g.Content; !started {
+		started = info.Content == g.Content
+		if !started {
 			return writerFunc(func([]byte) (int, error) { return 0, errEnough })
 		}
 		name := path.Base(info.Path)

@@ -18,17 +18,26 @@ import (
 // does not know the daemon's working directory.
 func localPath(raw api.RawPath) (api.RawPath, error) {
 	path := string(raw)
-	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || os.IsPathSeparator(rest[0])) {
+	if startsAtHome(path) {
 		home, err := os.UserHomeDir()
 		if err != nil {
 			return "", api.Errorf(api.CodeFailed, "locate your home directory: %w", err).WithHint("enter a full path")
 		}
-		path = home + rest
+		path = home + path[1:]
 	}
 	if !filepath.IsAbs(path) {
 		return "", api.Errorf(api.CodeUsage, "%q is not an absolute path", path).WithHint("enter a full path, or one that starts with ~/")
 	}
 	return api.RawPath(filepath.Clean(path)), nil
+}
+
+// startsAtHome reports whether the first element of path is ~.
+func startsAtHome(path string) bool {
+	rest, ok := strings.CutPrefix(path, "~")
+	if !ok {
+		return false
+	}
+	return rest == "" || os.IsPathSeparator(rest[0])
 }
 
 func (h handlers) folderAdd(ctx context.Context, r api.FolderAddRequest) (res api.FolderAddResult, err error) {
@@ -42,7 +51,8 @@ func (h handlers) folderAdd(ctx context.Context, r api.FolderAddRequest) (res ap
 			WithHint("choose an existing directory, or a new name inside one")
 	}
 	res, err = api.OpFolderAdd.Call(ctx, h.node, r)
-	if created && (err != nil || r.DryRun) {
+	added := err == nil && !r.DryRun
+	if created && !added {
 		_ = os.Remove(string(r.Path)) // fails if it is no longer empty
 	}
 	return res, err
@@ -89,7 +99,10 @@ func directories(_ context.Context, r directoriesRequest) (res directoriesRespon
 	dirs := newList[directory](0)
 	for _, e := range entries {
 		d := directory{e.Name(), filepath.Join(res.Path, e.Name())}
-		if e.Type().IsRegular() || d.Name[0] == '.' || !utf8.ValidString(d.Name) || !e.IsDir() && !isDir(d.Path) {
+		if e.Type().IsRegular() || d.Name[0] == '.' || !utf8.ValidString(d.Name) {
+			continue
+		}
+		if !e.IsDir() && !isDir(d.Path) { // A symlink counts if it leads to a directory.
 			continue
 		}
 		if dirs.add(d) != nil {

@@ -20,7 +20,7 @@ func init() {
 	}
 }
 
-// apiError is an error response. Its body is a api.Error.
+// apiError is an error response. Its body is an api.Error.
 type apiError struct {
 	status int
 	body   *api.Error

@@ -160,11 +160,15 @@ func (s *Server) protect(next http.Handler) http.Handler {
 // port, which a tunnel may change.
 func (s *Server) allowsHost(hostPort string) bool {
 	host := strings.ToLower((&url.URL{Host: hostPort}).Hostname())
-	if host == "localhost" || host != "" && host == s.public.Hostname() {
+	isPublicName := host != "" && host == s.public.Hostname()
+	if host == "localhost" || isPublicName {
 		return true
 	}
 	ip := net.ParseIP(host)
-	return ip != nil && (ip.IsLoopback() || !s.addr.IP.IsLoopback())
+	if ip == nil {
+		return false
+	}
+	return ip.IsLoopback() || !s.addr.IP.IsLoopback()
 }
 
 // allowsOrigin lets other origins, including other ports of this host, do nothing but link to the
@@ -183,7 +187,8 @@ func (s *Server) allowsOrigin(r *http.Request) bool {
 func serveStatic(w http.ResponseWriter, r *http.Request) {
 	name := cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")
 	data, err := static.ReadFile("static/" + name)
-	if err != nil || r.Method != http.MethodGet && r.Method != http.MethodHead {
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if err != nil || !isRead {
 		newError(http.StatusNotFound, "no such page or operation", "API calls use POST; see "+apiPrefix+"openapi.json").write(w)
 		return
 	}
