@@ -1997,10 +1997,6 @@ components:
           format: int64
           minimum: 0
           type: integer
-        dropped_before:
-          format: int64
-          minimum: 0
-          type: integer
         folder:
           type: string
         hash:
@@ -2014,6 +2010,10 @@ components:
         origin:
           type: string
         previous:
+          format: int64
+          minimum: 0
+          type: integer
+        pruned_before:
           format: int64
           minimum: 0
           type: integer

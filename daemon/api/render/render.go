@@ -34,7 +34,7 @@ func Text(reasons ...*reason.Reason) string {
 }
 
 // Message describes r without suggesting what to do. It returns "" for nil, and
-// the bare code for a reason that only a newer daemon knows.
+// the bare code for a reason that has no message.
 func Message(r *reason.Reason) string {
 	if r == nil {
 		return ""
@@ -64,20 +64,6 @@ func Hint(r *reason.Reason) string {
 // advice for the cause.
 func Advice(e *reason.Error) string {
 	return expand(messages[e.Reason.Code].hint, &e.Reason)
-}
-
-// Known reports whether there is at least one reason, and all the reasons and
-// their causes have a message.
-func Known(reasons ...*reason.Reason) bool {
-	for _, r := range reasons {
-		if r == nil || messages[r.Code].text == "" {
-			return false
-		}
-		if r.Cause != nil && !Known(r.Cause) {
-			return false
-		}
-	}
-	return len(reasons) > 0
 }
 
 var placeholder = regexp.MustCompile(`\{[\w:]+\}`)

@@ -32,7 +32,7 @@ func TestEveryCodeRenders(t *testing.T) {
 	for _, code := range codes {
 		for _, count := range []int{1, 2} {
 			r := &reason.Reason{Code: code, Count: count, Detail: "detail"}
-			if got := Text(r); !Known(r) || got == "" || strings.ContainsAny(got, "{}\n") {
+			if got := Text(r); messages[code].text == "" || got == "" || strings.ContainsAny(got, "{}\n") {
 				t.Errorf("code %s with count %d renders as %q", r.Code, count, got)
 			}
 		}

@@ -2,6 +2,7 @@ package webui
 
 import (
 	"bytes"
+	"context"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -42,6 +43,39 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 	if got, _ := os.ReadFile(file); !bytes.Equal(got, want) {
 		t.Errorf("%s is out of date; run: go test ./daemon/server/webui -run OpenAPI -update", file)
 	}
+}
+
+// A forwarded operation receives only valid requests, and its result is the response.
+func FuzzForward(f *testing.F) {
+	auth := &authenticator{file: filepath.Join(f.TempDir(), "token")}
+	token, _, err := auth.issue(false)
+	if err != nil {
+		f.Fatal(err)
+	}
+	node := api.Handlers{}
+	api.OpPurge.Handle(node, func(_ context.Context, r api.PurgeRequest) (api.PurgeResult, error) {
+		return api.PurgeResult{Plan: r.Plan}, nil
+	})
+	mux := http.NewServeMux()
+	forward(newAPI(mux, auth), api.OpPurge.Operation, node)
+
+	const valid = `{"plan":"p","target":{"rel":{"b64":"/w=="}}}`
+	known := map[string]int{valid: 200, ``: 400, `{`: 400, `{"future":1}`: 422, `{"plan":1}`: 422, `{"target":{"rel":{"b64":"!"}}}`: 422}
+	for body := range known {
+		f.Add(body)
+	}
+	f.Fuzz(func(t *testing.T, body string) {
+		r := httptest.NewRequest("POST", apiPrefix+"purge", strings.NewReader(body))
+		r.Header.Set("Authorization", "Bearer "+token)
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, r)
+		if want, ok := known[body]; ok && w.Code != want || w.Code >= 500 {
+			t.Errorf("%q: got %d, %s", body, w.Code, w.Body)
+		}
+		if body == valid && !strings.Contains(w.Body.String(), `"plan":"p"`) {
+			t.Errorf("got %s", w.Body)
+		}
+	})
 }
 
 func TestCodesAndLinksExpire(t *testing.T) {
