@@ -100,7 +100,7 @@ func (c *Client) send(ctx context.Context, call *Call) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	address := origin + wire.PathPrefix + call.Op.Name
+	address := origin + wire.Path(call.Op.Name)
 	if call.Op.Form == FormUpload {
 		return c.sendUpload(ctx, address, request, call.Body, call.Request.(uploadRequest).uploadSize())
 	}

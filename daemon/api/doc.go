@@ -16,7 +16,7 @@
 // # Transport
 //
 // The API is HTTP over a Unix socket that only the node's user can open (see wire.Listen).
-// Requests are POST /v1/NAME with a JSON body of at most 1 MiB. A response takes one of three
+// Requests are POST /v2/NAME with a JSON body of at most 1 MiB. A response takes one of three
 // forms:
 //
 //   - A single value is a JSON document.

@@ -22,7 +22,7 @@ const (
 
 // Operation describes one thing that clients can ask of the daemon.
 type Operation struct {
-	// Name is the path below /v1/ on the control socket, and below /api/v1/ on the web.
+	// Name ends the URL path, both on the control socket (see wire.Path) and below /api/v1/ on the web.
 	Name string
 	// Summary describes the operation in one line, for the OpenAPI document.
 	Summary string

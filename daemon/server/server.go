@@ -43,7 +43,7 @@ type Server struct {
 func New(service api.Service, log *slog.Logger) *Server {
 	s := &Server{service: service, log: log, mux: http.NewServeMux()}
 	for _, op := range api.Operations() {
-		s.mux.HandleFunc("POST "+wire.PathPrefix+op.Name, func(w http.ResponseWriter, r *http.Request) {
+		s.mux.HandleFunc("POST "+wire.Path(op.Name), func(w http.ResponseWriter, r *http.Request) {
 			s.serve(w, r, op)
 		})
 	}

@@ -427,6 +427,18 @@ func TestUnknownOperationOrField(t *testing.T) {
 	}
 }
 
+// A daemon of version 0.2.0 answers under /v1/ with other JSON keys. A client must not read those
+// answers, but must be able to stop that daemon.
+func TestOnlyStopReachesAnEarlierDaemon(t *testing.T) {
+	t.Parallel()
+	for _, op := range api.Operations() {
+		reaches := strings.HasPrefix(wire.Path(op.Name), "/v1/")
+		if want := op == api.OpStop.Operation; reaches != want {
+			t.Errorf("%s has the path %s", op.Name, wire.Path(op.Name))
+		}
+	}
+}
+
 // Every event is delivered at once, and canceling the stream is not an error.
 func TestLiveStream(t *testing.T) {
 	t.Parallel()

@@ -7,11 +7,21 @@ import (
 	"fmt"
 )
 
-// PathPrefix precedes an operation's name in its URL.
-const PathPrefix = "/v1/"
+// pathPrefix precedes an operation's name in its URL. Change it whenever a client would misread the
+// responses of an earlier daemon. That daemon then tells the user to restart it.
+const pathPrefix = "/v2/"
 
 // ProfilePath precedes a profile's name in its URL.
-const ProfilePath = PathPrefix + "debug/pprof/"
+const ProfilePath = pathPrefix + "debug/pprof/"
+
+// Path returns the URL path of the named operation. That of "stop" never changes, so that a new
+// program can stop the daemon that it replaces.
+func Path(operation string) string {
+	if operation == "stop" {
+		return "/v1/stop"
+	}
+	return pathPrefix + operation
+}
 
 // Content types.
 const (
