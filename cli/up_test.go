@@ -226,10 +226,11 @@ func TestUpWithRunningDaemon(t *testing.T) {
 		w.up(t, 0, "more", "--json")
 		var res struct {
 			api.FolderAddResult
-			Home, Node, Line string
+			Home, Node  string
+			JoinCommand string `json:"join_command"`
 		}
 		if err := json.Unmarshal(w.out.Bytes(), &res); err != nil || res.Path != filepath.Join(w.wd, "more") || res.Home != w.home ||
-			res.Line != "lockstep up --join lockstep1-T --name more ~/more" {
+			res.JoinCommand != "lockstep up --join lockstep1-T --name more ~/more" {
 			t.Errorf("up --json: %+v, %v", res, err)
 		}
 	}

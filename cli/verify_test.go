@@ -51,10 +51,10 @@ func TestVerify(t *testing.T) {
 	}
 	w.run(t, 5, "verify", "--repair")
 	var doc struct {
-		Left  int
-		Found []api.VerifyProblem
+		Unrepaired int
+		Found      []api.VerifyProblem
 	}
-	if err := json.Unmarshal([]byte(w.run(t, 5, "verify", "--json")), &doc); err != nil || doc.Left != 1 || len(doc.Found) != 2 {
+	if err := json.Unmarshal([]byte(w.run(t, 5, "verify", "--json")), &doc); err != nil || doc.Unrepaired != 1 || len(doc.Found) != 2 {
 		t.Errorf("%+v, %v", doc, err)
 	}
 	res.Unrepaired = 0
