@@ -81,7 +81,7 @@ func (s *Service) replace(run context.Context, old *remote, add ...Config) error
 func (s *Service) RemoteAdd(ctx context.Context, req api.RemoteAddRequest) (res api.RemoteAddResult, err error) {
 	c := NewConfig(req)
 	if err := id.CheckName(c.Name); err != nil {
-		return res, api.Errorf(api.CodeUsage, "add remote: %w", err)
+		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
 	}
 	if err := s.bucketOptions(c).Location.Validate(); err != nil {
 		return res, reason.Errorf(reason.InvalidRequest, "add remote: %w", err)
