@@ -66,6 +66,7 @@ func TestOpenHomeOfFirstRelease(t *testing.T) {
 	var invite api.Invite
 	c.check(json.Unmarshal([]byte(c.run("a", "invite", "--json")), &invite))
 	c.check(os.MkdirAll(c.path("c", "home"), 0o700))
+	c.check(os.Mkdir(c.path("c", "docs"), 0o755))
 	c.check(os.WriteFile(c.path("c", "home", "config.toml"), []byte("mdns = false\nui_listen = \"off\"\n"), 0o600))
 	c.run("c", "join", invite.Token, "--name", "c", "--listen", "127.0.0.1:0")
 	c.start("c")

@@ -128,10 +128,14 @@ func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest,
 		}
 		members = slices.DeleteFunc(slices.Clone(members), func(o Member) bool { return o.ID == m.ID })
 	}
+	rules, otherRules := errors.AsType[*transport.RulesError](failed)
+	cutOff := errors.Is(refused, ErrBehind) || errors.Is(refused, ErrUnavailable)
 	var err error
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
+	case cutOff && otherRules: // Only an upgrade can reconnect the member that answered.
+		err = fmt.Errorf("%w: %w", ErrUnreachable, rules)
 	case refused != nil:
 		err = refused
 	default:
