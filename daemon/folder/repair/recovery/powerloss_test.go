@@ -1,0 +1,209 @@
+package recovery_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/memfs"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// A change is committed and then lost from the disk. That is not a change by the user, and the disk
+// gets the committed state back.
+func TestLostChangeIsRestored(t *testing.T) {
+	for name, edit := range map[string]string{
+		"edit":                   "write f=new",
+		"new file":               "write new=3",
+		"new file with its name": "write new=3; fsync .",
+		"new tree":               "write n/s/new=3 link->f",
+		"save through temporary": "write tmp=new; mv tmp f",
+		"rename before data":     "write tmp=new; mv tmp f; fsync .",
+		"deleted file":           "rm f",
+		"deleted tree":           "rm d",
+		"renamed file":           "mv f d/moved",
+		"renamed directory":      "mv d e",
+		"swapped files":          "mv f t; mv d/g f; mv t d/g",
+		"file becomes directory": "rm f; write f/x=3",
+		"mode":                   "chmod 600 f",
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFolder(t, "f=1 d/g=2", func(t *testing.T, f *folder) {
+				f.Given(edit)
+				want := f.Files("")
+				f.crash(memfs.PowerLoss, 0)
+				f.start("second boot")
+				f.Expect()
+				f.checkRestored(want)
+				f.Sync()
+				f.Expect()
+			})
+		})
+	}
+}
+
+// Any part of a series of committed changes may reach the disk, down to single pages of a file.
+func TestPartialPowerLossChangesNoHistory(t *testing.T) {
+	pages := func(letter string) string { return strings.Repeat(letter, 10_000) }
+	for seed := range testutil.Scale[uint64](25, 500) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withFolder(t, "d/f=1 d/g=2 old/h=3 edited="+pages("a"), func(t *testing.T, f *folder) {
+				f.Given("write edited=" + pages("b") + " n/created=" + pages("c"))
+				f.Given("mv d/f n/f; rm old")
+				f.Given("write tmp=" + pages("d") + "; mv tmp d/g")
+				f.Given("mv d e")
+				want := f.Files("")
+				f.crash(memfs.PartialPowerLoss, seed)
+				f.start("second boot")
+				f.Expect()
+				f.checkRestored(want)
+			})
+		})
+	}
+}
+
+// The content of a damaged file is in no version, so it is kept in case it was the user's after all.
+func TestTornFileIsKeptAside(t *testing.T) {
+	withFolder(t, "d/f=old", func(t *testing.T, f *folder) {
+		f.Edit("write d/f=half; fsync d/f")
+		f.Given("write d/f=half-and-half")
+		f.crash(memfs.PowerLoss, 0)
+		f.start("second boot")
+		f.Expect()
+		f.checkRestored("d/ d/f=half-and-half")
+		if torn := f.Files(id.ReservedName + "/torn"); !strings.HasSuffix(torn, "/d/f=half") {
+			t.Errorf("the files that were set aside are %q", torn)
+		}
+	})
+}
+
+// What the user does before the daemon is back is a real change, even to a file that was at risk.
+func TestEditsAroundPowerLossAreCommitted(t *testing.T) {
+	for name, tc := range map[string]struct{ before, after, want string }{
+		"unseen but fsynced":     {before: "write risky=mine; fsync risky", want: "risky=mine safe=1"},
+		"in place":               {after: "write risky=mine", want: "risky=mine safe=1"},
+		"back to old content":    {after: "write risky=old", want: "risky=old safe=1"},
+		"through temporary":      {after: "write tmp=mine; mv tmp risky", want: "risky=mine safe=1"},
+		"replaced by directory":  {after: "rm risky; write risky/f=mine", want: "risky/ risky/f=mine safe=1"},
+		"edit of a durable file": {after: "write safe=mine", want: "risky=new safe=mine"},
+		"deleted durable file":   {after: "rm safe", want: "risky=new"},
+		"renamed durable file":   {after: "mv safe moved", want: "moved=1 risky=new"},
+		"new empty file":         {after: "write empty=", want: "empty= risky=new safe=1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFolder(t, "risky=old safe=1", func(t *testing.T, f *folder) {
+				f.Given("write risky=new")
+				f.Edit(tc.before)
+				f.crash(memfs.PowerLoss, 0)
+				f.Edit(tc.after)
+				f.start("second boot")
+				f.checkRestored(tc.want)
+			})
+		})
+	}
+}
+
+// A missing file is a deletion if the disk cannot have lost it.
+func TestDeletionIsCommittedUnlessWritesMayBeLost(t *testing.T) {
+	for name, tc := range map[string]struct {
+		end  func(*folder)
+		boot string
+		want string
+	}{
+		"killed":       {func(f *folder) { f.crash(memfs.Kill, 0) }, "first boot", "old=1"},
+		"stopped":      {func(f *folder) { f.guard.Stop(); f.crash(memfs.PowerLoss, 0) }, "second boot", "old=1"},
+		"idle":         {func(f *folder) { f.flush(); f.crash(memfs.PowerLoss, 0) }, "second boot", "old=1"},
+		"unknown boot": {func(f *folder) { f.crash(memfs.Kill, 0) }, "", "new=2 old=1"},
+		"rebooted":     {func(f *folder) { f.crash(memfs.Kill, 0) }, "second boot", "new=2 old=1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFolder(t, "old=1", func(t *testing.T, f *folder) {
+				f.Given("write new=2")
+				tc.end(f)
+				if got := f.Files(""); got != "new=2 old=1" {
+					t.Fatalf("the disk has %q", got)
+				}
+				f.Edit("rm new")
+				f.start(tc.boot)
+				f.checkRestored(tc.want)
+			})
+		})
+	}
+}
+
+// The system reports a failed write only once, so a later flush that succeeds proves nothing.
+func TestFileStaysAtRiskAfterFailedFsync(t *testing.T) {
+	withFolder(t, "f=old g=old", func(t *testing.T, f *folder) {
+		f.Given("write f=new")
+		f.Disk.Fail(memfs.OpSync, "f", 1, syscall.EIO)
+		f.flush()
+		f.Given("write g=new")
+		f.flush()
+		f.guard.Stop()
+		f.crash(memfs.PowerLoss, 0)
+		if got := f.Files(""); got != "f=old g=new" {
+			t.Fatalf("the disk has %q", got)
+		}
+		f.start("second boot")
+		f.Expect()
+		f.checkRestored("f=new g=new")
+	})
+}
+
+func TestInterruptedCheckIsRepeated(t *testing.T) {
+	withFolder(t, "f=old", func(t *testing.T, f *folder) {
+		f.Given("write f=new g=new")
+		f.crash(memfs.PowerLoss, 0)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := recovery.NewGuard(f.Workspace).Start(ctx, "second boot"); err == nil {
+			t.Fatal("the check was not interrupted")
+		}
+		f.start("second boot")
+		f.Expect()
+		f.checkRestored("f=new g=new")
+	})
+}
+
+// A save that the daemon never saw is left empty or full of zeros. Only the user knows whether that
+// was intended.
+func TestSuspiciousFileWaitsForUser(t *testing.T) {
+	for code, content := range map[reason.Code]string{
+		reason.EmptyAfterPowerLoss: "",
+		reason.ZerosAfterPowerLoss: "\x00\x00\x00",
+	} {
+		hold := func(f *folder) {
+			f.Edit("write f=" + content + "; fsync f")
+			f.crash(memfs.PowerLoss, 0)
+			for range 2 { // The hold survives a restart.
+				f.start("second boot")
+				f.Expect()
+				if got := f.Ingester.Status().LocalOnly["f"]; !got.Is(code) {
+					f.t.Fatalf("the file is held for the reason %v, want %v", got, code)
+				}
+			}
+		}
+		t.Run(fmt.Sprint(code, "/allowed"), func(t *testing.T) {
+			withFolder(t, "f=old", func(t *testing.T, f *folder) {
+				hold(f)
+				f.Must(f.guard.Release())
+				f.Ingester.Retry()
+				f.Sync()
+				f.Expect("edit f=" + content)
+			})
+		})
+		t.Run(fmt.Sprint(code, "/saved again"), func(t *testing.T) {
+			withFolder(t, "f=old", func(t *testing.T, f *folder) {
+				hold(f)
+				f.Edit("write f=new")
+				f.Sync()
+				f.Expect("edit f=new")
+			})
+		})
+	}
+}
