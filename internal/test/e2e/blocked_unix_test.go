@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
-	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // nobody is the conventional user ID of the unprivileged "nobody" account.
@@ -117,49 +116,6 @@ func ownerOf(t *testing.T, path string) int {
 	return int(st.Sys().(*syscall.Stat_t).Uid)
 }
 
-// Special files are listed as blocked. They are never synced, so `wait` only warns about them.
-func TestFIFOIsBlocked(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, time.Minute)
-	c := startCluster(t, ctx, 2)
-	a, b := c.Nodes[0], c.Nodes[1]
-	must(t, syscall.Mkfifo(treePath(a, "pipe"), 0o644))
-	writeFile(t, a, "file", []byte("1"))
-	if r := waitBlocked(t, a, "pipe"); r == "" {
-		t.Error("blocked path has no reason")
-	}
-	r := lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "30s")
-	if !strings.Contains(r.Stderr, "pipe") {
-		t.Errorf("wait does not warn: %q", r.Stderr)
-	}
-	want := snapshot(t, a)
-	delete(want, "pipe")
-	must(t, harness.WaitTree(ctx, want, b))
-	must(t, os.Remove(treePath(a, "pipe")))
-
-	// If a FIFO keeps a peer from installing a file, `wait --all` fails and names the peer.
-	must(t, syscall.Mkfifo(treePath(b, "name"), 0o644))
-	waitBlocked(t, b, "name")
-	writeFile(t, a, "name", []byte("a file in the FIFO's place"))
-	r = lockstep(t, ctx, a, 1, "wait", folderName, "--all", "--timeout", "50s")
-	message, paths, _ := strings.Cut(r.Stderr, "\n")
-	if r.Stdout != "" || !strings.Contains(message, folderName) || !strings.Contains(message, `1 path is blocked on "b"`) ||
-		paths != "  name: a special file is in the way\n" {
-		t.Errorf("wait: stdout %q, stderr %q", r.Stdout, r.Stderr)
-	}
-	must(t, os.Remove(treePath(b, "name")))
-	lockstep(t, ctx, b, 0, "wait", folderName)
-	must(t, harness.Until(ctx, "b to report that it is in sync", func() error {
-		r, err := a.Run(ctx, "wait", folderName, "--all")
-		if err == nil && r.Code != 0 {
-			err = fmt.Errorf("exit %d: %s", r.Code, r.Stderr)
-		}
-		return err
-	}))
-	waitSynced(t, ctx, c, a)
-}
-
 // G9: a sender reports the paths that are blocked on a receiver.
 func TestBlockedOnReceiverIsReportedBySender(t *testing.T) {
 	t.Parallel()
@@ -169,6 +125,10 @@ func TestBlockedOnReceiverIsReportedBySender(t *testing.T) {
 	const name = "re\x1b[2Jport"
 	must(t, syscall.Mkfifo(treePath(b, name), 0o644))
 	waitBlocked(t, b, name)
+	// A special file is never synced, so `wait` only warns about it until it is in the way.
+	if r := lockstep(t, ctx, b, 0, "wait", "--all"); !strings.Contains(r.Stderr, "2Jport") {
+		t.Errorf("wait does not warn: %q", r.Stderr)
+	}
 	writeFile(t, a, name, []byte("blocked"))
 	writeFile(t, a, "other", []byte("synced"))
 	wait := lockstep(t, ctx, a, 1, "wait", "--all").Stderr

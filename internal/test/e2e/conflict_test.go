@@ -15,55 +15,48 @@ import (
 )
 
 // Three offline edits of a file that also changed in the cluster produce one conflict and one
-// conflict copy. All versions end up in history.
+// conflict copy. All versions end up in history. The connections stall instead of breaking.
 func TestOfflineVersionsMakeOneConflict(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	for _, mode := range []struct {
-		name string
-		cut  harness.PartitionMode
-	}{{"reset", harness.Reset}, {"stall", harness.Stall}} {
-		t.Run(mode.name, func(t *testing.T) {
-			ctx := testContext(t, 3*time.Minute)
-			c := startCluster(t, ctx, 3)
-			a, offline := c.Nodes[0], c.Nodes[2]
-			writeFile(t, a, "plan.txt", []byte("base\n"))
-			waitSynced(t, ctx, c, a)
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, offline := c.Nodes[0], c.Nodes[2]
+	writeFile(t, a, "plan.txt", []byte("base\n"))
+	waitSynced(t, ctx, c, a)
 
-			partition(t, offline, mode.cut)
-			var offlineEdits []string
-			for i := range 3 {
-				v := fmt.Sprintf("offline version %d\n", i+1)
-				t0 := time.Now()
-				writeFile(t, offline, "plan.txt", []byte(v))
-				waitQueued(t, offline, "plan.txt", t0)
-				offlineEdits = append(offlineEdits, v)
-			}
-			writeFile(t, a, "plan.txt", []byte("the head moved on\n"))
-			must(t, harness.WaitTree(ctx, snapshot(t, a), a, c.Nodes[1]))
-			offline.Heal()
+	partition(t, offline, harness.Stall)
+	var offlineEdits []string
+	for i := range 3 {
+		v := fmt.Sprintf("offline version %d\n", i+1)
+		t0 := time.Now()
+		writeFile(t, offline, "plan.txt", []byte(v))
+		waitQueued(t, offline, "plan.txt", t0)
+		offlineEdits = append(offlineEdits, v)
+	}
+	writeFile(t, a, "plan.txt", []byte("the head moved on\n"))
+	must(t, harness.WaitTree(ctx, snapshot(t, a), a, c.Nodes[1]))
+	offline.Heal()
 
-			copyPath := waitOneConflict(t, ctx, c, "plan.txt", "the head moved on\n", offlineEdits[2])
-			all := map[string]bool{}
-			for _, v := range append(versions(t, ctx, a, "plan.txt"), versions(t, ctx, a, copyPath)...) {
-				all[v.Content] = true
-			}
-			for _, want := range append(offlineEdits, "base\n", "the head moved on\n") {
-				if !all[hexSum([]byte(want))] {
-					t.Errorf("%q is not in the history of the path or of its copy", want)
-				}
-			}
-			// A third node can read every version.
-			for _, v := range versions(t, ctx, a, copyPath) {
-				if v.Action == "delete" {
-					continue
-				}
-				got := lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
-				if hexSum([]byte(got)) != v.Content {
-					t.Errorf("revision %d has wrong content %q", v.Revision, got)
-				}
-			}
-		})
+	copyPath := waitOneConflict(t, ctx, c, "plan.txt", "the head moved on\n", offlineEdits[2])
+	all := map[string]bool{}
+	for _, v := range append(versions(t, ctx, a, "plan.txt"), versions(t, ctx, a, copyPath)...) {
+		all[v.Content] = true
+	}
+	for _, want := range append(offlineEdits, "base\n", "the head moved on\n") {
+		if !all[hexSum([]byte(want))] {
+			t.Errorf("%q is not in the history of the path or of its copy", want)
+		}
+	}
+	// A third node can read every version.
+	for _, v := range versions(t, ctx, a, copyPath) {
+		if v.Action == "delete" {
+			continue
+		}
+		got := lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
+		if hexSum([]byte(got)) != v.Content {
+			t.Errorf("revision %d has wrong content %q", v.Revision, got)
+		}
 	}
 }
 

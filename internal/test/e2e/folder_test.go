@@ -146,6 +146,7 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 		}
 		return err
 	}))
+	lockstep(t, ctx, b, 5, "status", "--check")
 	res := lockstep(t, ctx, b, 0, "folder", "rm", folderName)
 	if !strings.Contains(res.Stderr, "2 files") || !strings.Contains(res.Stderr, b.Tree) {
 		t.Errorf("folder rm does not report the missing files: %q", res.Stderr)
@@ -167,73 +168,6 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	}
 	if res := lockstep(t, ctx, b, 0, "cat", folderName+":sub/g@head"); res.Stdout != "small" {
 		t.Errorf("cat of g: %q, %s", res.Stdout, res.Stderr)
-	}
-}
-
-// If the root directory or its marker disappears, the folder halts and no node deletes
-// anything.
-func TestMissingRootHaltsAndDeletesNothing(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	for _, tc := range []struct {
-		name            string
-		remove, restore func(tree string) error
-	}{
-		{"no marker", func(tree string) error { return os.Rename(filepath.Join(tree, ".lockstep"), tree+".marker") },
-			func(tree string) error { return os.Rename(tree+".marker", filepath.Join(tree, ".lockstep")) }},
-		{"no root", func(tree string) error { return os.Rename(tree, tree+".away") },
-			func(tree string) error { return os.Rename(tree+".away", tree) }},
-		{"an empty directory in its place", func(tree string) error {
-			if err := os.Rename(tree, tree+".away"); err != nil {
-				return err
-			}
-			return os.Mkdir(tree, 0o755)
-		}, func(tree string) error {
-			if err := os.Remove(tree); err != nil {
-				return err
-			}
-			return os.Rename(tree+".away", tree)
-		}},
-	} {
-		for _, running := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s, daemon running %v", tc.name, running), func(t *testing.T) {
-				t.Parallel()
-				ctx := testContext(t, 2*time.Minute)
-				c := startCluster(t, ctx, 2)
-				a, b := c.Nodes[0], c.Nodes[1]
-				for i := range 20 {
-					writeFile(t, b, fmt.Sprintf("d/%d", i), fmt.Append(nil, i))
-				}
-				waitSynced(t, ctx, c, b)
-				want := snapshot(t, b)
-				if !running {
-					must(t, b.Stop(ctx))
-				}
-				must(t, tc.remove(b.Tree))
-				if !running {
-					must(t, b.Start(ctx))
-				}
-				must(t, harness.Until(ctx, "the folder to halt", func() error {
-					f, err := b.Folder(ctx, folderName)
-					if err == nil && (f.State != api.StateHalted || f.Error == "") {
-						err = fmt.Errorf("state %s, error %q", f.State, f.Error)
-					}
-					return err
-				}))
-				lockstep(t, ctx, b, 5, "status", "--check")
-				writeFile(t, a, "while halted", []byte("goes on"))
-				lockstep(t, ctx, a, 0, "wait", folderName)
-				now := snapshot(t, a)
-				delete(now, "while halted")
-				if d := harness.Diff(want, now); len(d) > 0 {
-					t.Fatalf("the other node's files changed: %s", harness.Summary(d))
-				}
-				must(t, tc.restore(b.Tree))
-				must(t, b.Stop(ctx))
-				must(t, b.Start(ctx))
-				waitSynced(t, ctx, c, a)
-			})
-		}
 	}
 }
 

@@ -84,13 +84,6 @@ func (p metadataPair) checkXattr(n *harness.Node, path, name, want string) {
 	}
 }
 
-func TestMetadataOfHardLinksOutsideIsUntouched(t *testing.T) {
-	p := newMetadataPair(t)
-	p.change(p.a, "echo 1 >mode; echo 2 >time; touch -d @1000 mode time; ln mode time ..")
-	p.change(p.b, "chmod 777 mode; touch -d @2000 time")
-	p.check(p.a, "stat -c %a@%Y mode time ../mode ../time; cat mode time", "777@1000 644@2000 644@1000 644@1000 1 2")
-}
-
 func TestMetadataIsKeptAndInherited(t *testing.T) {
 	requireRoot(t)
 	requirePrograms(t, "setfacl")

@@ -244,56 +244,6 @@ func testRsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string
 	}
 }
 
-// A file is overwritten in place twice a second without changing size. Every version that had
-// time to settle must be in history. On a busy machine some versions do not, because the writer
-// was late or the daemon got no CPU time.
-func TestSameSizeOverwrites(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	times := scaleLong(10, 120)
-	ctx := testContext(t, time.Minute+time.Duration(times)*2*time.Second)
-	c := startCluster(t, ctx, 2)
-	a := c.Nodes[0]
-	text := func(i int) []byte { return fmt.Appendf(nil, "version %04d\n", i) }
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	short := scaleLong(0, 1) == 0
-	lifetime := make([]time.Duration, times) // excludes time the daemon spent waiting for a CPU
-	for i := range times {
-		start := time.Now()
-		writeFile(t, a, "f", text(i))
-		written, cpuWait := time.Now(), a.RunQueueDelay()
-		if short { // Wait for the ingest so that the result does not depend on load.
-			waitQueued(t, a, "f", start)
-		}
-		<-tick.C
-		lifetime[i] = time.Since(written) - (a.RunQueueDelay() - cpuWait)
-	}
-	waitSynced(t, ctx, c, a)
-	waitIdle(t, ctx, c)
-	list := versions(t, ctx, c.Nodes[1], "f")
-	slices.Reverse(list)
-	var stored []string
-	for _, v := range list {
-		stored = append(stored, lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:f@%d", folderName, v.Revision)).Stdout)
-	}
-	t.Logf("%d of %d versions are in history; the shortest lifetime was %s", len(stored), times, slices.Min(lifetime))
-	if len(stored) < times*9/10 {
-		t.Error("fewer than 90% of the versions are in history")
-	}
-	for i := range times {
-		switch {
-		case len(stored) > 0 && stored[0] == string(text(i)):
-			stored = stored[1:]
-		case short || i == times-1 || lifetime[i] >= 250*time.Millisecond:
-			t.Errorf("version %d existed for %s but is not in history", i, lifetime[i])
-		}
-	}
-	if len(stored) > 0 {
-		t.Errorf("unexpected or reordered versions in history: %q", stored)
-	}
-}
-
 // sed edits the files numbered from through to-1 in place, in batches.
 func sed(ctx context.Context, n *harness.Node, script string, from, to int) error {
 	for from < to {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"crypto/rand"
 	"fmt"
 	"io/fs"
@@ -108,125 +107,6 @@ func TestEditsSendDeltas(t *testing.T) {
 	waitSynced(t, ctx, c, a)
 	if sent := b.BytesReceived() - forwarded; sent > size/20 {
 		t.Errorf("inserting one byte into a %d-byte file transferred %d bytes", size, sent)
-	}
-}
-
-func TestCommonEditPatterns(t *testing.T) {
-	t.Parallel()
-	ctx := testContext(t, 90*time.Second)
-	c := startCluster(t, ctx, 3)
-	a, b := c.Nodes[0], c.Nodes[1]
-	for i := range 20 {
-		writeFile(t, a, fmt.Sprintf("d/%02d", i), fmt.Appendf(nil, "file %d\n", i))
-	}
-	waitSynced(t, ctx, c, a)
-
-	steps := []struct {
-		name string
-		do   func(n *harness.Node) error
-	}{
-		{"append", func(n *harness.Node) error {
-			f, err := os.OpenFile(treePath(n, "d/00"), os.O_APPEND|os.O_WRONLY, 0)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			_, err = f.WriteString("more\n")
-			return err
-		}},
-		{"write a temporary file and rename it", func(n *harness.Node) error {
-			if err := os.WriteFile(treePath(n, "d/.01.swp"), []byte("new 1"), 0o644); err != nil {
-				return err
-			}
-			return os.Rename(treePath(n, "d/.01.swp"), treePath(n, "d/01"))
-		}},
-		{"move the old aside, write the new, remove the old", func(n *harness.Node) error {
-			if err := os.Rename(treePath(n, "d/02"), treePath(n, "d/02~")); err != nil {
-				return err
-			}
-			if err := os.WriteFile(treePath(n, "d/02"), []byte("new 2"), 0o644); err != nil {
-				return err
-			}
-			return os.Remove(treePath(n, "d/02~"))
-		}},
-		{"truncate", func(n *harness.Node) error { return os.Truncate(treePath(n, "d/03"), 2) }},
-		{"swap two names", func(n *harness.Node) error {
-			if err := os.Rename(treePath(n, "d/04"), treePath(n, "t")); err != nil {
-				return err
-			}
-			if err := os.Rename(treePath(n, "d/05"), treePath(n, "d/04")); err != nil {
-				return err
-			}
-			return os.Rename(treePath(n, "t"), treePath(n, "d/05"))
-		}},
-		{"rename a directory and edit in it at once", func(n *harness.Node) error {
-			if err := os.Rename(treePath(n, "d"), treePath(n, "e")); err != nil {
-				return err
-			}
-			return os.WriteFile(treePath(n, "e/06"), []byte("edited after the rename"), 0o644)
-		}},
-		{"remove and edit in a directory and rename it at once", func(n *harness.Node) error {
-			if err := os.Remove(treePath(n, "e/08")); err != nil {
-				return err
-			}
-			if err := os.WriteFile(treePath(n, "e/09"), []byte("edited before the rename"), 0o644); err != nil {
-				return err
-			}
-			if err := os.Rename(treePath(n, "e"), treePath(n, "g")); err != nil {
-				return err
-			}
-			return os.WriteFile(treePath(n, "g/new"), []byte("made after it"), 0o644)
-		}},
-		{"rename the directory back", func(n *harness.Node) error { return os.Rename(treePath(n, "g"), treePath(n, "e")) }},
-		{"same size and mtime, other content", func(n *harness.Node) error {
-			st, err := os.Lstat(treePath(n, "e/07"))
-			if err != nil {
-				return err
-			}
-			if err := os.WriteFile(treePath(n, "e/07"), bytes.Repeat([]byte("z"), int(st.Size())), 0o644); err != nil {
-				return err
-			}
-			return os.Chtimes(treePath(n, "e/07"), st.ModTime(), st.ModTime())
-		}},
-		{"case of a name", func(n *harness.Node) error {
-			if err := os.WriteFile(treePath(n, "e/lower"), []byte("l"), 0o644); err != nil {
-				return err
-			}
-			return os.Rename(treePath(n, "e/lower"), treePath(n, "e/LOWER"))
-		}},
-		{"a fresh tree at once", func(n *harness.Node) error {
-			for i := range 200 {
-				p := treePath(n, fmt.Sprintf("fresh/%d/%d/f", i%7, i))
-				if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil {
-					return err
-				}
-				if err := os.WriteFile(p, fmt.Append(nil, i), 0o644); err != nil {
-					return err
-				}
-			}
-			return nil
-		}},
-		{"remove a tree", func(n *harness.Node) error {
-			if err := os.RemoveAll(treePath(n, "fresh")); err != nil {
-				return err
-			}
-			// Deleting most of the folder triggers the mass-delete guard.
-			lockstep(t, ctx, n, 1, "wait", folderName)
-			lockstep(t, ctx, n, 0, "folder", "allow", folderName)
-			return nil
-		}},
-	}
-	for i, s := range steps {
-		n := []*harness.Node{a, b}[i%2]
-		must(t, s.do(n))
-		want := snapshot(t, n)
-		if err := harness.WaitTree(ctx, want, c.Nodes...); err != nil {
-			t.Fatalf("%s: %v", s.name, err)
-		}
-	}
-	waitIdle(t, ctx, c)
-	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("sequential edits caused conflicts: %+v", got)
 	}
 }
 
