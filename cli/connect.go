@@ -32,8 +32,9 @@ func (c *connector) serviceAndTarget(arg string) (api.Service, api.Target, error
 	return svc, t, err
 }
 
-// responds reports whether a daemon is serving requests for home.
+// responds reports whether a daemon is serving requests for home. One from before an upgrade counts:
+// it rejects each request as a usage error, with the advice to restart it.
 func (c *connector) responds(ctx context.Context, home string) bool {
 	_, err := api.OpStatus.Call(ctx, c.serviceAt(home), api.StatusRequest{})
-	return err == nil
+	return err == nil || api.CodeOf(err) == api.CodeUsage
 }

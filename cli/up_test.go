@@ -244,6 +244,24 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	}
 }
 
+// A daemon from before an upgrade rejects every request. up must pass on its advice, and not start
+// a second daemon.
+func TestUpWithEarlierDaemon(t *testing.T) {
+	t.Parallel()
+	w := newUpFixture(t)
+	if err := os.WriteFile(filepath.Join(w.home, "node.json"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, op := range api.Operations() {
+		w.fake[op] = func(context.Context, *api.Call) error { return api.Errorf(api.CodeUsage, "restart the daemon") }
+	}
+	w.up(t, exitUsage, "more")
+	w.checkSteps(t)
+	if !strings.Contains(w.err.String(), "restart the daemon") {
+		t.Errorf("stderr %s", w.err.String())
+	}
+}
+
 func TestShellQuote(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
