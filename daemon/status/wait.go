@@ -70,14 +70,11 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 			return res, w.WaitError(f, e, err)
 		}
 	}
-	if err := w.checkSuperseded(); err != nil {
+	if err := w.checkCutOff(req); err != nil {
 		return res, err
 	}
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
 		return res, api.NewError(reason.New(reason.NodeRemoved))
-	}
-	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && req.All {
-		return res, api.NewError(upgrade)
 	}
 	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
 		return res, err
@@ -106,12 +103,16 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	res.Disconnected = slices.Compact(res.Disconnected)
 	summary.CompleteWait(&res)
 	res.ElapsedS = time.Since(start).Seconds()
-	return res, w.checkSuperseded() // The node may have found out during the wait.
+	return res, w.checkCutOff(req) // The node may have found out during the wait.
 }
 
-func (w *Waiter) checkSuperseded() error {
+// checkCutOff fails if this node cannot sync with the nodes that req waits for until the user acts.
+func (w *Waiter) checkCutOff(req api.WaitRequest) error {
 	if remote := w.cluster.Superseded(); remote != "" {
 		return api.NewError(summary.Superseded(remote))
+	}
+	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && req.All {
+		return api.NewError(upgrade)
 	}
 	return nil
 }
