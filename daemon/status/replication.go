@@ -103,7 +103,7 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 	})
 	for _, cause := range out.Reasons {
 		if cause.Is(reason.KeeperFailed) {
-			cause.Detail = failure.Error()
+			cause.Detail = api.ErrorText(failure)
 		}
 	}
 	return out

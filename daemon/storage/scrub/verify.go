@@ -269,7 +269,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			case p.Repaired:
 				p.Note = "restored the committed version"
 			case d.RepairErr != nil:
-				p.Note = d.RepairErr.Error() + " (" + v.scrubber.repairer.PeerSummary() + ")"
+				p.Note = api.ErrorText(d.RepairErr) + " (" + v.scrubber.repairer.PeerSummary() + ")"
 			}
 			return v.report(p)
 		},
