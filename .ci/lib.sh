@@ -19,7 +19,7 @@ readonly E2E=./internal/test/e2e
 readonly GATE_TESTS=(
   TestBrowserSetup TestBrowserHistory TestBrowserAttacks
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
-  TestMissingRootHaltsAndDeletesNothing TestLaggingNodePreservesLocalWrites
+  TestMergeText TestLaggingNodePreservesLocalWrites
   TestRemovedNodeLosesAccess TestRecover
   TestGitRepository TestNetworkNAT
 )
