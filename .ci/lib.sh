@@ -20,7 +20,7 @@ readonly GATE_TESTS=(
   TestBrowserSetup TestBrowserHistory TestBrowserAttacks
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
   TestMergeText TestLaggingNodePreservesLocalWrites
-  TestRemovedNodeLosesAccess TestRecover
+  TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToNewRules
   TestGitRepository TestNetworkNAT
 )
 

@@ -82,6 +82,7 @@ func startWriteLoad(t *testing.T, n *harness.Node) (stop func()) {
 // as a new member, pulls newer changes and commits nothing stale. The same backup is also
 // enough to recover from the loss of the whole cluster.
 func TestBackupAndRestore(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 4*time.Minute)
 	c := startCluster(t, ctx, 2)

@@ -22,10 +22,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // The cluster is lost twice. The second time, the bucket is also damaged.
 func TestRecoverFromBucket(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	server := s3test.New(t)
 	ctx := testContext(t, 5*time.Minute)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // discard runs a script in a transaction on b, which then fails.
@@ -24,6 +25,7 @@ func (p metadataPair) checkHead(want uint64) {
 }
 
 func TestDiscardKeepsLocalMetadata(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	requireRoot(t)
 	requirePrograms(t, "setfacl")
 	p := newMetadataPair(t)

@@ -186,6 +186,7 @@ func TestKeeperDetachesFolder(t *testing.T) {
 }
 
 func TestRemovalDoesNotTrustOfflineKeeper(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
 	c := startCluster(t, ctx, 3)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // metadataPair is two nodes whose trees are changed and examined with shell commands.
@@ -136,6 +137,7 @@ func TestMetadataOfAnotherUsersEntries(t *testing.T) {
 }
 
 func TestMetadataExistingXattrsMerge(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	p := newMetadataPair(t)
 	p.change(p.a, "mkdir d; echo 1 >f")
 	for _, path := range []string{"d", "f"} {
@@ -158,6 +160,7 @@ func TestMetadataExistingXattrsMerge(t *testing.T) {
 }
 
 func TestMetadataTimes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	p := newMetadataPair(t)
 	const times = "stat -c %n@%y d d/*"
 	rev := p.change(p.a, "echo '*.o' >.lockstepignore; mkdir -p d/sub; echo >d/f; echo >d/g; ln -s f d/l; touch -d 2300-01-01T00:00:00.5 d/f; touch -hd 1965-01-01 d/l d/sub d")
@@ -291,6 +294,7 @@ func TestMetadataOfConflictCopyFollowsOriginal(t *testing.T) {
 }
 
 func TestMetadataInTransactions(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	p := newMetadataPair(t)
 	const times = "stat -c %n@%y p/q p/q/d"
 	begin := func(script, rest string) func(int) harness.Result {
@@ -328,6 +332,7 @@ func TestMetadataInTransactions(t *testing.T) {
 }
 
 func TestMetadataBusyDirectoriesMakeNoRevisions(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	p := newMetadataPair(t)
 	p.change(p.a, "echo '*.o' >.lockstepignore; mkdir -p d/x d/y")
 	done := make(chan error, 1)

@@ -87,6 +87,7 @@ func TestOverwriteRenamedFileAfterNodeRemoval(t *testing.T) {
 // A node that joins late or has been offline pulls only the latest version of a file. Removing
 // the author first re-replicates the older versions.
 func TestRemoveNodeReplicatesOldVersions(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, joinsLate := range map[string]bool{"joined late": true, "was offline": false} {
 		t.Run(name, func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 
 // The status, wait, why and events commands reflect the loss and return of the quorum.
 func TestQuorumLossAndReturn(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
 	c := startCluster(t, ctx, 3)

@@ -161,6 +161,7 @@ func TestTransactionConflicts(t *testing.T) {
 }
 
 func TestTransactionCrashes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	ctx, c, a, b := transactionCluster(t)
 	head, want := waitIdle(t, ctx, c).HeadRevision, snapshot(t, a)
 
@@ -198,6 +199,7 @@ func TestTransactionCrashes(t *testing.T) {
 }
 
 func TestTransactionChangesIgnoreRules(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	ctx, c, a, b := transactionCluster(t)
 	writeFile(t, a, "p/d/.lockstepignore", []byte(".env\n"))
 	waitSynced(t, ctx, c, a)
@@ -281,6 +283,7 @@ func TestTransactionDeletesExcludedFile(t *testing.T) {
 }
 
 func TestTransactionLeavesProcess(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	ctx, _, a, _ := transactionCluster(t)
 	gate := t.TempDir()
 	script := fmt.Sprintf("exec >/dev/null 2>&1; while [ -e '%s' ]; do sleep 0.1; done & false", gate)

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // newerRules makes a process pose as a release with other rules.
@@ -20,6 +21,7 @@ const newerRules = failpoint.Env + "=transport/newer-rules=error"
 // Nodes with different rules exchange nothing and say which one to upgrade. They sync again once
 // both are upgraded.
 func TestUpgradeToNewRules(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	c := startCluster(t, ctx, 2)
