@@ -150,7 +150,7 @@ func outermost(err error) *Error {
 
 // convert returns err as an *Error if it is itself an *Error or a *reason.Error, and otherwise nil.
 func convert(err error) *Error {
-	switch e := err.(type) { //nolint:errorlint // The callers walk the chain.
+	switch e := err.(type) { // The callers walk the chain.
 	case *Error:
 		return e
 	case *reason.Error:
@@ -176,7 +176,7 @@ func describe(failure *reason.Error) *Error {
 
 // unwrap returns the errors that err wraps directly.
 func unwrap(err error) []error {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // The callers walk the chain.
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // The callers walk the chain.
 		return slices.DeleteFunc(slices.Clone(joined.Unwrap()), func(inner error) bool { return inner == nil })
 	}
 	if inner := errors.Unwrap(err); inner != nil {

@@ -40,7 +40,7 @@ func encoded(values ...any) []byte {
 func validRequests() [][]byte {
 	self := []byte(strings.Repeat("a", 64))
 	head := raft.RPCHeader{ProtocolVersion: 3, ID: self, Addr: self}
-	//nolint:staticcheck // Raft still sends the deprecated field
+	// Raft still sends the deprecated field.
 	full := &raft.AppendEntriesRequest{RPCHeader: head, Term: 1 << 63, Leader: self, PrevLogEntry: 1 << 40, LeaderCommitIndex: 300}
 	for i := range maxAppend {
 		full.Entries = append(full.Entries, &raft.Log{
@@ -57,7 +57,7 @@ func validRequests() [][]byte {
 	return [][]byte{
 		append([]byte{0}, encoded(mixed)...),
 		append([]byte{0}, encoded(full)...),
-		//nolint:staticcheck // Raft still sends the deprecated field
+		// Raft still sends the deprecated field.
 		append([]byte{1}, encoded(&raft.RequestVoteRequest{RPCHeader: head, Candidate: self, LeadershipTransfer: true})...),
 		snapshot(0), snapshot(-1), snapshot(100), snapshot(200), snapshot(40_000), snapshot(1 << 20),
 		append([]byte{3}, encoded(&raft.TimeoutNowRequest{RPCHeader: head})...),

@@ -190,7 +190,7 @@ func (n *stoppedNode) run(ctx context.Context, c *cluster.FatalError) error {
 			return err
 		case next := <-n.requested:
 			cancel()
-			<-done //nolint:errcheck // Only waits for the goroutine to exit.
+			<-done // Only waits for the goroutine to exit.
 			c = next
 		}
 	}
