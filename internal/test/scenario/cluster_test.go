@@ -236,6 +236,10 @@ func (n *node) flush(ctx context.Context) {
 	case n.engine == nil || n.options.Paused:
 	case n.link == online:
 		must(n.engine.Flush(ctx))
+		// Flush returns once n has applied the commit, which can be before the other nodes have.
+		n.cluster.mu.Lock()
+		defer n.cluster.mu.Unlock()
+		n.cluster.replicate()
 	default:
 		must(n.engine.Capture(ctx))
 	}
