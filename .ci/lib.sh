@@ -26,7 +26,7 @@ readonly GATE_TESTS=(
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
 readonly GATE_RACE_PACKAGES=(
-  ./daemon/node ./daemon/network/... ./daemon/folder/pull ./daemon/folder/pull/fetch ./daemon/folder/push/...
+  ./daemon/node ./daemon/network/... ./daemon/folder/push/...
   ./daemon/storage/keeper ./daemon/server ./internal/test/scenario ./watcher
 )
 
