@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing/synctest"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
@@ -24,6 +25,7 @@ import (
 //	fsync PATH...     "." is the root
 func (f *Folder) Edit(script string) {
 	f.t.Helper()
+	synctest.Wait() // A scan that is due at this instant would see only part of the script.
 	for line := range strings.SplitSeq(script, ";") {
 		words := strings.Fields(line)
 		if len(words) == 0 {
