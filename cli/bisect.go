@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/cli/bisect"
-	"github.com/lockstep-sync/lockstep/cli/restore"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/restore"
 	"github.com/lockstep-sync/lockstep/internal/procgroup"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"github.com/lockstep-sync/lockstep/cli/restore"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/restore"
 )
 
 // treeEntry is one entry of a tree that a fake daemon serves.

@@ -24,6 +24,14 @@ const (
 	CommandSetAddress = "lockstep node set %s address=HOST:PORT"
 )
 
+// Why "restore" left a path alone.
+const (
+	RestoreExists       = "exists with different content; use --force to replace it"
+	RestoreNotDirectory = "a %s is in the way; use --force to replace it with a directory"
+	RestoreRaced        = "created by another program during the restore; use --force to replace it"
+	RestoreStaleLog     = "%q belongs to an earlier database of this name; use --force to remove it"
+)
+
 // Advice and descriptions of the HTTP servers.
 const (
 	HintSignIn    = "run `lockstep ui` to sign in"

@@ -3,6 +3,7 @@ package restore
 import (
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 )
 
@@ -17,7 +18,7 @@ func (w *restorer) clearSidecars(x *staged) error {
 	}
 	for _, p := range sqlite.Sidecars(w.fs, x.path) {
 		if !w.opts.Force {
-			return fmt.Errorf("%q belongs to an earlier database of this name; use --force to remove it", p.Base())
+			return fmt.Errorf(render.RestoreStaleLog, p.Base())
 		}
 		if _, err := w.displace(p); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -154,7 +155,7 @@ func (w *restorer) install(x *staged) error {
 			w.recordSame(x) // written by a concurrent restore
 			return nil
 		}
-		return errors.New("created by another program during the restore; use --force to replace it")
+		return errors.New(render.RestoreRaced)
 	}
 	return err
 }

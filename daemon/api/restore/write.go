@@ -15,6 +15,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
@@ -190,7 +191,7 @@ func (w *restorer) restoreEntry(x *staged) error {
 	return w.handleError(x, err)
 }
 
-var errExists = errors.New("exists with different content; use --force to replace it")
+var errExists = errors.New(render.RestoreExists)
 
 func (w *restorer) restoreDir(x *staged, existing vfs.Stat) error {
 	w.failedDirs[x.path] = true
@@ -205,7 +206,7 @@ func (w *restorer) restoreDir(x *staged, existing vfs.Stat) error {
 		delete(w.failedDirs, x.path)
 		return nil
 	case existing.Kind != vfs.Absent && !mayReplace:
-		return fmt.Errorf("a %s is in the way; use --force to replace it with a directory", existing.Kind)
+		return fmt.Errorf(render.RestoreNotDirectory, existing.Kind)
 	}
 	if w.opts.DryRun {
 		w.plan("write", x)
