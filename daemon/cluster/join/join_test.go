@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"reflect"
 	"slices"
@@ -57,6 +58,11 @@ func identity(t testing.TB) *transport.Identity {
 
 func start(t testing.TB, a Admitter) inviter {
 	t.Helper()
+	return startWithLog(t, a, nil)
+}
+
+func startWithLog(t testing.TB, a Admitter, log *slog.Logger) inviter {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +71,7 @@ func start(t testing.TB, a Admitter) inviter {
 	tr := transport.New(transport.Options{Identity: self, Listener: l, Members: noMembers{}})
 	cluster := id.Cluster{1}
 	var applied atomic.Uint64 // advances with each request
-	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a, Applied: func() uint64 { return applied.Add(1) }})
+	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a, Log: log, Applied: func() uint64 { return applied.Add(1) }})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = tr.Run(ctx) })
@@ -392,5 +398,27 @@ func TestReplace(t *testing.T) {
 	}
 	if _, err := QueryStatus(t.Context(), old, inv.token.Cluster, m); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("status query to a server without a StatusReporter: %v, want ErrBadRequest", err)
+	}
+}
+
+type lineCounter struct{ atomic.Int64 }
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	c.Add(1)
+	return len(line), nil
+}
+
+func TestStrangersCannotFloodTheLog(t *testing.T) {
+	t.Parallel()
+	var lines lineCounter
+	inv := startWithLog(t, nil, slog.New(slog.NewTextHandler(&lines, nil)))
+	inv.token.Cluster = id.Cluster{2}
+	for range 3 * refusalBurst {
+		if _, err := Request(t.Context(), identity(t), inv.token, "n", "h:1"); !errors.Is(err, ErrWrongCluster) {
+			t.Fatalf("got %v, want a refusal", err)
+		}
+	}
+	if n := lines.Load(); n != refusalBurst {
+		t.Errorf("logged %d lines, want %d", n, refusalBurst)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -26,6 +27,9 @@ const (
 	// The rate limit on Admit calls.
 	rateBurst     = 20
 	ratePerSecond = 10
+	// Anyone can cause a refusal, so the log gets refusalBurst of them and then one per refusalInterval.
+	refusalBurst    = 10
+	refusalInterval = 10 * time.Minute
 	// lingerTime is how long the server waits for the client to close first, so that a TCP
 	// reset does not discard the response.
 	lingerTime = time.Second
@@ -66,11 +70,15 @@ type Server struct {
 	log     *slog.Logger
 	slots   chan struct{}
 	limiter *rate.Limiter
+
+	warnings *rate.Limiter
+	unlogged atomic.Int64 // warnings that were left out since the last one
 }
 
 // NewServer returns a Server. Call Run to serve requests.
 func NewServer(o ServerOptions) *Server {
 	s := &Server{opts: o, log: o.Log, slots: make(chan struct{}, maxConcurrent), limiter: rate.NewLimiter(ratePerSecond, rateBurst)}
+	s.warnings = rate.NewLimiter(rate.Every(refusalInterval), refusalBurst)
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -128,18 +136,30 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 		if errors.Is(err, ErrUndecided) {
 			s.log.Warn("join timed out; the node may still be admitted later", "node", node, "name", w.Name, "remote", c.RemoteAddr())
 		} else {
-			s.log.Warn("join refused", "node", node, "remote", c.RemoteAddr(), "err", err)
+			s.warn("join refused", "node", node, "remote", c.RemoteAddr(), "err", err)
 		}
 	} else if !w.Ask && !w.Confirm {
 		s.log.Info("node admitted", "node", node, "name", resp.Name, "remote", c.RemoteAddr())
 	}
 	_ = c.SetDeadline(time.Now().Add(writeTimeout))
 	if err := writeFrame(c, resp, MaxResponse); err != nil {
-		s.log.Warn("failed to send join response", "node", node, "err", err)
+		s.warn("failed to send join response", "node", node, "err", err)
 		return
 	}
 	_ = c.SetReadDeadline(time.Now().Add(lingerTime))
 	_, _ = c.Read(make([]byte, 1))
+}
+
+// warn logs an event that a stranger can cause, unless there have been too many.
+func (s *Server) warn(message string, args ...any) {
+	if !s.warnings.Allow() {
+		s.unlogged.Add(1)
+		return
+	}
+	if n := s.unlogged.Swap(0); n > 0 {
+		args = append(args, "similar_not_logged", n)
+	}
+	s.log.Warn(message, args...)
 }
 
 func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireResponse, error) {
