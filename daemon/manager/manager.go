@@ -26,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/retention"
 	"github.com/lockstep-sync/lockstep/meta/store"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -463,7 +464,8 @@ func (m *Manager) mapped(f id.Folder) bool {
 // create creates a folder in the cluster and returns its ID.
 func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 	f := id.NewFolder()
-	out, err := m.opts.Proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name})
+	options := map[string]string{retention.Option: retention.Default}
+	out, err := m.opts.Proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name, Options: options})
 	if err != nil {
 		return f, err
 	}

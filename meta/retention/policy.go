@@ -34,6 +34,9 @@ const Option = meta.OptionRetention
 // Everything is the text of the policy that retains all revisions.
 const Everything = "all"
 
+// Default is the policy of a new folder.
+const Default = "all=30d,daily=1y,monthly=all"
+
 // Rule identifies a time-based retention rule.
 type Rule uint8
 
