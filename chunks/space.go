@@ -82,24 +82,33 @@ func (a *allocator) grant(f id.Folder) *grant {
 // measure returns the state of the disk that holds a pack directory. A folder that cannot be
 // measured has no space.
 func (a *allocator) measure(dir id.Folder) disk {
-	var free, total uint64
-	var err error
-	if dir != mainDir {
-		err = a.dirs.withRoot(dir, func(root vfs.FS) (err error) {
-			free, total, err = root.Space()
-			return err
-		})
-		if err != nil {
-			return disk{}
-		}
-	} else if a.reserve == 0 {
-		return unlimited
-	} else if free, total, err = a.main(); err != nil || total == 0 {
+	if dir == mainDir && a.reserve == 0 {
 		return unlimited
 	}
-	const limit = 1 << 60 // Some network filesystems report the largest possible number.
-	return disk{int64(min(free, limit)), int64(min(total, limit)), int64(a.reserve.Of(total))}
+	free, total, err := a.diskOf(dir)
+	if unknown := err != nil || total == 0; unknown && dir == mainDir {
+		return unlimited
+	}
+	if err != nil {
+		return disk{}
+	}
+	return disk{clampSize(free), clampSize(total), int64(a.reserve.Of(total))}
 }
+
+// diskOf returns the free and total bytes of the filesystem that holds a pack directory.
+func (a *allocator) diskOf(dir id.Folder) (free, total uint64, err error) {
+	if dir == mainDir {
+		return a.main()
+	}
+	err = a.dirs.withRoot(dir, func(root vfs.FS) (err error) {
+		free, total, err = root.Space()
+		return err
+	})
+	return free, total, err
+}
+
+// clampSize limits a size, because some network filesystems report the largest possible number.
+func clampSize(bytes uint64) int64 { return int64(min(bytes, 1<<60)) }
 
 // choose prefers the main directory, where history survives the deletion of the folder.
 func (a *allocator) choose(f id.Folder) destination {

@@ -206,3 +206,21 @@ func TestVacate(t *testing.T) {
 	d.reopen()
 	d.checkContent(d.files[20], mebibyte(20))
 }
+
+func TestPackDirs(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	dirs, err := d.PackDirs()
+	d.expect(err, nil)
+	all, err := d.PackBytes()
+	d.expect(err, nil)
+	if len(dirs) != 2 || dirs[0].Folder != mainDir || dirs[1].Folder != onDataDisk || dirs[0].SameDisk(dirs[1]) {
+		t.Fatalf("got %+v, want one directory on each disk", dirs)
+	}
+	if dirs[1].Packs < 10<<20 || dirs[0].Packs+dirs[1].Packs != all {
+		t.Errorf("got %+v, want %d bytes in all and most on the data disk", dirs, all)
+	}
+	if dirs[0].Free != int64(freeOn(d.system)) || dirs[1].Total != 200<<20 {
+		t.Errorf("the disks were measured wrongly: %+v", dirs)
+	}
+}

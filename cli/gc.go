@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -134,6 +136,28 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "total stored on this node: %s\n", size(s.Packs))
+	if _, err := fmt.Fprintf(a.out.stdout, "total stored on this node: %s\n", size(s.Packs)); err != nil {
+		return err
+	}
+	return printLargest(a.out.stdout, s.Largest)
+}
+
+// printLargest lists the files whose history takes the most room.
+func printLargest(w io.Writer, files []api.FileSpace) error {
+	if len(files) == 0 {
+		return nil
+	}
+	if _, err := fmt.Fprint(w, "\nthe files whose history takes the most room:\n"); err != nil {
+		return err
+	}
+	t := newTable("STORED", "OLDER VERSIONS", "FILE")
+	t.right = map[int]bool{0: true, 1: true}
+	for _, f := range files {
+		t.add(size(f.Stored), strconv.Itoa(f.Versions), f.Folder+":"+printable(f.Path))
+	}
+	if err := t.print(w); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w, "to keep less, see `lockstep folder retention --help`; to erase one file's history, `lockstep purge --help`")
 	return err
 }

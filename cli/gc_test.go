@@ -65,6 +65,10 @@ func TestStatusSpace(t *testing.T) {
 	if err := json.Unmarshal([]byte(w.run(t, 0, "status", "--space", "--json")), &decoded); err != nil || len(decoded.Folders) != 1 || decoded.Folders[0] != s.Folders[0] {
 		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
+	s.Largest = []api.FileSpace{{Folder: "docs", Path: "vm.img", Versions: 12, Stored: 2 << 20}}
+	if got := w.run(t, 0, "status", "--space"); !strings.Contains(got, "2.0 MiB              12  docs:vm.img\n") {
+		t.Errorf("the largest history is not named:\n%s", got)
+	}
 	s.Folders[0].Removed = true
 	if got := w.run(t, 0, "status", "--space"); !strings.Contains(got, "docs (removed)") || !strings.Contains(got, "folder destroy") {
 		t.Errorf("output for a removed folder: %s", got)

@@ -219,9 +219,9 @@ var (
 
 // Operations that maintain the node's stored data.
 var (
-	// OpSpace can be slow the first time if the history is long.
+	// OpSpace can be slow if the history is long.
 	OpSpace = unary[SpaceRequest, Space](Operation{
-		Name: "space", Timeout: scanTimeout,
+		Name: "space", Timeout: scanTimeout, Web: true,
 		Summary: "Report disk usage",
 	})
 	// OpRetention emits a decision for each revision, newest first, if the request has List.

@@ -11,8 +11,21 @@ type SpaceRequest struct {
 // Space reports disk usage on this node, in bytes.
 type Space struct {
 	Folders []FolderSpace `json:"folders"`
+	// Largest lists up to ten files whose older versions take the most room, largest first.
+	Largest []FileSpace `json:"largest"`
 	// Packs is the total size of the pack files.
 	Packs int64 `json:"packs_bytes"`
+}
+
+// FileSpace is the room that the older versions of a path take on this node. The path may no longer exist.
+type FileSpace struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Versions counts the older versions that have data of their own. Stored is the size of that data
+	// in bytes, after compression. Data that a current file or a newer version shares is not included.
+	Versions int   `json:"versions"`
+	Stored   int64 `json:"stored_bytes"`
 }
 
 // FolderSpace is the disk usage of one folder. Shared chunks count toward every folder that

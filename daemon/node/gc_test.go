@@ -198,3 +198,40 @@ func TestSpace(t *testing.T) {
 		t.Errorf("%d folders, packs of %d bytes; want %d and %d", len(got.Folders), got.Packs, len(want), all.End)
 	}
 }
+
+// Only data that no current file shares counts, and a deleted file is named too.
+func TestSpaceNamesLargestHistories(t *testing.T) {
+	t.Parallel()
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
+	random := func(seed byte, size int) []byte {
+		data := make([]byte, size)
+		rand.NewChaCha8([32]byte{seed}).Read(data)
+		return data
+	}
+	commitEach(t, ctx, c, filepath.Join(root, "deleted"), random(1, 50_000))
+	if err := os.Remove(filepath.Join(root, "deleted")); err != nil {
+		t.Fatal(err)
+	}
+	commitEach(t, ctx, c, filepath.Join(root, "unchanged"), random(2, 900_000))
+	commitEach(t, ctx, c, filepath.Join(root, "was a copy"), random(2, 900_000), []byte("now"))
+	commitEach(t, ctx, c, filepath.Join(root, "rewritten"), random(3, 100_000), random(4, 200_000), random(5, 400_000))
+	got, err := api.OpSpace.Call(ctx, c, api.SpaceRequest{})
+	want := []api.FileSpace{
+		{Folder: "docs", Path: "rewritten", Versions: 2, Stored: 300_000},
+		{Folder: "docs", Path: "deleted", Versions: 1, Stored: 50_000},
+	}
+	if err != nil || !slices.Equal(got.Largest, want) {
+		t.Errorf("got %+v, %v\nwant %+v", got.Largest, err, want)
+	}
+}
+
+func TestNewFolderHasDefaultRetention(t *testing.T) {
+	t.Parallel()
+	_, _, ctx, c, stop := startWithFolder(t)
+	defer stop()
+	got, err := api.OpRetention.Call(ctx, c, api.RetentionRequest{Folder: "docs"}, func(api.RevisionDecision) error { return nil })
+	if err != nil || got.Policy != "all=30d,daily=1y,monthly=all" {
+		t.Errorf("got policy %q, %v", got.Policy, err)
+	}
+}

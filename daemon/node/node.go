@@ -105,6 +105,7 @@ type node struct {
 	purger    *purge.Service
 	pruner    *gc.Pruner
 	usage     *gc.Usage
+	forecast  *gc.Forecast
 	scrubber  *scrub.Scrubber
 	repairer  *scrub.Repairer
 	backup    *backup.Service
@@ -204,6 +205,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.scrubber.Run,
 		n.uptime.Run,
 		n.collector.Run,
+		n.forecast.Run,
 		n.purger.Run,
 		n.observer.Run,
 		status.NewConnectionLog(n.reporter.Cluster, n.log).Run,

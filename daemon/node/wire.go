@@ -192,11 +192,12 @@ func (n *node) wireStorage() (err error) {
 		Peers: n.peers, Folders: n.folders, Clock: n.clock, Log: n.log,
 	})
 	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders)
+	n.forecast = &gc.Forecast{Local: n.local, PackDirs: n.chunks.PackDirs, Path: n.packDirPath, Log: n.log}
 	n.collector = gc.New(gc.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
 		Peers: n.peers, Folders: n.folders, Marker: marker, Pruner: n.pruner,
 		Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
-		CacheSize: n.settings.CacheSize, Evicted: n.usage.Reset,
+		CacheSize: n.settings.CacheSize,
 	})
 	n.purger = purge.New(purge.Options{
 		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,
@@ -214,6 +215,17 @@ func (n *node) wireStorage() (err error) {
 		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
 	})
 	return nil
+}
+
+// packDirPath returns the directory that contains the packs of folder f, or the home if f is zero.
+func (n *node) packDirPath(f id.Folder) string {
+	if f.IsZero() {
+		return string(n.home)
+	}
+	if e := n.folders.Engine(f); e != nil {
+		return e.Root()
+	}
+	return n.folders.HistoryLeft(f)
 }
 
 func (n *node) scrubOptions() scrub.Options {
@@ -243,7 +255,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
-		Chunks: n.chunks, DiskErrors: disk, Repair: n.repairer.Notice, Purge: n.purger.Notice,
+		Chunks: n.chunks, DiskErrors: disk, Forecast: n.forecast.Warnings, Repair: n.repairer.Notice, Purge: n.purger.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,

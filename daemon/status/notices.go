@@ -35,6 +35,8 @@ type Notices struct {
 	Raft       *raftnode.Node
 	Folders    *manager.Manager
 	DiskErrors *DiskErrors
+	// Forecast names the disks that history is about to fill.
+	Forecast func() []*reason.Reason
 	// Repair describes the repair of lost chunks, or returns nil if there is none.
 	Repair func() *reason.Reason
 	// Purge says why purged data remains on this node, or returns nil.
@@ -43,7 +45,7 @@ type Notices struct {
 
 // Storage describes damage to this node's data and how it is being repaired.
 func (n *Notices) Storage() []*reason.Reason {
-	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.space())
+	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.space(), n.Forecast())
 	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)

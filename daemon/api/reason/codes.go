@@ -280,6 +280,8 @@ const (
 	SnapshotCorrupt      Code = "snapshot_corrupt"      // Time
 	SnapshotReplaced     Code = "snapshot_replaced"     // Time
 	SnapshotFailed       Code = "snapshot_failed"       // Detail
+	HistoryFillsDisk     Code = "history_fills_disk"    // Path, Bytes (free), Seconds (until the disk is full)
+	HistoryCrowdsDisk    Code = "history_crowds_disk"   // Path, Bytes (free), TotalBytes (of history)
 	HistoryDiskFull      Code = "history_disk_full"     // Folder
 	HistoryLeft          Code = "history_left"          // Folder, Path
 	HistoryDetached      Code = "history_detached"      // Folder

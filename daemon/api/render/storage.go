@@ -2,6 +2,9 @@ package render
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
+const hintShrinkHistory = "free some space, or see what takes it with `lockstep status --space`, " +
+	"keep less with `lockstep folder set FOLDER retention=RULES` and run `lockstep gc --now`"
+
 // storageMessages describes the copies of history, buckets and damaged data.
 var storageMessages = table{
 	reason.RemoteProblem:     {text: "remote {detail:plain} on {nodes}: {cause}"},
@@ -78,6 +81,14 @@ var storageMessages = table{
 	reason.HistoryDiskFull: {
 		text: "there is no room for the history of {folder} on this node, so a version that you overwrite is lost unless another node has stored it",
 		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up",
+	},
+	reason.HistoryFillsDisk: {
+		text: "the disk of {path:plain} has only {bytes} free, and history will fill it in about {seconds}",
+		hint: hintShrinkHistory,
+	},
+	reason.HistoryCrowdsDisk: {
+		text: "the disk of {path:plain} has only {bytes} free, and history takes {total_bytes} of it",
+		hint: hintShrinkHistory,
 	},
 	reason.HistoryLeft: {
 		text: "part of this node's history of {folder} was left in {path:plain}, which is no longer synced",

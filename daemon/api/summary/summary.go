@@ -253,6 +253,11 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
 	out.addCount(reason.Corruption, "", st.Scrub.Problems)
+	for _, r := range st.NoticeReasons {
+		if r.Is(reason.HistoryFillsDisk) || r.Is(reason.HistoryCrowdsDisk) {
+			out = append(out, r)
+		}
+	}
 	for _, r := range st.Remotes {
 		if p := RemoteProblem(r); p != nil {
 			out = append(out, p)

@@ -26,8 +26,7 @@ const (
 // cache estimates how much of the packs belongs to folders of which this node is not a keeper. All
 // folders share the packs, so it starts with their whole size and then follows writes and evictions.
 type cache struct {
-	size    int64 // the configured limit in bytes
-	evicted func()
+	size int64 // the configured limit in bytes
 
 	mu      sync.Mutex
 	used    int64
@@ -175,7 +174,6 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectS
 	}
 	stats, lost, err := c.collect(ctx, r, s.evictable...)
 	if err == nil && !r.DryRun {
-		c.cache.evicted()
 		c.cache.mu.Lock()
 		defer c.cache.mu.Unlock()
 		if s.behind { // Otherwise all that can ever be evicted is gone.

@@ -52,8 +52,6 @@ type Options struct {
 	Log      *slog.Logger
 	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
 	CacheSize int64
-	// Evicted is called after each eviction.
-	Evicted func()
 }
 
 // Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
@@ -94,7 +92,7 @@ func New(o Options) *Collector {
 		connect:  o.Connect,
 		log:      o.Log,
 		running:  semaphore.NewWeighted(1),
-		cache:    cache{size: o.CacheSize, evicted: o.Evicted},
+		cache:    cache{size: o.CacheSize},
 	}
 }
 

@@ -1,107 +1,71 @@
 package gc
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"sync"
+	"maps"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
-	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Usage computes disk usage per folder. The first query for a folder reads its whole history
-// and all manifests; later queries read only new commits. It is safe for concurrent use.
+const (
+	// maxLargest is the number of files that a report names.
+	maxLargest = 10
+	// maxRanked limits the files whose sizes are in memory at once. Beyond it the smaller half is
+	// forgotten, so a file with very many tiny versions may be undercounted.
+	maxRanked = 50_000
+)
+
+// Usage computes disk usage per folder. Each query reads the folder's whole history and all of its
+// manifests. It is safe for concurrent use.
 type Usage struct {
 	machine *meta.Machine
 	chunks  *chunks.Store
 	folders *manager.Manager
-
-	mu    sync.Mutex // guards cache and serializes queries
-	cache map[id.Folder]*cachedTally
 }
 
-// NewUsage returns a Usage with an empty cache.
+// NewUsage returns a Usage.
 func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Manager) *Usage {
 	return &Usage{machine: m, chunks: c, folders: f}
 }
 
-// Reset discards the cached totals.
-func (u *Usage) Reset() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.cache = nil
-}
-
-// cachedTally is a folder's usage up to a commit.
-type cachedTally struct {
-	tally      *chunks.Tally
-	until      meta.Commit
-	pruneState history.PruneState
-	purges     uint64
-}
-
-// tally returns the usage of f up to its head. u.mu must be held.
-func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.Tally, error) {
-	pruneState, err := history.PruneStateOf(v, f)
+// Space reports the disk usage of the named folder. By default it covers all folders on this
+// node and removed folders that still take up space.
+func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, err error) {
+	v := u.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	all, err := v.Folders()
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	rec, _, err := v.Folder(f)
-	if err != nil {
-		return nil, err
-	}
-	c := u.cache[f]
-	if c != nil {
-		// The cache is stale if the history was pruned or replaced.
-		prev, ok, err := v.Commit(f, c.until.Revision)
+	largest := ranking{}
+	for _, f := range all {
+		if !u.covers(r.Folder, f) {
+			continue
+		}
+		space, err := u.measure(ctx, v, f, largest)
 		if err != nil {
-			return nil, err
+			return out, err
 		}
-		sameCommit := ok && prev.Hash == c.until.Hash
-		replaced := c.until.Revision != 0 && !sameCommit
-		if replaced || c.pruneState != pruneState || c.purges != rec.Purges {
-			c = nil
+		if !f.Removed || space.Stored > 0 {
+			out.Folders = append(out.Folders, space)
 		}
 	}
-	if c == nil {
-		c = &cachedTally{tally: u.chunks.NewTally(), pruneState: pruneState, purges: rec.Purges}
+	if r.Folder != "" && len(out.Folders) == 0 {
+		return out, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
-	head, err := v.Head(f)
-	if err != nil {
-		return nil, err
-	}
-	if head.Revision > c.until.Revision {
-		delete(u.cache, f) // do not cache a partial result on error
-		err = v.Versions(f, "", head.Revision, c.until.Revision+1, func(x meta.Version) error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			for _, e := range []entry.Entry{x.Entry, x.Lost} {
-				if e.Kind == entry.File && !x.Purged {
-					if err := c.tally.Add(ctx, workspace.FileOf(e.Content)); err != nil {
-						return err
-					}
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-		c.until = head
-	}
-	if u.cache == nil {
-		u.cache = make(map[id.Folder]*cachedTally)
-	}
-	u.cache[f] = c
-	return c.tally, nil
+	out.Largest = largest.report()
+	out.Packs, err = u.chunks.PackBytes()
+	return out, err
 }
 
 // covers reports whether the report for the named folder, or for all if name is empty, includes f.
@@ -115,42 +79,97 @@ func (u *Usage) covers(name string, f meta.Folder) bool {
 	return f.Removed || u.folders.Engine(f.ID) != nil
 }
 
-// Space reports the disk usage of the named folder. By default it covers all folders on this
-// node and removed folders that still take up space.
-func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, err error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	v := u.machine.View()
-	defer func() { err = errors.Join(err, v.Close()) }()
-	all, err := v.Folders()
+// measure returns the usage of f, and adds its older versions to largest. It counts the current files
+// first, so that an older version is charged only for chunks that no newer one has.
+func (u *Usage) measure(ctx context.Context, v *meta.View, f meta.Folder, largest ranking) (api.FolderSpace, error) {
+	head, err := v.Head(f.ID)
 	if err != nil {
-		return out, err
+		return api.FolderSpace{}, err
 	}
-	for _, f := range all {
-		if !u.covers(r.Folder, f) {
-			continue
+	tally := u.chunks.NewTally()
+	add := func(x meta.Version) error {
+		if err := ctx.Err(); err != nil {
+			return err
 		}
-		var now meta.Totals // zero for a removed folder
-		if !f.Removed {
-			if now, err = v.Totals(f.ID); err != nil {
-				return out, err
-			}
+		e := storedEntry(x)
+		if e.Kind != entry.File || x.Purged {
+			return nil
 		}
-		t, err := u.tally(ctx, v, f.ID)
-		if err != nil {
-			return out, err
-		}
-		if f.Removed && t.Stored == 0 {
-			continue
-		}
-		out.Folders = append(out.Folders, api.FolderSpace{
-			Name: f.Name, Removed: f.Removed, Working: int64(now.Bytes), History: max(0, t.Files-int64(now.Bytes)),
-			DedupSaved: max(0, t.Files-t.Distinct), CompressionSaved: t.Packed - t.Stored, Stored: t.Stored,
-		})
+		return tally.Add(ctx, workspace.FileOf(e.Content))
 	}
-	if r.Folder != "" && len(out.Folders) == 0 {
-		return out, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
+
+	var current meta.Totals // zero for a removed folder
+	if !f.Removed {
+		if current, err = v.Totals(f.ID); err != nil {
+			return api.FolderSpace{}, err
+		}
+		if err := v.Tree(f.ID, "", head.Revision, add); err != nil {
+			return api.FolderSpace{}, err
+		}
+		tally.Files = 0 // They are among the versions below.
 	}
-	out.Packs, err = u.chunks.PackBytes()
-	return out, err
+	err = v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error {
+		before := tally.Stored
+		if err := add(x); err != nil {
+			return err
+		}
+		if stored := tally.Stored - before; stored > 0 && !f.Removed {
+			largest.add(rankedFile{f.Name, x.Path}, stored)
+		}
+		return nil
+	})
+	working := int64(current.Bytes)
+	return api.FolderSpace{
+		Name:             f.Name,
+		Removed:          f.Removed,
+		Working:          working,
+		History:          max(0, tally.Files-working),
+		DedupSaved:       max(0, tally.Files-tally.Distinct),
+		CompressionSaved: tally.Packed - tally.Stored,
+		Stored:           tally.Stored,
+	}, err
+}
+
+// A ranking finds the files whose older versions take the most room.
+type ranking map[rankedFile]olderVersions
+
+type rankedFile struct {
+	folder string
+	path   id.Path
+}
+
+type olderVersions struct {
+	count  int
+	stored int64 // bytes
+}
+
+// add counts one version.
+func (r ranking) add(file rankedFile, stored int64) {
+	total := r[file]
+	total.count++
+	total.stored += stored
+	r[file] = total
+	if len(r) > maxRanked {
+		for _, small := range r.sorted()[maxRanked/2:] {
+			delete(r, small)
+		}
+	}
+}
+
+// sorted returns the files, largest first.
+func (r ranking) sorted() []rankedFile {
+	return slices.SortedFunc(maps.Keys(r), func(a, b rankedFile) int {
+		return cmp.Or(cmp.Compare(r[b].stored, r[a].stored), cmp.Compare(a.folder, b.folder), cmp.Compare(a.path, b.path))
+	})
+}
+
+// report returns the largest files.
+func (r ranking) report() []api.FileSpace {
+	files := []api.FileSpace{}
+	for _, file := range r.sorted()[:min(len(r), maxLargest)] {
+		space := api.FileSpace{Folder: file.folder, Versions: r[file].count, Stored: r[file].stored}
+		space.Path, space.PathB64 = api.EncodePath(string(file.path))
+		files = append(files, space)
+	}
+	return files
 }

@@ -213,6 +213,10 @@ func TestBrowserHistory(t *testing.T) {
 	u.seeImages(2)
 	u.audit("image")
 
+	u.click("Space")
+	u.see("budget.csv")
+	u.audit("space")
+
 	u.click("Deleted")
 	u.audit("deleted")
 	u.click("Recover budget.csv")

@@ -108,6 +108,12 @@ function remedy(problem, status) {
         hint: "Fix this on that machine",
         paths: folder.nodes.find((node) => node.name === cause.nodes[0])?.paths,
       };
+    case "history_fills_disk":
+    case "history_crowds_disk":
+      return {
+        hint: "Free some space, or keep less history",
+        actions: status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${name}`)),
+      };
     case "no_quorum":
       return {
         message: "Too few machines are online to sync, so your changes are queued",

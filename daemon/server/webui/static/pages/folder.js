@@ -7,13 +7,21 @@ import { folderState } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { Deleted, Files } from "./files.js";
 import { Settings } from "./settings.js";
+import { Space } from "./space.js";
 import { Timeline } from "./timeline.js";
 import { Versions } from "./versions.js";
 
 const pages = new Map(
-  Object.entries({ timeline: Timeline, files: Files, versions: Versions, deleted: Deleted, settings: Settings }),
+  Object.entries({
+    timeline: Timeline,
+    files: Files,
+    versions: Versions,
+    deleted: Deleted,
+    space: Space,
+    settings: Settings,
+  }),
 );
-const tabs = { timeline: "Timeline", files: "Files", deleted: "Deleted", settings: "Settings" };
+const tabs = { timeline: "Timeline", files: "Files", deleted: "Deleted", space: "Space", settings: "Settings" };
 
 export function Folder({ status, folder, tab, path, query }) {
   const current = tab === "versions" ? "files" : tab;

@@ -12,7 +12,9 @@ import { InviteButton, MachineRow } from "./machines.js";
 
 export function Overview({ status }) {
   const { folders, unsubscribed, cluster, node } = status;
-  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...(status.notices ?? [])].filter(Boolean);
+  const isProblem = (reason) => status.problems.some(({ code }) => code === reason.code);
+  const storageNotices = (status.notices ?? []).filter((_, i) => !isProblem(status.notice_reasons[i]));
+  const notices = [node.notice, cluster.has_quorum && !cluster.superseded && cluster.notice, ...storageNotices].filter(Boolean);
   const online = cluster.nodes.filter((member) => member.online).length;
   return html`<${PageHeader}
       title="Overview"
