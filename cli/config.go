@@ -53,6 +53,7 @@ type settingsJSON struct {
 	ScrubRate     int64    `json:"scrub_rate"`
 	Reserve       int64    `json:"free_space_reserve"` // -1 means auto
 	CacheSize     int64    `json:"cache_size"`
+	EraseDelayS   float64  `json:"erase_delay_s"`
 
 	UIListen       string   `json:"ui_listen"`
 	UIURL          string   `json:"ui_url"`
@@ -73,7 +74,7 @@ func runConfig(a *app) error {
 	doc := settingsJSON{
 		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, LimitUp: s.LimitUp, LimitDown: s.LimitDown,
 		LogLevel: s.LogLevel, LogFormat: s.LogFormat, ScanIntervalS: s.ScanInterval.Seconds(), ScrubDays: s.ScrubDays, ScrubRate: s.ScrubRate,
-		Reserve: int64(s.Reserve), CacheSize: s.CacheSize,
+		Reserve: int64(s.Reserve), CacheSize: s.CacheSize, EraseDelayS: s.EraseDelay.Seconds(),
 		UIListen: s.UIListen, UIURL: s.UIURL,
 		MetricsListen: s.MetricsListen, NotifyCommand: append([]string{}, s.NotifyCommand...), NotifyTimeoutS: s.NotifyTimeout.Seconds(),
 	}
@@ -126,6 +127,7 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	add("scrub_rate", node.FormatRate(s.ScrubRate), s.ScrubRate != d.ScrubRate)
 	add("free_space_reserve", node.FormatSize(int64(s.Reserve)), s.Reserve != d.Reserve)
 	add("cache_size", node.FormatSize(s.CacheSize), s.CacheSize != d.CacheSize)
+	add("erase_delay", node.FormatDelay(s.EraseDelay), s.EraseDelay != d.EraseDelay)
 	add("ui_listen", cmp.Or(s.UIListen, "loopback"), s.UIListen != "")
 	add("ui_url", cmp.Or(s.UIURL, "none"), s.UIURL != "")
 	add("metrics_listen", cmp.Or(s.MetricsListen, "off"), s.MetricsListen != "")

@@ -48,6 +48,9 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 	defer release()
 	t := newTxn(db, m.limit)
 	t.afterPruneBatch = m.AfterPruneBatch
+	if len(m.observers) > 0 {
+		t.observe = m.announce
+	}
 	var results []result
 	err := func() error {
 		for _, e := range entries {
@@ -55,6 +58,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 				continue
 			}
 			if len(e.Data) != 0 {
+				t.index = e.Index
 				o, done, err := t.applyEntry(e.Data)
 				if err != nil {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)

@@ -166,7 +166,7 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 				return refused(ReasonProposedSince), err
 			}
 		}
-		return t.removeNode(r.ID, member)
+		return t.removeNode(e, r.ID, member)
 	case NodeReplace:
 		return t.replaceNode(e, c, member)
 	}
@@ -174,7 +174,7 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 }
 
 // removeNode removes a member, or the record of a member lost in a recovery.
-func (t *txn) removeNode(n id.Node, member bool) (Outcome, error) {
+func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
 	if _, lost, err := t.Get(nodeKey(keyLost, n)); err != nil {
 		return Outcome{}, err
 	} else if lost {
@@ -186,6 +186,9 @@ func (t *txn) removeNode(n id.Node, member bool) (Outcome, error) {
 	}
 	if others, err := t.otherNames(n); err != nil || len(others) == 0 {
 		return refused("the last node cannot be removed"), err
+	}
+	if err := t.announce(e, Action{Kind: ActionNodeRemove, Node: n}); err != nil {
+		return Outcome{}, err
 	}
 	return acceptedOutcome, t.deleteMember(n)
 }
@@ -382,6 +385,9 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
 	if reason := r.check(); reason != "" {
 		return refused("%s", reason), nil
 	}
+	if err := t.announce(e, Action{Kind: ActionNodeReplace, Node: c.Old}); err != nil {
+		return Outcome{}, err
+	}
 	if err := t.deleteMember(c.Old); err != nil {
 		return Outcome{}, err
 	}
@@ -493,6 +499,9 @@ func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
 	}
 	if c.Recoveries != w.Recoveries+1 {
 		return refused("this recovery has already been applied"), nil
+	}
+	if err := t.announce(e, Action{Kind: ActionRecover}); err != nil {
+		return Outcome{}, err
 	}
 	all, err := t.nodes()
 	if err != nil {

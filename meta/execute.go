@@ -93,6 +93,9 @@ func (t *txn) tag(e logEntry, c TagCmd) (Outcome, error) {
 		return refused("tag %q does not exist", c.Name), nil
 	}
 	if c.Remove {
+		if err := t.announce(e, Action{Kind: ActionTagRemove, Folder: c.Folder, Tag: c.Name}); err != nil {
+			return Outcome{}, err
+		}
 		t.delete(key)
 		return Outcome{Kind: Accepted}, nil
 	}

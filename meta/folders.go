@@ -75,6 +75,11 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 	if ok, err := t.folderFits(n, old); err != nil || !ok {
 		return refused("the cluster's folder records and options would exceed the limit of %d MiB", maxFoldersWeight>>20), err
 	}
+	for _, a := range folderActions(c.Op, old, n) {
+		if err := t.announce(e, a); err != nil {
+			return Outcome{}, err
+		}
+	}
 	t.set(folderKey(keyFolder, n.ID), packRow(n.row()))
 	out := acceptedOutcome
 	out.Detail = putFixed(n.ID)

@@ -171,11 +171,20 @@ func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
 		k.Writer = e.env.Node
 		c.Op = KeeperVoid
 	case c.Op == KeeperDrop:
+		if err := t.announceKeeperEnd(e, ActionKeeperDrop, c.Folder, k); err != nil {
+			return Outcome{}, err
+		}
 		t.delete(keeperKey(c.Folder, k.ID))
 		return acceptedOutcome, nil
 	}
+	old := k
 	if reason := k.apply(c.Op, c.Keeper, r, e.time); reason != "" {
 		return refused("%s", reason), nil
+	}
+	if !k.Active {
+		if err := t.announceKeeperEnd(e, ActionKeeperResign, c.Folder, old); err != nil {
+			return Outcome{}, err
+		}
 	}
 	t.set(keeperKey(c.Folder, k.ID), packRow(&k))
 	return acceptedOutcome, nil

@@ -27,6 +27,7 @@ type Machine struct {
 	// entry is complete. Crash tests use it as a failpoint. Apply returns its error. It must be
 	// set before the first Apply.
 	AfterPruneBatch func() error
+	observers       []Observer
 
 	// mu guards the fields below.
 	mu       sync.Mutex

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -33,6 +35,15 @@ func (t *txn) prune(e logEntry, c PruneCmd) (Outcome, error) {
 	before, after, err := d.planPrune(c, s)
 	if err != nil {
 		return Outcome{}, err
+	}
+	unswept, err := d.unswept(c.Folder)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if sweep, _ := unswept.split(c.SweepUntil); !sweep.empty() || !slices.Equal(before, after) {
+		if err := t.announce(e, Action{Kind: ActionPrune, Folder: c.Folder, New: c.Policy}); err != nil {
+			return Outcome{}, err
+		}
 	}
 	if changed, err := t.applyPrune(c, before, after); err != nil || !changed {
 		return Outcome{Kind: Unchanged}, err

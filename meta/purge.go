@@ -98,6 +98,12 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 			return refused("%q exists and has content that would be purged", string(tree.Path(p.ID))), nil
 		}
 	}
+	if err := tree.Err(); err != nil {
+		return Outcome{}, err
+	}
+	if err := t.announce(e, Action{Kind: ActionPurge, Folder: f.ID, Path: c.Path, Versions: len(c.Versions)}); err != nil {
+		return Outcome{}, err
+	}
 	row := rowPurge{Path: []byte(c.Path), Time: e.time, Node: putFixed(e.env.Node), Revision: s.Revision}
 	for _, p := range c.Versions {
 		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && hasContent(x) {

@@ -165,3 +165,18 @@ func (v *View) ContentsIn(f id.Folder, s Span, fn func(Content) error) error {
 	}
 	return t.Close()
 }
+
+// EachContent is like Contents for all revisions, in no particular order. It is faster, because it
+// reads the versions in the order in which they are stored.
+func (v *View) EachContent(f id.Folder, fn func(Content) error) error {
+	if rec, _, err := v.Folder(f); err != nil || rec.Destroyed() {
+		return err
+	}
+	t := v.tree(f)
+	for x := range t.All() {
+		if hasContent(x) {
+			t.Fail(fn(Content{Position{Revision: x.Revision, ID: x.ID}, x.Content}))
+		}
+	}
+	return t.Close()
+}

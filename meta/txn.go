@@ -29,6 +29,9 @@ type txn struct {
 	limit int
 	// afterPruneBatch is Machine.AfterPruneBatch. It may be nil.
 	afterPruneBatch func() error
+	// observe, if set, receives the actions of the current entry, which has the given index.
+	observe func(Action) error
+	index   uint64
 }
 
 type pointRow struct {

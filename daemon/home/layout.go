@@ -1,7 +1,9 @@
 package home
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
@@ -24,6 +26,25 @@ func (h Dir) LockFile() string { return api.LockPath(string(h)) }
 
 // MetaDir holds the replicated metadata.
 func (h Dir) MetaDir() string { return h.Path("meta") }
+
+// CheckpointsDir holds copies of the metadata from before history was destroyed.
+func (h Dir) CheckpointsDir() string { return h.Path("checkpoints") }
+
+// BranchDir is where an abandoned metadata store is set aside. The next start makes it a checkpoint.
+func (h Dir) BranchDir(name string) string { return h.Path(branchPrefix + name) }
+
+const branchPrefix = "branch-"
+
+// Branches returns the paths of the stores that are in a BranchDir.
+func (h Dir) Branches() (paths []string) {
+	entries, _ := os.ReadDir(string(h))
+	for _, e := range entries {
+		if e.IsDir() && strings.HasPrefix(e.Name(), branchPrefix) {
+			paths = append(paths, h.Path(e.Name()))
+		}
+	}
+	return paths
+}
 
 // RaftDir holds the Raft log and snapshots.
 func (h Dir) RaftDir() string { return h.Path("raft") }

@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -68,12 +69,13 @@ type node struct {
 	serveAPI func(context.Context, net.Listener, api.Handlers) error
 
 	// Stores.
-	stores    []io.Closer // those that are open, in dependency order
-	metaStore *store.Store
-	machine   *meta.Machine
-	local     *local.DB
-	chunks    *chunks.Store
-	locations *manager.Locations
+	stores      []io.Closer // those that are open, in dependency order
+	metaStore   *store.Store
+	machine     *meta.Machine
+	checkpoints *checkpoint.Store
+	local       *local.DB
+	chunks      *chunks.Store
+	locations   *manager.Locations
 
 	// Network and cluster.
 	addresses  *addrbook.Book
@@ -243,7 +245,6 @@ func (n *node) runCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	branches := &rejoin.BranchCleaner{Home: n.home, Machine: n.machine, WaitReplayed: n.folders.WaitReplayed, Log: n.log, Fatal: n.fatal}
 	g, ctx := errgroup.WithContext(ctx)
 	startAll(ctx, g, n.folders.RecreateMissing) // the engines wait for this, so it goes first
 	n.detector.GreetPeers(ctx)
@@ -257,7 +258,6 @@ func (n *node) runCluster(ctx context.Context) error {
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
 		},
-		branches.Run,
 	)
 	return g.Wait()
 }

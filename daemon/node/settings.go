@@ -5,6 +5,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"time"
 )
 
 // Settings is the content of config.toml, with defaults filled in.
@@ -21,6 +22,9 @@ func FormatRate(n int64) string { return config.FormatRate(n) }
 
 // FormatSize formats bytes in the syntax of config.toml.
 func FormatSize(n int64) string { return config.FormatSize(n) }
+
+// FormatDelay formats a value of erase_delay in the syntax of config.toml.
+func FormatDelay(d time.Duration) string { return config.FormatDelay(d) }
 
 // Addresses returns a node's effective name and addresses, from node.json and config.toml.
 func Addresses(dir string) (name, listen string, advertise []string, err error) {

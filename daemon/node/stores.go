@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -35,6 +36,13 @@ func (n *node) openStores() (err error) {
 		return err
 	}
 	n.machine.AfterPruneBatch = n.pruneFailpoints
+	n.checkpoints, err = checkpoint.Open(checkpoint.Options{
+		Home: n.home, Delay: n.settings.EraseDelay, Now: n.now, Log: n.log, Fatal: n.fatal,
+	})
+	if err != nil {
+		return err
+	}
+	n.checkpoints.Protect(n.machine, n.metaStore, n.self)
 
 	n.local, err = mappings.OpenLocal(n.home, local.Options{
 		Log: n.log, Fatal: n.fatal, Damaged: n.reportCorruption(quarantine.PartLocal),

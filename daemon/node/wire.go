@@ -178,7 +178,7 @@ func (n *node) wireStorage() (err error) {
 	n.leases = history.NewLeases(n.machine, n.chunks, n.raft)
 	marker := gc.NewMarker(gc.MarkerOptions{
 		ClusterID: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local,
-		WaitReady: n.folders.WaitReady, Fatal: n.fatal, Log: n.log,
+		Checkpoints: n.checkpoints, WaitReady: n.folders.WaitReady, Fatal: n.fatal, Log: n.log,
 	})
 	n.repairer = scrub.NewRepairer(scrub.RepairerOptions{
 		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
@@ -255,7 +255,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
-		Chunks: n.chunks, DiskErrors: disk, Forecast: n.forecast.Warnings, Repair: n.repairer.Notice, Purge: n.purger.Notice,
+		Checkpoints: n.checkpoints, Chunks: n.chunks, DiskErrors: disk, Forecast: n.forecast.Warnings, Repair: n.repairer.Notice, Purge: n.purger.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,

@@ -13,12 +13,12 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -28,13 +28,14 @@ import (
 // Notices describes incidents that the node handled by itself but that the user
 // should know about. All fields are required.
 type Notices struct {
-	Home       home.Dir
-	Local      *local.DB
-	Chunks     *chunks.Store
-	Machine    *meta.Machine
-	Raft       *raftnode.Node
-	Folders    *manager.Manager
-	DiskErrors *DiskErrors
+	Checkpoints *checkpoint.Store
+	Home        home.Dir
+	Local       *local.DB
+	Chunks      *chunks.Store
+	Machine     *meta.Machine
+	Raft        *raftnode.Node
+	Folders     *manager.Manager
+	DiskErrors  *DiskErrors
 	// Forecast names the disks that history is about to fill.
 	Forecast func() []*reason.Reason
 	// Repair describes the repair of lost chunks, or returns nil if there is none.
@@ -170,7 +171,7 @@ func (n *Notices) rejoin() []*reason.Reason {
 		return []*reason.Reason{{Code: reason.RecoveredAlone, Time: r.At, Detail: r.Why}}
 	}
 	out := []*reason.Reason{{Code: reason.Rejoined, Time: r.At, Detail: r.Why}}
-	if len(rejoin.Branches(n.Home)) > 0 {
+	if n.Checkpoints.HasPermanent() {
 		out = append(out, reason.New(reason.VersionsArchived))
 	}
 	return out

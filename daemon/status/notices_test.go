@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 )
 
 // A corrupt rejoin record must not crash a status request.
@@ -19,7 +20,12 @@ func FuzzRejoinNotice(f *testing.F) {
 		f.Fatal(err)
 	}
 	defer db.Close()
-	n := &Notices{Home: home.Dir(f.TempDir()), Local: db}
+	h := home.Dir(f.TempDir())
+	checkpoints, err := checkpoint.Open(checkpoint.Options{Home: h})
+	if err != nil {
+		f.Fatal(err)
+	}
+	n := &Notices{Home: h, Local: db, Checkpoints: checkpoints}
 	f.Fuzz(func(t *testing.T, record []byte) {
 		if err := db.SetNote(cluster.RejoinNote, record, false); err != nil {
 			t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"strings"
 	"sync"
 	"syscall"
@@ -41,6 +42,9 @@ type Options struct {
 	// count against CacheBytes, and reads are about ten times slower if they fill it. Halving
 	// the default costs about a third more CPU for writes.
 	MemtableBytes uint64
+	// NoCompaction leaves the tables as they are, for a store that shares them with another through
+	// hard links and is rarely written.
+	NoCompaction bool
 	// InMemory keeps everything in memory; dir is then only a name. For tests.
 	InMemory bool
 	// FS replaces the filesystem in crash tests. It is ignored if InMemory is set.
@@ -128,6 +132,10 @@ func Open(dir string, o Options) (*DB, error) {
 	// a time, into a small level.
 	po.L0CompactionThreshold = 8
 	po.L0StopWritesThreshold = 24
+	if o.NoCompaction {
+		po.DisableAutomaticCompactions = true
+		po.L0StopWritesThreshold = math.MaxInt32
+	}
 	po.LBaseMaxBytes = 16 << 20
 	po.Experimental.SpanPolicyFunc = splitByKind
 	po.Levels[0].FilterPolicy = bloom.FilterPolicy(10)

@@ -52,6 +52,10 @@ func newFake(st *store.Store) (*fakeMachine, error) {
 
 func (m *fakeMachine) AppliedIndex() uint64 { return m.applied.Load() }
 
+func (m *fakeMachine) BeforeSnapshot(uint64) error { return nil }
+
+func (m *fakeMachine) AfterSnapshot() {}
+
 func (m *fakeMachine) Reload() error {
 	db, release := m.st.Acquire()
 	defer release()

@@ -176,6 +176,9 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 
 // restore installs a verified snapshot.
 func (f *fsm) restore(snap *snapshot) error {
+	if err := f.m.BeforeSnapshot(snap.m.Index); err != nil {
+		return err
+	}
 	if err := f.store.Restore(f.fs.PathJoin(snap.dir, stateName)); err != nil {
 		return err
 	}
@@ -205,6 +208,7 @@ func (f *fsm) adoptState(index uint64) error {
 			return err
 		}
 	}
+	f.m.AfterSnapshot()
 	f.seen = index
 	f.restored.Store(index)
 	f.flushedTo(index)

@@ -16,6 +16,10 @@ type machine interface {
 	ApplyBatch(entries []meta.IndexedEntry) error
 	// Reload rereads the state after the store has been restored.
 	Reload() error
+	// BeforeSnapshot is called before the store is restored, and may prevent that. AfterSnapshot is
+	// called once the state has been reloaded.
+	BeforeSnapshot(index uint64) error
+	AfterSnapshot()
 	// WatchRecords returns a channel that is signalled when the members may have changed.
 	WatchRecords() (<-chan struct{}, func())
 	// Result returns the outcome of the proposal completed by a recently applied entry,

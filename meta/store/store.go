@@ -26,6 +26,8 @@ type Options struct {
 	// CacheBytes and MemtableBytes are passed to kv.Open. Zero selects the default.
 	CacheBytes    int64
 	MemtableBytes uint64
+	// NoCompaction is for a store that CopyTo has made; see kv.Options.
+	NoCompaction bool
 	// Log receives background errors. If it is nil, they are discarded.
 	Log *slog.Logger
 	// Fatal is called when the database hits an unrecoverable error; see kv.Options.
@@ -106,6 +108,7 @@ func (s *Store) openGeneration(number uint64) (*generation, error) {
 		NoWAL:         true,
 		CacheBytes:    s.opts.CacheBytes,
 		MemtableBytes: s.opts.MemtableBytes,
+		NoCompaction:  s.opts.NoCompaction,
 		FS:            s.fs,
 		Log:           s.opts.Log,
 		Fatal:         s.opts.Fatal,
@@ -219,6 +222,18 @@ func (s *Store) Checkpoint(dir string) error {
 		return fmt.Errorf("checkpoint metadata store to %q: %w", dir, err)
 	}
 	return nil
+}
+
+// CopyTo is like Checkpoint, but makes dir a store that Open can open.
+func (s *Store) CopyTo(dir string) error {
+	to := &Store{dir: dir, fs: s.fs, opts: s.opts}
+	if err := s.fs.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := s.Checkpoint(to.genPath(1)); err != nil {
+		return err
+	}
+	return to.setCurrent(1)
 }
 
 // acquireOpen is like Acquire but returns ErrClosed if the Store is already closed.

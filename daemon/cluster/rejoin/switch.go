@@ -92,8 +92,8 @@ func archiveNode(h home.Dir) error {
 			return err
 		}
 	}
-	parts := append(Branches(h),
-		h.IdentityDir(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(),
+	parts := append(h.Branches(),
+		h.IdentityDir(), h.MetaDir(), h.CheckpointsDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(),
 		h.QuarantineDir(), h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.RecoveringFile),
 	)
 	if err := moveEntries(h, to, parts...); err != nil {

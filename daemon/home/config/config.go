@@ -55,6 +55,9 @@ type Config struct {
 	// that the node stores for folders of which it is not a keeper.
 	Reserve   vfs.Reserve
 	CacheSize int64
+	// EraseDelay is how long the node holds history back after it is purged, pruned or otherwise
+	// destroyed. Zero turns that protection off.
+	EraseDelay time.Duration
 	// UIListen is the HOST:PORT of the web UI, UIOff, or empty for a port on the loopback interface.
 	UIListen string
 	// UIURL is the web UI's address behind a reverse proxy, if any. It ends in a slash, and its
@@ -72,7 +75,7 @@ type Config struct {
 func Default() Config {
 	return Config{
 		MDNS: true, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20,
-		Reserve: vfs.AutoReserve, CacheSize: 1 << 30, NotifyTimeout: 30 * time.Second,
+		Reserve: vfs.AutoReserve, CacheSize: 1 << 30, EraseDelay: 7 * day, NotifyTimeout: 30 * time.Second,
 	}
 }
 

@@ -33,6 +33,7 @@ type document struct {
 	ScrubRate    scalar `toml:"scrub_rate"`
 	Reserve      scalar `toml:"free_space_reserve"`
 	CacheSize    scalar `toml:"cache_size"`
+	EraseDelay   scalar `toml:"erase_delay"`
 
 	UIListen      scalar `toml:"ui_listen"`
 	UIURL         scalar `toml:"ui_url"`
@@ -95,6 +96,7 @@ func Parse(text []byte) (Config, error) {
 		{"scrub_rate", d.ScrubRate, rateSetter(&c.ScrubRate)},
 		{"free_space_reserve", d.Reserve, c.setReserve},
 		{"cache_size", d.CacheSize, c.setCacheSize},
+		{"erase_delay", d.EraseDelay, c.setEraseDelay},
 		{"ui_listen", d.UIListen, c.setUIListen},
 		{"ui_url", d.UIURL, c.setUIURL},
 		{"metrics_listen", d.MetricsListen, c.setMetricsListen},

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
@@ -26,7 +25,7 @@ func clearRestore(h home.Dir) error {
 		return nil
 	}
 	if _, err := os.Lstat(h.ConfigFile()); errors.Is(err, fs.ErrNotExist) {
-		installed := append(rejoin.Branches(h),
+		installed := append(h.Branches(),
 			h.IdentityDir(), h.Path(home.NextIdentityDir), h.Path(home.RecoveringFile),
 			h.MetaDir(), h.LocalDir(), h.PacksDir(),
 			h.Path(home.RemotesFile), h.Path(home.RemotesDir), h.Path(home.PendingFoldersFile), h.Path(home.BucketRecoveryFile),

@@ -91,7 +91,7 @@ func (r *restoreJob) install() error {
 		c.Name = r.membership.joined.Name
 		c.Members = r.membership.joined.Nodes
 		identity = joinedName
-		metadata = h.Path(rejoin.BranchPrefix + "backup") // archive it; the cluster supplies the live history
+		metadata = h.BranchDir("backup") // archive it; the cluster supplies the live history
 	}
 	if err := r.saveAddresses(); err != nil {
 		return err

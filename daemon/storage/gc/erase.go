@@ -27,16 +27,12 @@ func (c *Collector) Erase(ctx context.Context) error {
 	return cloneErr
 }
 
-// ArchiveWithPurged returns a branch or previous home whose history has content that was purged from f,
+// ArchiveWithPurged returns a previous home whose history has content that was purged from f,
 // or "" if there is none. If there are such directories, it reads all history.
 func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (string, error) {
-	previous := rejoin.PreviousHomes(c.marker.home)
-	for _, dir := range slices.Concat(rejoin.Branches(c.marker.home), previous) {
-		metaDir, found := dir, false
-		if slices.Contains(previous, dir) {
-			metaDir = home.Dir(dir).MetaDir()
-		}
-		err := c.marker.withArchive(metaDir, func(m *meta.Machine) (err error) {
+	for _, dir := range rejoin.PreviousHomes(c.marker.home) {
+		found := false
+		err := c.marker.withArchive(home.Dir(dir).MetaDir(), func(m *meta.Machine) (err error) {
 			archive, current := m.View(), c.machine.View()
 			found, err = hasPurged(ctx, archive, current, f)
 			return errors.Join(err, archive.Close(), current.Close())

@@ -11,9 +11,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -25,24 +25,26 @@ const readyTimeout = 10 * time.Second
 
 // MarkerOptions holds the dependencies of a Marker.
 type MarkerOptions struct {
-	ClusterID id.Cluster
-	Home      home.Dir
-	Machine   *meta.Machine
-	Local     *local.DB
-	WaitReady func(context.Context) error // waits until the history is as complete as it ever was
-	Fatal     func(error)                 // receives unrecoverable errors from stores opened here
-	Log       *slog.Logger
+	ClusterID   id.Cluster
+	Home        home.Dir
+	Machine     *meta.Machine
+	Local       *local.DB
+	Checkpoints *checkpoint.Store
+	WaitReady   func(context.Context) error // waits until the history is as complete as it ever was
+	Fatal       func(error)                 // receives unrecoverable errors from stores opened here
+	Log         *slog.Logger
 }
 
 // Marker finds the chunks that a node references. It is safe for concurrent use.
 type Marker struct {
-	clusterID id.Cluster
-	home      home.Dir
-	machine   *meta.Machine
-	local     *local.DB
-	waitReady func(context.Context) error
-	fatal     func(error)
-	log       *slog.Logger
+	clusterID   id.Cluster
+	home        home.Dir
+	machine     *meta.Machine
+	local       *local.DB
+	checkpoints *checkpoint.Store
+	waitReady   func(context.Context) error
+	fatal       func(error)
+	log         *slog.Logger
 
 	archiveMu sync.Mutex // A store can be open only once.
 }
@@ -50,13 +52,14 @@ type Marker struct {
 // NewMarker returns a Marker.
 func NewMarker(o MarkerOptions) *Marker {
 	return &Marker{
-		clusterID: o.ClusterID,
-		home:      o.Home,
-		machine:   o.Machine,
-		local:     o.Local,
-		waitReady: o.WaitReady,
-		fatal:     o.Fatal,
-		log:       o.Log,
+		clusterID:   o.ClusterID,
+		home:        o.Home,
+		machine:     o.Machine,
+		local:       o.Local,
+		checkpoints: o.Checkpoints,
+		waitReady:   o.WaitReady,
+		fatal:       o.Fatal,
+		log:         o.Log,
 	}
 }
 
@@ -96,19 +99,16 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	return nil
 }
 
-// Mark marks every chunk that the node references, including through histories that were
-// archived by a rejoin. exempt may be nil.
+// Mark marks every chunk that the node references, including through its checkpoints. exempt may be
+// nil, and does not apply to them.
 func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.Exemptions) error {
 	if err := liveset.Mark(ctx, live, mk.local, mk.machine, exempt); err != nil {
 		return err
 	}
-	for _, dir := range rejoin.Branches(mk.home) {
-		err := mk.withArchive(dir, func(m *meta.Machine) error { return liveset.MarkHistory(ctx, live, m, nil) })
-		if err != nil {
-			return fmt.Errorf("scan archived history in %s: %w", dir, err)
-		}
-	}
-	return nil
+	// Checkpoints come last. One is taken before history changes, so whatever the scan missed is in one by now.
+	return mk.checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
+		return liveset.MarkCheckpoint(ctx, live, c, m)
+	})
 }
 
 func (mk *Marker) withArchive(dir string, fn func(*meta.Machine) error) (err error) {

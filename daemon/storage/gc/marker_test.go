@@ -12,9 +12,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
@@ -23,9 +23,14 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-func newTestMarker(fx *historytest.Fixture) *Marker {
+func newTestMarker(t testing.TB, fx *historytest.Fixture) *Marker {
+	checkpoints, err := checkpoint.Open(checkpoint.Options{Home: fx.Home})
+	if err != nil {
+		t.Fatal(err)
+	}
 	return NewMarker(MarkerOptions{
 		ClusterID: fx.Cluster, Home: fx.Home, Machine: fx.Machine, Local: fx.Local, WaitReady: fx.Folders.WaitReady, Log: discard,
+		Checkpoints: checkpoints,
 	})
 }
 
@@ -66,7 +71,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 		meta.CommitCmd{Folder: removed, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("x", keep["removed"])}})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 6}, meta.FolderCmd{Op: meta.FolderRemove, ID: removed})
 
-	st, err := store.Open(filepath.Join(string(fx.Home), rejoin.BranchPrefix+"0a0a"), store.Options{})
+	st, err := store.Open(fx.Home.BranchDir("0a0a"), store.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +104,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := fx.Chunks.Collect(ctx, chunks.CollectOptions{Mark: func(ctx context.Context, live *chunks.Marker) error {
-		return newTestMarker(fx).Mark(ctx, live, nil)
+		return newTestMarker(t, fx).Mark(ctx, live, nil)
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +175,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 			if err := errors.Join(b.Commit(true), fx.Chunks.Sync(t.Context())); err != nil {
 				t.Fatal(err)
 			}
-			marker := newTestMarker(fx)
+			marker := newTestMarker(t, fx)
 			marker.waitReady = func(ctx context.Context) error {
 				if c.wantErr == "has not caught up" { // avoid waiting for the full timeout
 					var cancel context.CancelFunc

@@ -1,0 +1,224 @@
+package checkpoint
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// releasedFile exists from when checkpoints release content until a collection has freed it.
+const releasedFile = "released"
+
+// Drop deletes the named checkpoints, skipping those that do not exist. One that is being read is
+// no longer listed, but keeps its content until its readers are done. Only a local command may call Drop.
+func (s *Store) Drop(names ...string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range names {
+		if it := s.find(name); it != nil {
+			if err := s.drop(it); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Expire drops the checkpoints that have expired by now, which must not be later than the true time.
+// It returns when the next one expires, or the zero time.
+func (s *Store) Expire(now time.Time) (next time.Time, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.list() {
+		switch {
+		case c.Permanent:
+		case !c.Expires.After(now):
+			if err := s.drop(s.find(c.Name)); err != nil {
+				return next, err
+			}
+		case next.IsZero() || c.Expires.Before(next):
+			next = c.Expires
+		}
+	}
+	return next, nil
+}
+
+// drop deletes a checkpoint. The caller must hold s.mu.
+func (s *Store) drop(it *item) error {
+	// Renaming needs no space, so this works on a full disk.
+	if err := os.Rename(s.path(it.Name, recordFile), s.path("", releasedFile)); err != nil {
+		return fmt.Errorf("drop checkpoint %q: %w", it.Name, err)
+	}
+	s.opts.Log.Info("dropped a checkpoint", "checkpoint", it.Name)
+	it.dropped = true
+	if err := errors.Join(atomicfile.SyncDir(s.path(it.Name, "")), atomicfile.SyncDir(s.dir)); err != nil {
+		s.opts.Log.Warn("a dropped checkpoint may return after a power loss", "checkpoint", it.Name, "error", err)
+	}
+	if it.users == 0 {
+		s.remove(it)
+	}
+	return nil
+}
+
+// remove forgets a dropped checkpoint that has no users. The caller must hold s.mu.
+func (s *Store) remove(it *item) {
+	if err := os.RemoveAll(s.path(it.Name, "")); err != nil { // The next start tries again.
+		s.opts.Log.Warn("cannot delete a dropped checkpoint", "checkpoint", it.Name, "error", err)
+	}
+	s.items = slices.DeleteFunc(s.items, func(other *item) bool { return other == it })
+	s.releases++
+	s.notify()
+}
+
+// Releases returns a number that rises whenever checkpoints stop holding some content.
+func (s *Store) Releases() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.releases
+}
+
+// CollectionDue reports whether checkpoints have released content that no collection has freed yet.
+func (s *Store) CollectionDue() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return exists(s.path("", releasedFile)) && !s.hasDropped()
+}
+
+func (s *Store) hasDropped() bool {
+	return slices.ContainsFunc(s.items, func(it *item) bool { return it.dropped })
+}
+
+// Collected records a complete collection. releases is the result of Releases from before it began.
+func (s *Store) Collected(releases int) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if releases != s.releases || s.hasDropped() {
+		return nil
+	}
+	return os.RemoveAll(s.path("", releasedFile))
+}
+
+// Hold says how long checkpoints keep some content. The zero value means that they do not.
+type Hold struct {
+	// Checkpoint names the one that keeps it longest.
+	Checkpoint string
+	// Until is when that expires. It is zero if it never does.
+	Until time.Time
+}
+
+// Held reports whether a checkpoint keeps the content.
+func (h Hold) Held() bool { return h.Checkpoint != "" }
+
+// HoldOn reports how long checkpoints keep content that e has erased from the current state. It
+// opens the checkpoints that precede e, until it finds one.
+func (s *Store) HoldOn(current *meta.View, e meta.Erasure) (Hold, error) {
+	all := s.List()
+	slices.SortStableFunc(all, compareExpiry)
+	for _, c := range slices.Backward(all) {
+		p, kept := c.Kept[e.Folder]
+		if kept && p.Purges >= e.Number {
+			continue
+		}
+		found := false
+		err := s.withState(c.Name, func(m *meta.Machine) (err error) {
+			v := m.View()
+			defer v.Close()
+			found, err = v.HasErased(current, e)
+			return err
+		})
+		if err != nil {
+			return Hold{}, err
+		}
+		if found {
+			return Hold{Checkpoint: c.Name, Until: c.Expires}, nil
+		}
+	}
+	return Hold{}, nil
+}
+
+func compareExpiry(a, b Checkpoint) int {
+	switch {
+	case a.Permanent == b.Permanent:
+		return a.Expires.Compare(b.Expires)
+	case a.Permanent:
+		return 1
+	}
+	return -1
+}
+
+// withState calls fn with the state in a checkpoint, unless it has been dropped.
+func (s *Store) withState(name string, fn func(*meta.Machine) error) error {
+	m, release, err := s.Open(name)
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := fn(m); err != nil {
+		return fmt.Errorf("checkpoint %q: %w", name, err)
+	}
+	return nil
+}
+
+// Release makes the checkpoints stop holding what e has erased from the current state. They keep
+// everything else. proposals identifies the commands that carried e out; a checkpoint that covers no
+// other action is dropped.
+//
+// Only the handler of a local command may call Release, because the author of a log entry can be forged.
+func (s *Store) Release(current *meta.View, e meta.Erasure, proposals []id.Digest) error {
+	var failures []error // One unreadable checkpoint does not keep the content in the others.
+	for _, c := range s.List() {
+		failures = append(failures, s.releaseFrom(c.Name, current, e, proposals))
+	}
+	return errors.Join(failures...)
+}
+
+func (s *Store) releaseFrom(name string, current *meta.View, e meta.Erasure, proposals []id.Digest) error {
+	if err := s.forgetActions(name, proposals); err != nil {
+		return err
+	}
+	err := s.withState(name, func(m *meta.Machine) error { return m.Erase(current, e) })
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.releases++
+	s.notify()
+	it := s.find(name)
+	if it == nil || e.Path != "" {
+		return nil
+	}
+	c := it.Checkpoint
+	c.Kept = maps.Clone(c.Kept)
+	delete(c.Kept, e.Folder)
+	return s.update(it, c)
+}
+
+// forgetActions removes actions from a checkpoint, and drops it if they were all that it covered.
+func (s *Store) forgetActions(name string, proposals []id.Digest) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	it := s.find(name)
+	if it == nil {
+		return nil
+	}
+	c := it.Checkpoint
+	c.Actions = slices.DeleteFunc(slices.Clone(c.Actions), func(a meta.Action) bool { return slices.Contains(proposals, a.Proposal) })
+	switch {
+	case len(c.Actions) == len(it.Actions):
+		return nil
+	case len(c.Actions) == 0 && c.Unlisted == 0:
+		return s.drop(it)
+	}
+	return s.update(it, c)
+}

@@ -1,0 +1,68 @@
+package liveset
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// MarkCheckpoint marks the content that a checkpoint holds. m is its state.
+func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.Machine) error {
+	return eachNeeded(ctx, m, c.Node, func(f chunks.File) error { return ignoreMissing(live.File(ctx, f)) })
+}
+
+// HeldBack returns, by name, the bytes in the packs that each checkpoint holds and that neither the
+// current history of node self nor a newer checkpoint needs. Their sum is what dropping all
+// checkpoints would free. The sizes are estimates, and computing them reads all history.
+func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.Store, current *meta.Machine, self id.Node) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	if len(checkpoints.List()) == 0 {
+		return sizes, nil
+	}
+	tally := store.NewTally()
+	count := func(f chunks.File) error { return tally.Add(ctx, f) }
+	if err := eachNeeded(ctx, current, self, count); err != nil {
+		return nil, err
+	}
+	err := checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
+		before := tally.Stored
+		err := eachNeeded(ctx, m, c.Node, count)
+		sizes[c.Name] = tally.Stored - before
+		return err
+	})
+	return sizes, err
+}
+
+// eachNeeded calls fn for the content of each version in m that node self may not evict. If self is
+// zero, that is every version.
+func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, fn func(chunks.File) error) error {
+	v := m.View()
+	defer v.Close()
+	all, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		var coverage workspace.Coverage
+		if !self.IsZero() {
+			coverage = workspace.CoverageOf(v, f.ID, self)
+		}
+		err := v.EachContent(f.ID, func(c meta.Content) error {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if coverage.Covers(c.Position) {
+				return nil
+			}
+			return fn(workspace.FileOf(c.Content))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

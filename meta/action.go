@@ -1,0 +1,162 @@
+package meta
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// ActionKind says what an Action does. Observers store the values, so they must not change.
+type ActionKind string
+
+// Kinds of Action. Each comment names the details that are set.
+const (
+	ActionPurge         ActionKind = "purge"          // Folder, Path, Versions
+	ActionPrune         ActionKind = "prune"          // Folder; New is the policy. One prune may be many actions.
+	ActionTagRemove     ActionKind = "tag-remove"     // Folder, Tag
+	ActionRetention     ActionKind = "retention"      // Folder, Old, New
+	ActionCopies        ActionKind = "copies"         // Folder, Old, New
+	ActionFolderRemove  ActionKind = "folder-remove"  // Folder
+	ActionFolderDestroy ActionKind = "folder-destroy" // Folder
+	ActionNodeRemove    ActionKind = "node-remove"    // Node
+	ActionNodeReplace   ActionKind = "node-replace"   // Node is the old ID of a member that rejoins
+	ActionKeeperResign  ActionKind = "keeper-resign"  // Folder; Node is an active keeper that others have replaced
+	ActionKeeperDrop    ActionKind = "keeper-drop"    // Folder; Node is an active keeper whose record is deleted
+	ActionRecover       ActionKind = "recover"        // none; it ends the role of every keeper
+	// ActionSnapshot is not a command: a peer's snapshot replaces the whole state. It has only an Index.
+	ActionSnapshot ActionKind = "snapshot"
+	// ActionRejoin is not a command either: the node has abandoned its history. Observers never see it.
+	ActionRejoin ActionKind = "rejoin"
+)
+
+// Action describes an accepted command that destroys history or weakens its protection. A hostile
+// leader can forge all of it, including the author and the time.
+type Action struct {
+	Kind ActionKind `json:"kind"`
+	// Index is that of the log entry, and Time is from the leader's clock.
+	Index uint64    `json:"index,omitempty"`
+	Time  time.Time `json:"time,omitzero"`
+	// Proposal is the hash of the command, as in Outcome.Entry.
+	Proposal   id.Digest `json:"proposal,omitzero"`
+	Author     id.Node   `json:"author,omitzero"`
+	AuthorName string    `json:"author_name,omitempty"`
+	Folder     id.Folder `json:"folder,omitzero"`
+	FolderName string    `json:"folder_name,omitempty"`
+	// Node is the member or bucket that the action is about.
+	Node     id.Node `json:"node,omitzero"`
+	NodeName string  `json:"node_name,omitempty"`
+	// Path is what the user asked to purge, and Versions is how many versions the command lists.
+	Path     id.Path `json:"path,omitempty"`
+	Versions int     `json:"versions,omitempty"`
+	Tag      string  `json:"tag,omitempty"`
+	// Old and New are the values of a folder option. They are empty if it is not set.
+	Old string `json:"old,omitempty"`
+	New string `json:"new,omitempty"`
+}
+
+// Observer is told about actions on this node. It cannot affect the replicated state. Its functions
+// may be nil. They run on the goroutine that applies the log, so they must not wait for it, and they
+// must not keep the view.
+type Observer struct {
+	// Before is called before any effect of an action reaches the store, which then holds exactly the
+	// state in v. An error prevents the action: a command fails the Machine, and a snapshot is refused.
+	// After a crash, the same action may be announced again.
+	Before func(a Action, v *View) error
+	// AfterSnapshot is called with the new state once a snapshot has been installed.
+	AfterSnapshot func(v *View)
+}
+
+// Observe adds an observer. It must be called before the first entry is applied.
+func (m *Machine) Observe(o Observer) { m.observers = append(m.observers, o) }
+
+// BeforeSnapshot tells the observers that a snapshot up to the given log index is about to replace
+// the state. If it fails, the snapshot must not be installed. It must not run concurrently with Apply.
+func (m *Machine) BeforeSnapshot(index uint64) error {
+	return m.announce(Action{Kind: ActionSnapshot, Index: index})
+}
+
+// AfterSnapshot tells the observers that a snapshot has been installed and reloaded.
+func (m *Machine) AfterSnapshot() {
+	v := m.View()
+	defer v.Close()
+	for _, o := range m.observers {
+		if o.AfterSnapshot != nil {
+			o.AfterSnapshot(v)
+		}
+	}
+}
+
+// announce fills in the names in a and passes it to the observers.
+func (m *Machine) announce(a Action) error {
+	v := m.View()
+	defer v.Close()
+	names, err := v.NodeNames()
+	if err != nil {
+		return err
+	}
+	folder, _, err := v.Folder(a.Folder)
+	if err != nil {
+		return err
+	}
+	a.AuthorName = names[a.Author]
+	a.FolderName = folder.Name
+	if a.NodeName == "" {
+		a.NodeName = names[a.Node]
+	}
+	for _, o := range m.observers {
+		if o.Before == nil {
+			continue
+		}
+		if err := o.Before(a, v); err != nil {
+			return fmt.Errorf("prepare for %s: %w", a.Kind, err)
+		}
+	}
+	return nil
+}
+
+// announce reports that entry e is about to carry out a. The entry must be past its last reason for
+// a refusal, and must not have written to the batch or the store yet.
+func (t *txn) announce(e logEntry, a Action) error {
+	if t.observe == nil {
+		return nil
+	}
+	if err := t.flush(); err != nil {
+		return err
+	}
+	a.Index = t.index
+	a.Time = e.timestamp()
+	a.Proposal = e.hash
+	a.Author = e.env.Node
+	return t.observe(a)
+}
+
+// folderActions returns the actions in a change of a folder's record.
+func folderActions(op FolderOp, old, next Folder) []Action {
+	switch op {
+	case FolderCreate:
+		return nil
+	case FolderDestroy:
+		return []Action{{Kind: ActionFolderDestroy, Folder: old.ID}}
+	}
+	var actions []Action
+	if op == FolderRemove {
+		actions = append(actions, Action{Kind: ActionFolderRemove, Folder: old.ID})
+	}
+	compare := func(kind ActionKind, option string) {
+		if old.Options[option] != next.Options[option] {
+			actions = append(actions, Action{Kind: kind, Folder: old.ID, Old: old.Options[option], New: next.Options[option]})
+		}
+	}
+	compare(ActionRetention, OptionRetention)
+	compare(ActionCopies, OptionCopies)
+	return actions
+}
+
+// announceKeeperEnd announces the end of k's role, if it has one.
+func (t *txn) announceKeeperEnd(e logEntry, kind ActionKind, f id.Folder, k Keeper) error {
+	if !k.Active {
+		return nil
+	}
+	return t.announce(e, Action{Kind: kind, Folder: f, Node: k.ID, NodeName: k.Name})
+}
