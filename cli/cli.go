@@ -130,7 +130,8 @@ a numbered revision that you can inspect, restore or roll back.
 		newStatusCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
 	addGroup("history", "History:",
 		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newRestoreCommand(a),
-		newUndeleteCommand(a), newCommitCommand(a), newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a))
+		newUndeleteCommand(a), newCommitCommand(a), newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a),
+		newCheckpointsCommand(a))
 	addGroup("cluster", "Nodes and cluster:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newRemoteCommand(a), newConfigCommand(a))

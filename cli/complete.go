@@ -114,6 +114,10 @@ func (c *completer) flag(name string) cobra.CompletionFunc {
 			}
 			return c.fromDaemon(toComplete, folderNames)
 		}
+	case name == "checkpoint":
+		return func(_ *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+			return c.fromDaemon(toComplete, checkpointNames)
+		}
 	case name == "home":
 		return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return nil, cobra.ShellCompDirectiveFilterDirs

@@ -30,6 +30,7 @@ func (o diffOptions) formats() int {
 
 func newDiffCommand(a *app) *cobra.Command {
 	var o diffOptions
+	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "diff PATH@REV [PATH@REV]",
 		Short: "Compare two versions of a file, directory or folder",
@@ -55,6 +56,8 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 			if err != nil {
 				return err
 			}
+			r.Old.Checkpoint = checkpoint
+			r.New.Checkpoint = checkpoint
 			return runDiff(cmd.Context(), a, r, o)
 		},
 	}
@@ -62,6 +65,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	f.BoolVarP(&o.patch, "patch", "p", false, "show a unified diff of each text file")
 	f.BoolVar(&o.stat, "stat", false, "show the number of changed lines in each text file")
 	f.BoolVar(&o.nameOnly, "name-only", false, "list only the changed paths")
+	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }
 
@@ -87,7 +91,7 @@ func runDiff(ctx context.Context, a *app, r api.DiffRequest, o diffOptions) erro
 	if err != nil {
 		return err
 	}
-	d := &differ{ctx: ctx, a: a, svc: svc, o: o, t: newChangeTable(), stat: newTable("PATH", "LINES", "SIZE")}
+	d := &differ{ctx: ctx, a: a, svc: svc, o: o, checkpoint: r.Old.Checkpoint, t: newChangeTable(), stat: newTable("PATH", "LINES", "SIZE")}
 	d.stat.right = map[int]bool{1: true, 2: true}
 	err = api.OpDiff.Call(ctx, svc, r, func(it api.DiffItem) error {
 		if it.Info != nil {
@@ -113,6 +117,7 @@ type differ struct {
 	n    int
 	doc  *jsonDoc
 
+	checkpoint     string // empty for the current history
 	added, removed uint64 // lines
 }
 
@@ -302,7 +307,7 @@ func (d *differ) content(folder, path, b64 string, s *api.PathState) ([]byte, er
 	}
 	var buf bytes.Buffer
 	err = api.OpCat.Call(d.ctx, d.svc, api.CatRequest{
-		Target: api.Target{Folder: folder, Rel: api.RawPath(raw)}, Rev: revNumber(s.Revision),
+		Target: api.Target{Folder: folder, Rel: api.RawPath(raw), Checkpoint: d.checkpoint}, Rev: revNumber(s.Revision),
 	}, func(api.CatInfo) io.Writer { return &buf })
 	if err != nil {
 		return nil, fmt.Errorf("read %s@%s: %w", printable(path), api.FormatRevision(s.Revision), err)

@@ -14,6 +14,7 @@ import (
 
 type logCmdOptions struct {
 	path         string
+	checkpoint   string
 	since, until string
 	match        []string
 	limit        int
@@ -53,6 +54,7 @@ a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 	f.Uint64Var(&o.before, "before", 0, "list only revisions with a number below `N`")
 	f.StringArrayVar(&o.match, "match", nil, "list only paths that match `PATTERN` (repeatable)")
 	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader for an up-to-date result")
+	addCheckpointFlag(cmd, &o.checkpoint)
 	return cmd
 }
 
@@ -77,11 +79,12 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if hasPath {
 		r.Target, err = a.env.target(o.path)
 	} else {
-		r.Target, err = onlyFolder(ctx, svc, "log")
+		r.Target, err = defaultFolder(ctx, svc, "log", o.checkpoint)
 	}
 	if err != nil {
 		return err
 	}
+	r.Target.Checkpoint = o.checkpoint
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
 		if _, err := api.OpLog.Call(ctx, svc, r, func(e api.LogEntry) error { return out.add(logItem(e)) }); err != nil {
@@ -187,6 +190,7 @@ func revisionRange(first, last uint64) string {
 
 func newCatCommand(a *app) *cobra.Command {
 	var linearizable bool
+	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "cat PATH@REV",
 		Short: "Print a version of a file",
@@ -196,14 +200,15 @@ syntax of PATH@REV.`,
 		Example: `  lockstep cat docs:letters/tax.txt@12 > tax-then.txt`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runCat(cmd.Context(), a, args[0], linearizable)
+			return runCat(cmd.Context(), a, args[0], checkpoint, linearizable)
 		},
 	}
 	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "check with the leader for an up-to-date result")
+	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }
 
-func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
+func runCat(ctx context.Context, a *app, arg, checkpoint string, linearizable bool) error {
 	if a.out.json {
 		return badUsage("cat prints raw file contents and does not support --json")
 	}
@@ -215,6 +220,7 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	if r.Target, r.Rev, err = a.env.targetRev(arg); err != nil {
 		return err
 	}
+	r.Target.Checkpoint = checkpoint
 	started := false
 	bar := a.out.progress("cat")
 	err = api.OpCat.Call(ctx, svc, r, func(info api.CatInfo) io.Writer {

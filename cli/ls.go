@@ -13,6 +13,7 @@ import (
 
 func newLsCommand(a *app) *cobra.Command {
 	var r api.ListRequest
+	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "ls [PATH[@REV]]",
 		Short: "List the files at a revision, or deleted files",
@@ -43,7 +44,7 @@ PATH contains an @, add @head.`,
 			switch {
 			case err != nil:
 			case len(args) == 0:
-				r.Target, err = onlyFolder(cmd.Context(), svc, "ls")
+				r.Target, err = defaultFolder(cmd.Context(), svc, "ls", checkpoint)
 			case hasRevision(args[0]):
 				r.Target, r.Rev, err = a.env.targetRev(args[0])
 			default:
@@ -52,6 +53,7 @@ PATH contains an @, add @head.`,
 			if err != nil {
 				return err
 			}
+			r.Target.Checkpoint = checkpoint
 			r.Recursive = r.Recursive || r.Deleted || r.Search != ""
 			return runLs(cmd.Context(), a, svc, r)
 		},
@@ -60,6 +62,7 @@ PATH contains an @, add @head.`,
 	f.BoolVar(&r.Deleted, "deleted", false, "list deleted paths")
 	f.BoolVarP(&r.Recursive, "recursive", "R", false, "include subdirectories")
 	f.StringVar(&r.Search, "search", "", "list only names that contain `TEXT`, ignoring case")
+	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }
 

@@ -15,6 +15,7 @@ import (
 func newRestoreCommand(a *app) *cobra.Command {
 	var r api.TreeRequest
 	var o restore.Options
+	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "restore PATH@REV --to DEST",
 		Short: "Copy a version of a file, directory or folder out of history",
@@ -30,7 +31,8 @@ Other files in DEST are never deleted.
 Inside a synced folder, restored files sync like any other change, and files
 replaced by --force are moved to .lockstep/reverted until you delete them.
 Anywhere else, --force overwrites files permanently. To return a synced folder
-to an earlier state, use "lockstep rollback".`,
+to an earlier state, use "lockstep rollback". For a version that only a
+checkpoint has, restore it into the synced folder with --force instead.`,
 		Example: `  lockstep restore docs:letters/tax.txt@12 --to ~/Desktop/
   lockstep restore "docs@yesterday 14:00" --to /tmp/docs-then`,
 		Args: cobra.ExactArgs(1),
@@ -41,6 +43,7 @@ to an earlier state, use "lockstep rollback".`,
 			if o.Dest == "" {
 				return badUsage("restore: --to DEST is required")
 			}
+			r.Target.Checkpoint = checkpoint
 			return runRestore(cmd.Context(), a, r, o)
 		},
 	}
@@ -49,6 +52,7 @@ to an earlier state, use "lockstep rollback".`,
 	f.BoolVar(&o.Force, "force", false, "replace existing files that differ")
 	f.BoolVar(&o.Privileged, "privileged", false, "also restore owners and privileged extended attributes (needs root)")
 	f.BoolVar(&o.DryRun, "dry-run", false, "list what would be written without changing anything")
+	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }
 

@@ -16,6 +16,7 @@ import (
 
 func newShowCommand(a *app) *cobra.Command {
 	var r api.ShowRequest
+	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "show FOLDER@REV",
 		Short: "Show the details of one commit",
@@ -31,10 +32,12 @@ list only the changes under that path.`,
 			if r.Limit < 0 {
 				return badUsage("show: invalid -n %d: use a positive number, or 0 for all", r.Limit)
 			}
+			r.Target.Checkpoint = checkpoint
 			return runShow(cmd.Context(), a, r)
 		},
 	}
 	cmd.Flags().IntVarP(&r.Limit, "number", "n", 0, "list at most `N` changes (default: all)")
+	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }
 

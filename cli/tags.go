@@ -85,12 +85,12 @@ func checkTag(name string, now time.Time) error {
 }
 
 func newTagsCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var r api.TagsRequest
+	cmd := &cobra.Command{
 		Use:   "tags [FOLDER]",
 		Short: "List tagged revisions",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var r api.TagsRequest
 			if len(args) == 1 {
 				r.Folder = strings.TrimSuffix(args[0], ":")
 				if !isName(r.Folder) {
@@ -100,6 +100,8 @@ func newTagsCommand(a *app) *cobra.Command {
 			return runTags(cmd.Context(), a, r)
 		},
 	}
+	addCheckpointFlag(cmd, &r.Checkpoint)
+	return cmd
 }
 
 func runTags(ctx context.Context, a *app, r api.TagsRequest) error {

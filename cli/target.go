@@ -156,25 +156,38 @@ func isDigits(s string) bool {
 // onlyFolder returns the default folder for commands whose folder is optional. It fails unless
 // this node syncs exactly one.
 func onlyFolder(ctx context.Context, svc api.Service, verb string) (api.Target, error) {
-	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	names, err := syncedFolders(ctx, svc)
 	if err != nil {
 		return api.Target{}, err
 	}
-	var name string
-	n := 0
-	for _, f := range list {
-		if f.Subscribed {
-			name = f.Name
-			n++
-		}
-	}
-	switch n {
+	switch len(names) {
 	case 0:
 		return api.Target{}, fmt.Errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
 	case 1:
-		return api.Target{Folder: name}, nil
+		return api.Target{Folder: names[0]}, nil
 	}
-	return api.Target{}, badUsage("%s: this node syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, n)
+	return api.Target{}, badUsage("%s: this node syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, len(names))
+}
+
+// syncedFolders returns the names of this node's folders, even if it has halted.
+func syncedFolders(ctx context.Context, svc api.Service) (names []string, _ error) {
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	if err == nil {
+		for _, f := range list {
+			if f.Subscribed {
+				names = append(names, f.Name)
+			}
+		}
+		return names, nil
+	}
+	st, statusErr := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	if statusErr != nil || !st.Cluster.Halted {
+		return nil, err
+	}
+	for _, f := range st.Folders {
+		names = append(names, f.Name)
+	}
+	return names, nil
 }
 
 // newRevisionsTopic returns the `lockstep help revisions` page.

@@ -39,6 +39,8 @@ type TagRequest struct {
 // TagsRequest lists tags.
 type TagsRequest struct {
 	Folder string `json:"folder,omitempty"` // empty for all folders
+	// Checkpoint, if set, names the checkpoint whose tags to list.
+	Checkpoint string `json:"checkpoint,omitempty"`
 }
 
 // ShowItem is one item of `show`. Exactly one field is set: Commit in the first

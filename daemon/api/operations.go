@@ -167,6 +167,11 @@ var (
 		Name: "tags", Timeout: quickTimeout, Web: true,
 		Summary: "List tags",
 	})
+	// OpCheckpoints returns the oldest checkpoint first.
+	OpCheckpoints = unary[CheckpointsRequest, []Checkpoint](Operation{
+		Name: "checkpoints", Timeout: scanTimeout, Web: true,
+		Summary: "List the checkpoints in which this node holds back erased history",
+	})
 )
 
 // Operations that destroy history, and restore folders that are not destroyed yet.

@@ -15,6 +15,9 @@ type Target struct {
 	// Local is an absolute, clean path on this machine, symlinks not resolved.
 	// The node finds the folder that holds it.
 	Local RawPath `json:"local,omitempty"`
+	// Checkpoint, if set, names the checkpoint in which to find the folder and its history. Only
+	// operations that read history accept it.
+	Checkpoint string `json:"checkpoint,omitempty"`
 }
 
 // String formats t as a command-line argument.

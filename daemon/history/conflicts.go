@@ -382,3 +382,12 @@ func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine
 		Attributes: entry.Attributes{Mode: w.Mode & 0o1777, ModTime: filetime.Unix(0, w.MTime)},
 	}, nil
 }
+
+// isSelected reports whether a listing for the given folder name includes f. The empty name selects
+// every folder that has not been removed.
+func isSelected(f meta.Folder, name string) bool {
+	if f.Removed {
+		return false
+	}
+	return name == "" || f.Name == name
+}

@@ -12,9 +12,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Show emits a commit followed by its changes within the target path.
-func (s *Service) Show(ctx context.Context, r api.ShowRequest, emit func(api.ShowItem) error) error {
-	f, _, p, err := s.folders.Resolve(r.Target)
+// show emits a commit followed by its changes within the target path.
+func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.ShowItem) error) error {
+	f, _, p, err := s.source.resolve(r.Target)
 	if err != nil {
 		return err
 	}
@@ -133,15 +133,15 @@ type diffSide struct {
 	notice string
 }
 
-// Diff emits a header followed by the differences between two paths at two revisions. Renames
+// diff emits a header followed by the differences between two paths at two revisions. Renames
 // are detected only if both sides name the same path. A time before a folder's first revision
 // means the empty folder.
-func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
-	oldFolder, _, _, err := s.folders.Resolve(r.Old)
+func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.DiffItem) error) error {
+	oldFolder, _, _, err := s.source.resolve(r.Old)
 	if err != nil {
 		return err
 	}
-	newFolder, _, _, err := s.folders.Resolve(r.New)
+	newFolder, _, _, err := s.source.resolve(r.New)
 	if err != nil {
 		return err
 	}
@@ -217,8 +217,8 @@ func (s *Service) Diff(ctx context.Context, r api.DiffRequest, emit func(api.Dif
 	})
 }
 
-func (s *Service) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.DiffInfo) (diffSide, error) {
-	f, e, p, err := s.folders.Resolve(t)
+func (s *reader) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.DiffInfo) (diffSide, error) {
+	f, e, p, err := s.source.resolve(t)
 	if err != nil {
 		return diffSide{}, err
 	}
@@ -238,7 +238,7 @@ func (s *Service) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.D
 
 // resolveOrEmpty is like resolve, but returns revision 0 if r refers to a point
 // before the folder's first commit.
-func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
+func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
 	switch {
 	case r.Kind == api.RevTime:
 		rev, err := v.NewestSaved(f.ID, r.Time)

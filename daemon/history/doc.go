@@ -6,6 +6,12 @@
 // engine, so they need a node that syncs the folder. Without a quorum, a rollback
 // or an undelete edits the local files instead.
 //
+// # Checkpoints and stopped nodes
+//
+// The queries are methods of a reader, which reads one history. A [Library] chooses the reader for
+// each request: that of the current history, or one over the state machine of a checkpoint. It also
+// works without a running node.
+//
 // # Queued saves
 //
 // Saves that wait for a quorum are applied to a private copy of the state machine,

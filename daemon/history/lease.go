@@ -35,6 +35,10 @@ func NewLeases(m *meta.Machine, c *chunks.Store, r *raftnode.Node) *Leases {
 	return &Leases{machine: m, chunks: c, raft: r, active: make(map[*Lease]struct{})}
 }
 
+// localLeases returns leases that hold up only this node's garbage collection. They serve histories that
+// peers know nothing about, so ReadsPruned and AcquireAll must not be called.
+func localLeases(c *chunks.Store) *Leases { return NewLeases(nil, c, nil) }
+
 // A Lease covers one cat, restore, bisect step or backup.
 type Lease struct {
 	scopes   []readScope   // valid once declared is closed

@@ -18,9 +18,9 @@ import (
 // maxListScan limits the paths examined for one page, in case few of them match.
 const maxListScan = 10 * api.MaxListLimit
 
-// List returns one page of a directory's entries. Its cost depends neither on the size of the
+// list returns one page of a directory's entries. Its cost depends neither on the size of the
 // directory nor on the length of the history.
-func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPage, err error) {
+func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage, err error) {
 	if r.Limit < 0 || strings.ContainsRune(string(r.Prefix), 0) {
 		return page, reason.Errorf(reason.InvalidRequest, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
 	}
@@ -31,7 +31,7 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 			return page, err
 		}
 	}
-	f, _, p, err := s.folders.Resolve(r.Target)
+	f, _, p, err := s.source.resolve(r.Target)
 	if err != nil {
 		return page, err
 	}
@@ -94,7 +94,7 @@ func (s *Service) List(ctx context.Context, r api.ListRequest) (page api.ListPag
 }
 
 // listEntry describes x. It reports false if x is absent and cannot be undeleted.
-func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.ListEntry, ok bool, err error) {
+func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.ListEntry, ok bool, err error) {
 	if x.Entry.Kind == entry.Absent {
 		d, ok, err := deletionOf(v, f, x)
 		if err != nil {
@@ -104,7 +104,7 @@ func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.Li
 			return e, false, nil
 		}
 		e.Deleted = &api.Deletion{
-			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.members.Name(d.commit.Node),
+			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.source.nodeName(d.commit.Node),
 			Save: saveOf(v, d.commit), LastRevision: publicNumber(v, f, d.until),
 		}
 		x = d.last
@@ -116,7 +116,7 @@ func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.Li
 	e.Path, e.PathB64 = api.EncodePath(string(x.Path))
 	e.PathState = *pathState(v, f, x)
 	e.Time = c.Time
-	e.Node = s.members.Name(c.Node)
+	e.Node = s.source.nodeName(c.Node)
 	e.Save = saveOf(v, c)
 	return e, true, nil
 }

@@ -13,17 +13,17 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Log emits the commits of a folder, or the versions of a file or directory, newest first. It
+// log emits the commits of a folder, or the versions of a file or directory, newest first. It
 // follows renames and omits pruned revisions.
-func (s *Service) Log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
+func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 	if r.Sample < 0 || r.Sample > api.MaxLogSample {
 		return api.Freshness{}, reason.Errorf(reason.InvalidSampleSize, "invalid sample size %d", r.Sample).WithCount(api.MaxLogSample)
 	}
-	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
+	fresh, err := s.source.freshness(ctx, r.Linearizable)
 	if err != nil {
 		return fresh, err
 	}
-	f, _, p, err := s.folders.Resolve(r.Target)
+	f, _, p, err := s.source.resolve(r.Target)
 	if err != nil {
 		return fresh, err
 	}
@@ -63,7 +63,7 @@ func (s *Service) Log(ctx context.Context, r api.LogRequest, emit func(api.LogEn
 
 // logQuery holds the state of one Log call.
 type logQuery struct {
-	s         *Service
+	s         *reader
 	v         *meta.View
 	f         meta.Folder
 	match     patterns
@@ -131,9 +131,9 @@ func (l *logQuery) listCommits() error {
 	return nil
 }
 
-func (s *Service) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
+func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 	out := &api.LogCommit{
-		Revision: publicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.members.Name(c.Node), Origin: c.Origin.String(),
+		Revision: publicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node), Origin: c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: saveOf(v, c),
 	}
 	if out.Queued != "" {
@@ -251,13 +251,13 @@ func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 	})
 }
 
-func (s *Service) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *api.LogVersion {
+func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *api.LogVersion {
 	lost := x.Lost.Kind != entry.Absent
 	if lost {
 		x.Entry = x.Lost
 	}
 	out := &api.LogVersion{
-		Revision: publicNumber(v, c.Folder, x.Revision), Save: saveOf(v, c), Time: c.Time, Node: s.members.Name(c.Node),
+		Revision: publicNumber(v, c.Folder, x.Revision), Save: saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
 		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
 	}

@@ -42,7 +42,7 @@ func CountRevisions(list []meta.RevisionRange) (n uint64) {
 // substitute returns a retained revision to use in place of a pruned one, and a notice for the
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
-func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
+func (s *reader) substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
 	_, before, after, err := v.Retained(f.ID, pruned)
 	if err != nil {
 		return 0, "", err

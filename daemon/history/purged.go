@@ -2,8 +2,8 @@ package history
 
 import (
 	"fmt"
-	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -15,11 +15,15 @@ func purgedError(folder string, x meta.Version) error {
 }
 
 // notePurged adds the number of skipped files to a notice.
-func notePurged(notice string, files int) string {
+func (s *reader) notePurged(notice string, files int) string {
 	if files == 0 {
 		return notice
 	}
-	return strings.TrimPrefix(fmt.Sprintf("%s; files skipped because their content was purged: %d", notice, files), "; ")
+	notice = joinNotices(notice, fmt.Sprintf("files skipped because their content was purged: %d", files))
+	if s.hasCheckpoints() {
+		notice = joinNotices(notice, api.Message(reason.New(reason.CheckpointsExist)))
+	}
+	return notice
 }
 
 // countPurged counts the purged files that a rollback of p skips. It fails if p itself is one.

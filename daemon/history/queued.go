@@ -27,15 +27,15 @@ const (
 
 // view returns the history in which to resolve r. It includes the folders' queued saves, unless those
 // are about to be committed. The caller must close it.
-func (s *Service) view(r api.Rev, folders ...id.Folder) (*meta.View, error) {
+func (s *reader) view(r api.Rev, folders ...id.Folder) (*meta.View, error) {
 	committedNumber := r.Kind == api.RevNumber && !api.IsQueued(r.Number)
-	if r.Kind == api.RevTag || committedNumber {
+	if s.local == nil || r.Kind == api.RevTag || committedNumber {
 		return s.machine.View(), nil
 	}
 	for _, f := range folders {
 		waiting := false
 		err := s.local.Queue(f, 0, func(it local.Item) error {
-			waiting = r.Kind == api.RevNumber || s.quorum.Leader().IsZero()
+			waiting = r.Kind == api.RevNumber || !s.source.hasLeader()
 			if !waiting {
 				cmd, _ := propose.Decode(it.Body) // queuedView reports an error.
 				commit, ok := cmd.(meta.CommitCmd)
@@ -57,7 +57,7 @@ func (s *Service) view(r api.Rev, folders ...id.Folder) (*meta.View, error) {
 }
 
 // queuedView returns the history with the folders' queued saves. The caller must close it.
-func (s *Service) queuedView(folders ...id.Folder) (*meta.View, error) {
+func (s *reader) queuedView(folders ...id.Folder) (*meta.View, error) {
 	key := fmt.Sprint(s.machine.AppliedIndex())
 	for _, f := range folders {
 		last, err := s.local.LastSequence(f)
@@ -84,9 +84,6 @@ func (s *Service) queuedView(folders ...id.Folder) (*meta.View, error) {
 		return s.machine.ViewWith(s.self, queue)
 	})
 }
-
-// Close releases the Service's cache. Call it after the last request and before closing the stores.
-func (s *Service) Close() { s.cache.clear() }
 
 // viewCache holds the last view of the queue, because a diff or a listing can take many requests.
 type viewCache struct {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -19,10 +18,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Tree emits a summary followed by every entry under the target at a revision. With r.Hold, the
+// tree emits a summary followed by every entry under the target at a revision. With r.Hold, the
 // revision is leased to the client, and readable through Cat, until the final call to emit
 // returns.
-func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
+func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.TreeItem) error) error {
 	var lease *Lease
 	if r.Lease {
 		lease = s.leases.Acquire()
@@ -67,10 +66,10 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
 		return s.notExistError(v, f, p, c.Revision)
 	}
-	info.Notice = notePurged(info.Notice, purged)
+	info.Notice = s.notePurged(info.Notice, purged)
 	if r.Lease {
 		var release func()
-		info.Lease, release = s.views.add(v, f)
+		info.Lease, release = s.views.add(s, v, f)
 		defer release()
 	}
 	if err := emit(api.TreeItem{Info: &info}); err != nil {
@@ -96,10 +95,10 @@ func (s *Service) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 	return emit(api.TreeItem{End: true})
 }
 
-// Cat writes a version of a file to the writer returned by start, fetching missing chunks from
+// cat writes a version of a file to the writer returned by start, fetching missing chunks from
 // peers. For a symlink it writes the target.
-func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
-	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
+func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+	fresh, err := s.source.freshness(ctx, r.Linearizable)
 	if err != nil {
 		return err
 	}
@@ -152,38 +151,9 @@ func (s *Service) Cat(ctx context.Context, r api.CatRequest, start func(api.CatI
 	defer src.Close()
 	_, err = io.Copy(start(info), src)
 	if errors.Is(err, chunks.ErrMissing) {
-		err = s.unavailableError(v, f, author.Node, err)
+		err = s.source.unavailable(v, f, author.Node, err)
 	}
 	return err
-}
-
-// unavailableError explains err, a failure to fetch content that author committed. Its code says
-// where the content may be.
-func (s *Service) unavailableError(v *meta.View, f meta.Folder, author id.Node, err error) error {
-	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint
-	var offline []string
-	for _, k := range keepers {
-		if k.Watermark > 0 && k.Writer != author && !s.peers.Online(k.Writer) {
-			offline = append(offline, s.members.Name(k.Writer))
-		}
-	}
-	var code reason.Code
-	switch {
-	case len(offline) > 0:
-		code = reason.ContentOnOfflineKeeper
-	case slices.ContainsFunc(keepers, meta.Keeper.IsBucket):
-		code = reason.ContentInBucket
-	case author == s.self:
-		code = reason.AuthorIsSelf
-	case !s.members.IsMember(author):
-		code = reason.AuthorRemoved
-	case s.peers.Online(author):
-		code = reason.AuthorOnline
-	default:
-		code = reason.AuthorOffline
-	}
-	return reason.Errorf(code, "the content is not available on this node or any reachable member: %w", err).
-		WithDetail(s.members.Name(author)).WithNodes(offline...)
 }
 
 // leasedViews holds the views that Tree calls have leased to clients. Reading through one lets
@@ -191,6 +161,7 @@ func (s *Service) unavailableError(v *meta.View, f meta.Folder, author id.Node, 
 type leasedViews struct{ all sync.Map } // token -> *leasedView
 
 type leasedView struct {
+	reader  *reader // the history that v belongs to
 	v       *meta.View
 	f       meta.Folder
 	reading sync.RWMutex // write-locked permanently on release
@@ -198,9 +169,9 @@ type leasedView struct {
 
 // add registers v under a random token. release unregisters it and waits for reads in progress,
 // after which v may be closed.
-func (h *leasedViews) add(v *meta.View, f meta.Folder) (name string, release func()) {
+func (h *leasedViews) add(r *reader, v *meta.View, f meta.Folder) (name string, release func()) {
 	name = rand.Text()
-	x := &leasedView{v: v, f: f}
+	x := &leasedView{reader: r, v: v, f: f}
 	h.all.Store(name, x)
 	return name, func() {
 		h.all.Delete(name)
@@ -208,11 +179,20 @@ func (h *leasedViews) add(v *meta.View, f meta.Folder) (name string, release fun
 	}
 }
 
+// reader returns the reader that leased the view with the given token.
+func (h *leasedViews) reader(name string) (*reader, bool) {
+	x, ok := h.all.Load(name)
+	if !ok {
+		return nil, false
+	}
+	return x.(*leasedView).reader, true
+}
+
 // viewFor returns the view, folder and path for a Cat request. A leased view supplies its own
 // folder record, because the folder may since have been renamed or removed.
-func (s *Service) viewFor(r api.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
+func (s *reader) viewFor(r api.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
 	if r.Lease == "" {
-		if f, _, p, err = s.folders.Resolve(r.Target); err != nil {
+		if f, _, p, err = s.source.resolve(r.Target); err != nil {
 			return nil, f, p, nil, err
 		}
 		if r.Linearizable {

@@ -22,8 +22,8 @@ type resolved struct {
 }
 
 // openRevision resolves PATH@REV. On success the caller must close the view.
-func (s *Service) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Folder, p id.Path, c resolved, err error) {
-	if f, _, p, err = s.folders.Resolve(t); err != nil {
+func (s *reader) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Folder, p id.Path, c resolved, err error) {
+	if f, _, p, err = s.source.resolve(t); err != nil {
 		return nil, f, p, c, err
 	}
 	if v, err = s.view(r, f.ID); err != nil {
@@ -37,7 +37,7 @@ func (s *Service) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Fo
 
 // resolve returns the commit to read for path p at r, substituting a retained revision for a
 // pruned one where possible. An empty p means the whole folder.
-func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
+func (s *reader) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
 	commit, err := s.lookupCommit(v, f, r)
 	c := resolved{Commit: commit, path: p}
 	switch {
@@ -78,7 +78,7 @@ func joinNotices(a, b string) string {
 
 // lookupCommit returns the commit that r refers to, even if it was pruned. For a time, that is the
 // last commit by then, and is zero if there is none.
-func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
+func (s *reader) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
 	head, err := v.Head(f.ID)
 	if err != nil {
 		return head, err
@@ -136,7 +136,7 @@ const maxCandidates = 20
 // ambiguousTimeError lists the revisions that a time could mean when timestamps are out of
 // order. want is the newest revision with a timestamp up to that time, and later holds older
 // revisions with timestamps after it.
-func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision) error {
+func (s *reader) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision) error {
 	type candidate struct {
 		r      id.Revision
 		reason string
@@ -160,7 +160,7 @@ func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, wan
 		}
 		paths = append(paths, reason.Item{
 			Path: fmt.Sprintf("%s@%s", f.Name, label(v, f.ID, x.r)),
-			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.reason),
+			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.source.nodeName(c.Node), x.reason),
 		})
 	}
 	return reason.Errorf(reason.AmbiguousTime, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
@@ -168,7 +168,7 @@ func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, wan
 }
 
 // notExistError explains why p does not exist at revision r.
-func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
+func (s *reader) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
 	name, at := f.Name+":"+displayPath(p), label(v, f.ID, r)
 	x, ok, err := v.At(f.ID, p, r)
 	if err != nil {
@@ -179,7 +179,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		if err != nil {
 			return err
 		}
-		author := s.members.Name(c.Node)
+		author := s.source.nodeName(c.Node)
 		if x.To != "" {
 			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
 		}

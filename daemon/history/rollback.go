@@ -18,6 +18,11 @@ import (
 // Rollback commits a new revision that returns the target to an earlier state. With r.DryRun it
 // emits the changes instead. Without a quorum, it edits the local files.
 func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+	res, err := s.rollback(ctx, r, emit)
+	return res, s.pointToCheckpoints(err)
+}
+
+func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 	var res api.RollbackResult
 	f, e, p, err := s.folders.Resolve(r.Target)
 	if err != nil {
@@ -62,7 +67,7 @@ func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	res.Notice = notePurged(res.Notice, purged)
+	res.Notice = s.notePurged(res.Notice, purged)
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -42,39 +43,38 @@ type Options struct {
 	Leases  *Leases
 	Puller  fetch.Puller
 	Checker RestoreChecker
+	// Checkpoints may be nil.
+	Checkpoints *checkpoint.Store
 }
 
-// Service implements the history commands. It is safe for concurrent use.
+// Service implements the history commands of a running node. It is safe for concurrent use.
 type Service struct {
-	self    id.Node
-	machine *meta.Machine
-	local   *local.DB
-	chunks  *chunks.Store
+	*Library
+	*reader // of the current history
+
 	members *cluster.Members
-	peers   *peers.Peers
 	folders *manager.Manager
 	quorum  Quorum
-	leases  *Leases
-	puller  fetch.Puller
 	checker RestoreChecker
-
-	views leasedViews
-	cache viewCache
 }
 
 // New returns a Service.
 func New(o Options) *Service {
-	return &Service{
+	current := &reader{
+		source:  liveSource{manager: o.Folders, members: o.Members, peers: o.Peers, quorum: o.Quorum},
 		self:    o.Members.Self(),
 		machine: o.Machine,
 		local:   o.Local,
 		chunks:  o.Chunks,
+		puller:  o.Puller,
+		leases:  o.Leases,
+	}
+	return &Service{
+		Library: newLibrary(current, o.Checkpoints),
+		reader:  current,
 		members: o.Members,
-		peers:   o.Peers,
 		folders: o.Folders,
 		quorum:  o.Quorum,
-		leases:  o.Leases,
-		puller:  o.Puller,
 		checker: o.Checker,
 	}
 }

@@ -101,18 +101,18 @@ func (s *Service) prepareTag(f meta.Folder, r api.TagRequest, cmd *meta.TagCmd) 
 	return api.Tag{Notice: c.notice}, err
 }
 
-// Tags lists the tags of one folder, or of all folders sorted by folder name.
-func (s *Service) Tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error) {
+// tags lists the tags of one folder, or of all folders sorted by folder name.
+func (s *reader) tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error) {
 	v := s.machine.View()
 	defer v.Close()
-	recs, err := v.Folders()
+	recs, err := s.source.folders(v)
 	if err != nil {
 		return nil, err
 	}
 	var out []api.Tag
 	found := r.Folder == ""
 	for _, f := range recs {
-		if !isSelected(f, r.Folder) {
+		if r.Folder != "" && f.Name != r.Folder {
 			continue
 		}
 		found = true
@@ -135,19 +135,10 @@ func (s *Service) Tags(ctx context.Context, r api.TagsRequest) ([]api.Tag, error
 	return out, nil
 }
 
-func (s *Service) describeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag, error) {
+func (s *reader) describeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag, error) {
 	c, _, err := v.Commit(f.ID, t.Revision)
 	return api.Tag{
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
-		Node: s.members.Name(t.Node), RevisionTime: c.Time,
+		Node: s.source.nodeName(t.Node), RevisionTime: c.Time,
 	}, err
-}
-
-// isSelected reports whether a listing for the given folder name includes f. The empty name selects
-// every folder that has not been removed.
-func isSelected(f meta.Folder, name string) bool {
-	if f.Removed {
-		return false
-	}
-	return name == "" || f.Name == name
 }

@@ -15,11 +15,18 @@ import (
 // chunks.FileOpener.
 //
 // The chunk store is opened before the Manager exists, so Manager is set later,
-// before the node starts running. While it is nil, no file can be opened.
-type Locations struct{ Manager *Manager }
+// before the node starts running. Until then, no file can be opened.
+type Locations struct {
+	Manager *Manager
+	// Stopped is set instead of Manager to read the files of a node that is not running.
+	Stopped *local.DB
+}
 
 // OpenLocation opens the file with the given number in the local store.
 func (l *Locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
+	if l.Stopped != nil {
+		return openStopped(l.Stopped, file)
+	}
 	m := l.Manager
 	if m == nil {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
@@ -36,6 +43,39 @@ func (l *Locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
 	}
 	return e.OpenLocation(p)
+}
+
+// openStopped is OpenLocation for a node that is not running.
+func openStopped(db *local.DB, file uint64) (chunks.LocationFile, error) {
+	f, p, ok, err := db.FilePath(file)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
+	}
+	root, err := OpenRoot(db, f)
+	if err != nil {
+		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
+	}
+	defer root.Close()
+	h, err := root.Open(p)
+	if workspace.IsGone(err) {
+		// The store must keep the location, because the file may only have been moved.
+		return nil, fmt.Errorf("%q has been moved or deleted", string(p))
+	}
+	return h, err
+}
+
+// LastRoot returns the directory in which this node syncs a folder, or else the one in which it last did.
+// It is empty if there is none.
+func LastRoot(db *local.DB, f id.Folder) (root string, synced bool, err error) {
+	mapping, synced, err := db.Folder(f)
+	if synced || err != nil {
+		return mapping.Root, synced, err
+	}
+	former, err := db.Note(formerRootNote(f))
+	return string(former), false, err
 }
 
 // errFolderNotOpen means that a location is unavailable for now, rather than gone.

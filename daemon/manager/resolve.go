@@ -65,6 +65,9 @@ const replayTimeout = 8 * time.Second
 // Resolve returns the folder and path that t refers to. The engine is nil if the folder is not
 // synced on this node.
 func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+	if t.Checkpoint != "" {
+		return meta.Folder{}, nil, "", reason.Errorf(reason.InvalidRequest, "this operation cannot use a checkpoint")
+	}
 	if t.Folder != "" {
 		rec, ok, err := m.lookup(t.Folder)
 		if err != nil {
@@ -94,24 +97,41 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			if !within(p, e.Root()) {
 				continue
 			}
-			rel, err := filepath.Rel(e.Root(), p)
-			if err != nil {
-				return meta.Folder{}, nil, "", err
-			}
-			if rel == "." {
-				rel = ""
-			}
 			v := m.opts.Machine.View()
 			defer v.Close()
 			rec, _, err := v.Folder(f)
 			if err != nil {
 				return rec, nil, "", err
 			}
-			q, err := ParseRelative(filepath.ToSlash(rel))
+			q, err := relativeTo(e.Root(), p)
 			return rec, e, q, err
 		}
 	}
 	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
+}
+
+// PathIn returns the path that the absolute path has within the folder at root. It reports false if
+// path is outside root, or root is empty.
+func PathIn(root, path string) (id.Path, bool, error) {
+	for _, p := range []string{path, resolveParent(path)} {
+		if root != "" && within(p, root) {
+			rel, err := relativeTo(root, p)
+			return rel, true, err
+		}
+	}
+	return "", false, nil
+}
+
+// relativeTo converts an absolute path that is within root.
+func relativeTo(root, path string) (id.Path, error) {
+	rel, err := filepath.Rel(root, path)
+	if err != nil {
+		return "", err
+	}
+	if rel == "." {
+		return "", nil
+	}
+	return ParseRelative(filepath.ToSlash(rel))
 }
 
 // resolveParent resolves symlinks in the parent of path. The last element may be deleted, or be

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
@@ -130,29 +131,44 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 	}
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
 	err = diskguard.Run(d.home, func(fatal func(error)) error {
+		stopped := &stoppedHistory{newNode: func() (*node, error) { return d.newNode(fatal) }}
+		defer stopped.close()
 		return rejoin.Run(ctx, d.home, rejoin.Options{
-			Log: d.log, Fatal: fatal, Ready: d.ready, Serve: d.serveAPI,
+			Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close,
+			Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
+				stopped.handle(handlers)
+				return d.serveAPI(ctx, l, handlers)
+			},
 			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
 		}, cause)
 	})
 	return err == nil, err
 }
 
-// runNode runs a new node with the current configuration.
-func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
+// newNode returns a node with the current configuration, and without components.
+func (d *daemon) newNode(fatal func(error)) (*node, error) {
 	cfg, err := d.home.LoadConfig()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	settings, err := config.Load(string(d.home))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	n := &node{
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &manager.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*quarantine.CorruptError], 1), fatal: fatal,
 		serveAPI: d.serveAPI,
+	}
+	return n, nil
+}
+
+// runNode runs a new node with the current configuration.
+func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
+	n, err := d.newNode(fatal)
+	if err != nil {
+		return err
 	}
 	if d.opts.beforeRun != nil {
 		d.opts.beforeRun(n)

@@ -205,7 +205,7 @@ func (n *node) wireStorage() (err error) {
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
-		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber,
+		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints,
 	})
 	n.conflicts = history.NewConflictService(history.ConflictOptions{
 		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.quorum,

@@ -323,8 +323,22 @@ const (
 	CommitTimedOut Code = "commit_timed_out" // Detail
 )
 
+// Why a checkpoint was taken. Nodes has the machine that caused it.
+const (
+	CheckpointPurge     Code = "checkpoint_purge"      // Nodes, Folder, Path
+	CheckpointPrune     Code = "checkpoint_prune"      // Nodes, Folder
+	CheckpointDestroy   Code = "checkpoint_destroy"    // Nodes, Folder
+	CheckpointKeeperEnd Code = "checkpoint_keeper_end" // Nodes, Folder
+	CheckpointRemoved   Code = "checkpoint_removed"    // Nodes
+	CheckpointRecover   Code = "checkpoint_recover"    // Nodes
+	CheckpointSnapshot  Code = "checkpoint_snapshot"
+	CheckpointRejoin    Code = "checkpoint_rejoin"
+	CheckpointOther     Code = "checkpoint_other"
+)
+
 // Notices in the results of commands.
 const (
+	CheckpointsExist   Code = "checkpoints_exist"
 	RollbackHeld       Code = "rollback_held" // Folder
 	ClockAhead         Code = "clock_ahead"   // Count (days), Seconds (until the clock is trusted), Time (the last trusted one)
 	SavedBeforeJoining Code = "saved_before_joining"

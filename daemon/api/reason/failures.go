@@ -24,6 +24,12 @@ const (
 	NotInHistory           Code = "not_in_history" // Detail
 	ContentPurged          Code = "content_purged" // Folder
 	UnknownSave            Code = "unknown_save"   // Folder
+	UnknownCheckpoint      Code = "unknown_checkpoint"
+	NotInCheckpoint        Code = "not_in_checkpoint"
+	FailedInCheckpoint     Code = "failed_in_checkpoint" // Detail
+	MayBeInCheckpoint      Code = "may_be_in_checkpoint"
+	ContentNotInCheckpoint Code = "content_not_in_checkpoint"
+	ContentNotLocal        Code = "content_not_local"
 	NotAFile               Code = "not_a_file"
 	UnknownRevisionName    Code = "unknown_revision_name" // Folder
 	AmbiguousTime          Code = "ambiguous_time"

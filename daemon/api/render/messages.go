@@ -21,6 +21,7 @@ type table map[reason.Code]message
 // tables holds the wording by topic.
 var tables = []table{
 	folderMessages, pathMessages, clusterMessages, storageMessages, requestMessages,
+	checkpointCauses,
 	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,
 }
 

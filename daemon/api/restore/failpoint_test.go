@@ -9,7 +9,7 @@ import (
 // withoutFailpoint lists the functions that need no failpoint, grouped by reason.
 var withoutFailpoint = map[string][]string{
 	"touches only Lockstep's own files": {"flush", "writeTemp", "removeStaleTemps", "stage", "NewScratch", "removeTree", "write", "prune"},
-	"never replaces an existing entry":  {"restoreDir", "restoreSymlink", "install", "open"},
+	"never replaces an existing entry":  {"restoreDir", "restoreSymlink", "install", "open", "createParents"},
 }
 
 // A function that modifies the user's files must first hit a failpoint, so that tests can

@@ -35,6 +35,9 @@ type Options struct {
 	// inside Dest if Dest is a directory or ends in a slash.
 	Dest    string
 	WorkDir string
+	// KeepPath makes Dest stand for the folder's root, so that the source is written at its own path
+	// within Dest. Symlinks on that path are not followed.
+	KeepPath bool
 	// Home is the absolute path of the node's home directory. Dest must be outside it.
 	Home string
 	// Force allows replacing existing files and symlinks.
@@ -88,7 +91,10 @@ func (w *restorer) open(info api.TreeInfo) error {
 	st, err := os.Stat(dest)
 	isDir := err == nil && st.IsDir()
 	root := dest
-	if info.Kind != "directory" {
+	switch {
+	case w.opts.KeepPath:
+		w.to = w.source
+	case info.Kind != "directory":
 		w.name = filepath.Base(dest)
 		if isDir || slash {
 			w.name = string(w.source.Base())
@@ -126,6 +132,33 @@ func (w *restorer) open(info api.TreeInfo) error {
 	}
 	if w.fs, err = vfs.OpenReal(resolved); err != nil {
 		return fmt.Errorf("restore to %q: %w", resolved, err)
+	}
+	if w.opts.DryRun {
+		return nil
+	}
+	if err := w.createParents(w.to); err != nil {
+		return fmt.Errorf("restore to %q: %w", resolved, err)
+	}
+	return nil
+}
+
+// createParents creates the missing directories above p.
+func (w *restorer) createParents(p id.Path) error {
+	dir := p.Dir()
+	if dir == "" {
+		return nil
+	}
+	if err := w.createParents(dir); err != nil {
+		return err
+	}
+	st, err := w.fs.Lstat(dir)
+	switch {
+	case err != nil:
+		return err
+	case st.Kind == vfs.Absent:
+		return w.fs.Mkdir(dir, 0o755)
+	case st.Kind != vfs.Dir:
+		return fmt.Errorf("%q is a %s, not a directory; move it first", string(dir), st.Kind)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ type restorer struct {
 	fs          vfs.FS // nil in a dry run whose destination does not exist
 	source      id.Path
 	name        string  // destination name when restoring a single file
-	to          id.Path // destination of source within fs; empty for a directory
+	to          id.Path // destination of source within fs; empty if source becomes its root
 	root        string  // absolute path of fs
 	rootInfo    os.FileInfo
 	createdRoot bool // root did not exist before

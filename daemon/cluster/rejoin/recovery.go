@@ -38,6 +38,8 @@ type Options struct {
 	Ready func(addr string)
 	// Serve serves the handlers on l until ctx is done.
 	Serve func(ctx context.Context, l net.Listener, handlers api.Handlers) error
+	// ReleaseStores, if set, is called before a remedy opens or moves the stores. Until then, Serve may use them.
+	ReleaseStores func()
 }
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
@@ -91,17 +93,18 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 // stoppedNode applies remedies while the node is not running.
 type stoppedNode struct {
 	clusterState
-	home      home.Dir
-	cfg       home.Config
-	self      id.Node
-	log       *slog.Logger
-	fatal     func(error)    // see Options.Fatal
-	remedy    cluster.Remedy // the initial remedy
-	started   time.Time
-	addresses *addrbook.Book
-	joiner    *Joiner
-	folders   []api.FolderStatus
-	requested chan *cluster.FatalError // a remedy requested by the user; capacity 1
+	home          home.Dir
+	cfg           home.Config
+	self          id.Node
+	log           *slog.Logger
+	fatal         func(error)    // see Options.Fatal
+	releaseStores func()         // see Options.ReleaseStores
+	remedy        cluster.Remedy // the initial remedy
+	started       time.Time
+	addresses     *addrbook.Book
+	joiner        *Joiner
+	folders       []api.FolderStatus
+	requested     chan *cluster.FatalError // a remedy requested by the user; capacity 1
 
 	mu     sync.Mutex
 	status *reason.Reason // guarded by mu
@@ -120,6 +123,10 @@ func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode,
 	n := &stoppedNode{
 		remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), clusterState: clusterState{nodes: cfg.Members}, addresses: h.Addresses(),
 		log: o.Log, fatal: o.Fatal, started: time.Now(), requested: make(chan *cluster.FatalError, 1),
+	}
+	n.releaseStores = o.ReleaseStores
+	if n.releaseStores == nil {
+		n.releaseStores = func() {}
 	}
 	n.status = &reason.Reason{Code: reason.StoppedPreparing, Detail: c.Reason}
 	if err = n.load(); err != nil {

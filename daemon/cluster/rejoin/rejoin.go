@@ -113,6 +113,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 // adopt switches the home directory to the new membership. Every step is idempotent, and
 // replacing the key comes last.
 func (n *stoppedNode) adopt(r join.Response, detail string) error {
+	n.releaseStores()
 	if err := n.adoptLocal(r, detail); err != nil {
 		return err
 	}

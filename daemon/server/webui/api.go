@@ -19,15 +19,16 @@ const (
 )
 
 // registerAPI adds the operations to mux and returns their description.
-func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator) *huma.OpenAPI {
+func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home string) *huma.OpenAPI {
 	web := newAPI(mux, auth)
-	h := handlers{node, auth}
+	h := handlers{node: node, auth: auth, home: home}
 
 	// These operations exist only on the web.
 	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)
 	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "link", "Create a download link for one version, valid for ten minutes", h.link)
+	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
 
 	adapters := h.adapters()
 	for _, op := range api.Operations() {

@@ -70,7 +70,7 @@ func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error)
 		if err != nil {
 			return linkResponse{}, err
 		}
-		v.Target = api.Target{Folder: page.Folder, Rel: api.RawPath(path)}
+		v.Target = api.Target{Folder: page.Folder, Rel: api.RawPath(path), Checkpoint: v.Target.Checkpoint}
 		v.Rev.Number = page.Revision
 	}
 	v.Rev = api.Rev{Kind: api.RevNumber, Number: v.Rev.Number, Text: strconv.FormatUint(v.Rev.Number, 10)}

@@ -56,6 +56,7 @@ func (l *list[T]) add(item T) error {
 type handlers struct {
 	node api.Service
 	auth *authenticator
+	home string // the node's home directory
 }
 
 // adapters returns the web form of each operation that cannot be forwarded unchanged.
@@ -70,6 +71,7 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpLog.Operation:             adapt(h.log),
 		api.OpShow.Operation:            adapt(h.show),
 		api.OpTags.Operation:            asList(h.node, api.OpTags),
+		api.OpCheckpoints.Operation:     asList(h.node, api.OpCheckpoints),
 		api.OpRollback.Operation:        withChanges(h.node, api.OpRollback),
 		api.OpUndelete.Operation:        withChanges(h.node, api.OpUndelete),
 		api.OpPurges.Operation:          asList(h.node, api.OpPurges),

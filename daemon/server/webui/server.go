@@ -66,6 +66,8 @@ type Options struct {
 	// PublicURL is the address under which a reverse proxy publishes the UI, if any. It ends in a
 	// slash, and has a lower-case host and no default port.
 	PublicURL string
+	// Home is the node's home directory, into which nothing is restored.
+	Home string
 	// TokenFile stores the token. The first Login creates it.
 	TokenFile string
 	Node      api.Service
@@ -79,6 +81,7 @@ type Server struct {
 	public   *url.URL // has no Host unless there is a proxy
 	auth     *authenticator
 	node     api.Service
+	home     string
 	log      *slog.Logger
 }
 
@@ -101,14 +104,14 @@ func Listen(o Options) (*Server, error) {
 	if !addr.IP.IsLoopback() {
 		o.Log.Warn("ui_listen is not a loopback address, and the web UI is not encrypted; use an SSH tunnel or an HTTPS proxy")
 	}
-	return &Server{listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile}, node: o.Node, log: o.Log}, nil
+	return &Server{listener: l, addr: addr, public: public, auth: &authenticator{file: o.TokenFile}, node: o.Node, home: o.Home, log: o.Log}, nil
 }
 
 // Run serves requests until ctx is done. It returns an error only if the listener fails.
 func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
-	registerAPI(mux, s.node, s.auth)
+	registerAPI(mux, s.node, s.auth, s.home)
 	server := &http.Server{
 		Handler: s.protect(mux), ReadTimeout: clientTimeout, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },

@@ -35,7 +35,7 @@ func must(t *testing.T, err error) {
 
 func TestOpenAPIIsCurrent(t *testing.T) {
 	const file = "../../../docs/reference/openapi.yaml"
-	want, err := registerAPI(http.NewServeMux(), api.NewClient(""), nil).YAML()
+	want, err := registerAPI(http.NewServeMux(), api.NewClient(""), nil, "").YAML()
 	must(t, err)
 	if *update {
 		must(t, os.WriteFile(file, want, 0o644))

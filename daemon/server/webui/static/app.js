@@ -6,6 +6,7 @@ import { Store, useStore } from "./lib/hooks.js";
 import { folderURL, route } from "./lib/router.js";
 import { folderState, followStatus, live, openConflicts } from "./lib/status.js";
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from "./lib/view.js";
+import { Checkpoints } from "./pages/checkpoints.js";
 import { Conflicts } from "./pages/conflicts.js";
 import { Diagnostics } from "./pages/diagnostics.js";
 import { Folder } from "./pages/folder.js";
@@ -13,7 +14,13 @@ import { Machines } from "./pages/machines.js";
 import { Overview } from "./pages/overview.js";
 
 const pages = new Map(
-  Object.entries({ "": Overview, conflicts: Conflicts, machines: Machines, diagnostics: Diagnostics }),
+  Object.entries({
+    "": Overview,
+    conflicts: Conflicts,
+    checkpoints: Checkpoints,
+    machines: Machines,
+    diagnostics: Diagnostics,
+  }),
 );
 const linkError = new Store(null);
 
@@ -115,6 +122,7 @@ function Sidebar({ status, current }) {
     <nav aria-label="Main">
       ${pageLink("", "layout-dashboard", "Overview")}
       ${pageLink("conflicts", "git-compare-arrows", "Conflicts", conflicts > 0 && html`<${Badge} tone="warn" label=${conflicts} />`)}
+      ${pageLink("checkpoints", "clock", "Checkpoints")}
       ${pageLink("machines", "laptop", "Machines")} ${pageLink("diagnostics", "stethoscope", "Diagnostics")}
       ${status?.folders.length > 0 && html`<small>Folders</small>`} ${status?.folders.map(folderLink)}
     </nav>

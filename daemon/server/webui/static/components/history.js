@@ -18,12 +18,13 @@ export async function loadLog(request, before, signal) {
 /** historyVersion changes whenever the folder gets a revision or a queued save. */
 export const historyVersion = (folder) => `${folder.head_revision}:${folder.state === "offline" && folder.queued_saves}`;
 
-export function Breadcrumbs({ folder, path, query }) {
+/** Breadcrumbs links to the directories above path. urlOf returns the address of one. */
+export function Breadcrumbs({ folder, path, query, urlOf = (dir) => folderURL(folder, "files", dir, query) }) {
   const names = path ? path.split("/") : [];
   const crumb = (label, depth) =>
     depth === names.length
       ? html`<li aria-current="page">${label}</li>`
-      : html`<li><a href=${folderURL(folder, "files", names.slice(0, depth).join("/"), query)}>${label}</a></li>`;
+      : html`<li><a href=${urlOf(names.slice(0, depth).join("/"))}>${label}</a></li>`;
   return html`<nav class="breadcrumbs grow" aria-label="Path">
     <ol>
       ${[folder, ...names.map(display)].map(crumb)}

@@ -25,12 +25,12 @@ async function loadPage(request, cursor, signal) {
   return { ...page, items, complete: !cursor && !page.next };
 }
 
-function useListing(request, version) {
+export function useListing(request, version) {
   return usePages((cursor, signal) => loadPage(request, cursor, signal), request, version);
 }
 
 // useSearch saves its text in the browser's history entry, so that Back returns to the results.
-function useSearch() {
+export function useSearch() {
   const [text, setText] = useState(history.state?.search ?? "");
   function onInput({ target: { value } }) {
     setText(value);
@@ -47,10 +47,16 @@ function useSearch() {
 }
 
 // A listing that spans pages keeps the daemon's order, which is by path.
-const sorted = (page, compare) => (page.complete ? page.items.toSorted(compare) : page.items);
-const directoriesFirst = (a, b) =>
+export const sorted = (page, compare) => (page.complete ? page.items.toSorted(compare) : page.items);
+export const directoriesFirst = (a, b) =>
   (b.kind === "directory") - (a.kind === "directory") || a.path.localeCompare(b.path, undefined, { numeric: true });
 const lastDeletedFirst = (a, b) => b.deleted.revision - a.deleted.revision;
+
+/** labelWithin returns the name under which a listing of the directory dir shows path. */
+export function labelWithin(dir, path) {
+  const depth = dir ? dir.split("/").length : 0;
+  return display(path.split("/").slice(depth).join("/") || path);
+}
 
 export function Files({ folder, path, query }) {
   const { name } = folder;
@@ -66,12 +72,7 @@ export function Files({ folder, path, query }) {
 
   function row(entry) {
     const entryPath = pathOf(entry);
-    const label = display(
-      entryPath
-        .split("/")
-        .slice(path ? path.split("/").length : 0)
-        .join("/") || entryPath,
-    );
+    const label = labelWithin(path, entryPath);
     const href =
       entry.kind === "directory"
         ? folderURL(name, "files", entryPath, query)
@@ -155,7 +156,7 @@ export function Deleted({ folder }) {
     <${Purges} folder=${name} />`;
 }
 
-function EntryTable({ event, children }) {
+export function EntryTable({ event, children }) {
   return html`<table>
     <thead>
       <tr>
@@ -172,10 +173,10 @@ function EntryTable({ event, children }) {
   </table>`;
 }
 
-function EntryRow({ entry, label, href, event, children }) {
+export function EntryRow({ entry, label, href, event, children }) {
   return html`<tr>
     <td>
-      <a class="entry ${entry.kind}" href=${href}><${Icon} name=${kindIcons[entry.kind]} />${label}</a>
+      <${href ? "a" : "span"} class="entry ${entry.kind}" href=${href}><${Icon} name=${kindIcons[entry.kind]} />${label}<//>
       <small class="narrow">${dateTime(event.saved ?? event.time)} · ${event.node}${event.queued && " (queued)"}</small>
     </td>
     <td class="wide numeric">${entry.kind === "file" && bytes(entry.size)}</td>

@@ -1,0 +1,161 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func (l *Library) listCheckpoints() []checkpoint.Checkpoint {
+	if l.checkpoints == nil {
+		return nil
+	}
+	return l.checkpoints.List()
+}
+
+func (l *Library) hasCheckpoints() bool { return len(l.listCheckpoints()) > 0 }
+
+func unknownCheckpoint(name string) error {
+	return reason.Errorf(reason.UnknownCheckpoint, "this machine has no checkpoint %q, or it has expired", name)
+}
+
+// openCheckpoint returns a reader of the named checkpoint, which keeps its content until release is called.
+func (l *Library) openCheckpoint(name string) (_ *reader, release func(), err error) {
+	if l.checkpoints == nil {
+		return nil, nil, unknownCheckpoint(name)
+	}
+	machine, release, err := l.checkpoints.Open(name)
+	if errors.Is(err, checkpoint.ErrNotFound) {
+		return nil, nil, unknownCheckpoint(name)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	current := l.current
+	source, err := newFrozenSource(name, machine, current.local)
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return &reader{
+		source: source, machine: machine, chunks: current.chunks, puller: current.puller,
+		leases: localLeases(current.chunks), views: current.views,
+		hasCheckpoints: func() bool { return len(l.listCheckpoints()) > 1 },
+	}, release, nil
+}
+
+// Checkpoints handles api.OpCheckpoints. A checkpoint that cannot be read is listed with its error,
+// unless the request names it.
+func (l *Library) Checkpoints(ctx context.Context, r api.CheckpointsRequest) ([]api.Checkpoint, error) {
+	var list []api.Checkpoint
+	for _, c := range l.listCheckpoints() {
+		if r.Name != "" && c.Name != r.Name {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		out := api.Checkpoint{Name: c.Name, Taken: c.Taken, Causes: causesOf(c)}
+		if !c.Expires.IsZero() {
+			out.Expires = &c.Expires
+		}
+		var err error
+		if out.Folders, err = l.checkpointFolders(c.Name); err != nil {
+			if r.Name != "" {
+				return nil, err
+			}
+			out.Folders = []api.CheckpointFolder{}
+			out.Error = err.Error()
+		}
+		list = append(list, out)
+	}
+	if r.Name != "" && len(list) == 0 {
+		return nil, unknownCheckpoint(r.Name)
+	}
+	return list, nil
+}
+
+// checkpointFolders describes the folders that have revisions in the named checkpoint.
+func (l *Library) checkpointFolders(name string) ([]api.CheckpointFolder, error) {
+	s, release, err := l.openCheckpoint(name)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	v := s.machine.View()
+	defer v.Close()
+	folders, err := s.source.folders(v)
+	if err != nil {
+		return nil, err
+	}
+	list := []api.CheckpointFolder{}
+	for _, f := range folders {
+		head, err := v.Head(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		if head.Revision == 0 {
+			continue
+		}
+		root, synced, err := manager.LastRoot(l.current.local, f.ID)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, api.CheckpointFolder{
+			Name: f.Name, ID: f.ID.String(), HeadRevision: uint64(head.Revision), HeadTime: head.Time, Path: root, Synced: synced,
+		})
+	}
+	return list, nil
+}
+
+// causeCodes has the reason that describes each kind of action for which a checkpoint is taken.
+var causeCodes = map[meta.ActionKind]reason.Code{
+	meta.ActionPurge:         reason.CheckpointPurge,
+	meta.ActionPrune:         reason.CheckpointPrune,
+	meta.ActionFolderDestroy: reason.CheckpointDestroy,
+	meta.ActionKeeperResign:  reason.CheckpointKeeperEnd,
+	meta.ActionKeeperDrop:    reason.CheckpointKeeperEnd,
+	meta.ActionNodeRemove:    reason.CheckpointRemoved,
+	meta.ActionNodeReplace:   reason.CheckpointRemoved,
+	meta.ActionRecover:       reason.CheckpointRecover,
+	meta.ActionSnapshot:      reason.CheckpointSnapshot,
+	meta.ActionRejoin:        reason.CheckpointRejoin,
+}
+
+// causesOf describes the actions of c, combining those that have the same description.
+func causesOf(c checkpoint.Checkpoint) []api.CheckpointCause {
+	causes := []api.CheckpointCause{}
+	for _, a := range c.Actions {
+		cause := causeOf(a)
+		i := slices.IndexFunc(causes, func(listed api.CheckpointCause) bool { return listed.Why == cause.Why })
+		if i < 0 {
+			causes = append(causes, cause)
+		} else {
+			causes[i].Count++
+		}
+	}
+	if c.Unlisted > 0 {
+		why := api.Message(reason.New(reason.CheckpointOther))
+		causes = append(causes, api.CheckpointCause{Kind: "other", Why: why, Count: c.Unlisted})
+	}
+	return causes
+}
+
+func causeOf(a meta.Action) api.CheckpointCause {
+	author := a.AuthorName
+	if author == "" && !a.Author.IsZero() {
+		author = a.Author.Short()
+	}
+	code, ok := causeCodes[a.Kind]
+	if !ok {
+		code = reason.CheckpointOther
+	}
+	why := &reason.Reason{Code: code, Nodes: []string{author}, Folder: a.FolderName, Path: string(a.Path)}
+	return api.CheckpointCause{Kind: string(a.Kind), Why: api.Message(why), Node: author, Folder: a.FolderName, Count: 1}
+}

@@ -1,0 +1,100 @@
+package history
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// reader answers queries about one history: that of a running node, a stopped node or a checkpoint.
+type reader struct {
+	source  source
+	self    id.Node
+	machine *meta.Machine
+	local   *local.DB // has the queued saves; nil for a checkpoint
+	chunks  *chunks.Store
+	puller  fetch.Puller
+	leases  *Leases
+	views   *leasedViews // shared by the readers of a Library
+	// hasCheckpoints reports whether the node has any.
+	hasCheckpoints func() bool
+
+	cache viewCache
+}
+
+// source supplies what a reader needs to know besides the history itself.
+type source interface {
+	// resolve returns the folder and path that t refers to. The engine is nil unless one syncs this history.
+	resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error)
+	// folders returns the folders in v that can be read.
+	folders(v *meta.View) ([]meta.Folder, error)
+	nodeName(n id.Node) string
+	hasLeader() bool
+	freshness(ctx context.Context, linearizable bool) (api.Freshness, error)
+	// unavailable explains err, a failure to fetch content that author committed.
+	unavailable(v *meta.View, f meta.Folder, author id.Node, err error) error
+}
+
+// liveSource is the source of a running node's current history.
+type liveSource struct {
+	manager *manager.Manager
+	members *cluster.Members
+	peers   *peers.Peers
+	quorum  Quorum
+}
+
+func (s liveSource) resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, error) {
+	return s.manager.Resolve(t)
+}
+
+func (s liveSource) folders(v *meta.View) ([]meta.Folder, error) {
+	all, err := v.Folders()
+	return slices.DeleteFunc(all, func(f meta.Folder) bool { return f.Removed }), err
+}
+
+func (s liveSource) nodeName(n id.Node) string { return s.members.Name(n) }
+
+func (s liveSource) hasLeader() bool { return !s.quorum.Leader().IsZero() }
+
+func (s liveSource) freshness(ctx context.Context, linearizable bool) (api.Freshness, error) {
+	return s.quorum.Freshness(ctx, linearizable)
+}
+
+// unavailable returns an error whose code says where the content may be.
+func (s liveSource) unavailable(v *meta.View, f meta.Folder, author id.Node, err error) error {
+	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint
+	var offline []string
+	for _, k := range keepers {
+		if k.Watermark > 0 && k.Writer != author && !s.peers.Online(k.Writer) {
+			offline = append(offline, s.members.Name(k.Writer))
+		}
+	}
+	var code reason.Code
+	switch {
+	case len(offline) > 0:
+		code = reason.ContentOnOfflineKeeper
+	case slices.ContainsFunc(keepers, meta.Keeper.IsBucket):
+		code = reason.ContentInBucket
+	case author == s.members.Self():
+		code = reason.AuthorIsSelf
+	case !s.members.IsMember(author):
+		code = reason.AuthorRemoved
+	case s.peers.Online(author):
+		code = reason.AuthorOnline
+	default:
+		code = reason.AuthorOffline
+	}
+	return reason.Errorf(code, "the content is not available on this node or any reachable member: %w", err).
+		WithDetail(s.members.Name(author)).WithNodes(offline...)
+}

@@ -1,0 +1,164 @@
+// The checkpoints in which this machine holds back erased history, and the files in one.
+import { Button, Dialog, notify, openDialog } from "../components/actions.js";
+import { DirectoryField } from "../components/addfolder.js";
+import { Badge, Card, Empty, ErrorNotice, Loaded, Notice, PageHeader, Pager, Sentence } from "../components/basic.js";
+import { Breadcrumbs, loadLog } from "../components/history.js";
+import { call, download, revision } from "../lib/api.js";
+import { bytes, capitalize, count, dateTime, number } from "../lib/format.js";
+import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
+import { baseName, display, pathOf, target } from "../lib/path.js";
+import { checkpointURL } from "../lib/router.js";
+import { html, useState } from "../lib/view.js";
+import { directoriesFirst, EntryRow, EntryTable, labelWithin, sorted, useListing, useSearch } from "./files.js";
+
+export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
+  const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);
+  function browse({ items: [found] }) {
+    const folder = found.folders.find(({ name }) => name === checkpointFolder);
+    if (!folder) return html`<${Summary} checkpoint=${found} />`;
+    return html`<${Browser} checkpoint=${found} folder=${folder} path=${path} rev=${query.rev ?? folder.head_revision} />`;
+  }
+  function overview({ items }) {
+    if (items.length > 0) return items.toReversed().map((item) => html`<${Summary} key=${item.name} checkpoint=${item} />`);
+    return html`<${Card}
+      ><${Empty} icon="clock" title="No checkpoints"
+        >This machine is not holding back any history. Your other machines may be.<//
+      ><//
+    >`;
+  }
+  return html`<${PageHeader}
+      title=${checkpoint ? `Checkpoint ${checkpoint}` : "Checkpoints"}
+      subtitle="Before this machine erases history, it keeps a copy that no other machine can drop."
+    />
+    <${Loaded} from=${list}>${checkpoint ? browse : overview}<//>`;
+}
+
+const expiry = ({ expires }) => (expires ? `Expires ${dateTime(expires)}` : "Does not expire");
+
+function Summary({ checkpoint }) {
+  const { name, taken, size, causes, folders, error } = checkpoint;
+  const cause = ({ why, count }) => html`<li>${capitalize(why)}${count > 1 && ` (${number(count)} times)`}</li>`;
+  const row = (folder) =>
+    html`<tr key=${folder.id}>
+      <td>
+        <strong>${folder.name}</strong>
+        <p class="muted">Up to revision ${folder.head_revision} of ${dateTime(folder.head_time)}</p>
+      </td>
+      <td class="numeric">
+        <a class="button" aria-label="Browse ${folder.name} in ${name}" href=${checkpointURL(name, folder.name)}>Browse</a>
+      </td>
+    </tr>`;
+  return html`<${Card} title=${name} actions=${html`<${Badge} label=${expiry(checkpoint)} />`}>
+    <div class="stack padded">
+      <ul>
+        ${causes.map(cause)}
+      </ul>
+      <p class="muted">Taken ${dateTime(taken)} · ${size === null ? "Size not measured yet" : `Holds back ${bytes(size)}`}</p>
+      <${ErrorNotice} error=${error && { message: error }} />
+    </div>
+    <table>
+      <tbody>
+        ${folders.map(row)}
+      </tbody>
+    </table>
+  <//>`;
+}
+
+function Browser({ checkpoint, folder, path, rev }) {
+  const targetOf = (path) => ({ ...target(folder.name, path), checkpoint: checkpoint.name });
+  const versionOf = (path) => ({ target: targetOf(path), rev: revision(rev) });
+  const urlOf = (path, rev) => checkpointURL(checkpoint.name, folder.name, path, rev);
+  const restore = (path) => () => openDialog(RestoreDialog, { folder, path, version: versionOf(path) });
+  const restoreAll = html`<button onClick=${restore(path)}>${path ? "Restore this directory" : "Restore all files"}</button>`;
+  return html`<${Notice} actions=${restoreAll}>
+      You are looking at revision ${rev} of ${folder.name}. If these files are already damaged, choose an earlier
+      revision below.
+    <//>
+    <${Listing} key=${path} folder=${folder} path=${path} versionOf=${versionOf} urlOf=${(dir) => urlOf(dir, rev)} restore=${restore} />
+    <${Revisions} target=${targetOf("")} shown=${+rev} urlOf=${(rev) => urlOf("", rev)} />`;
+}
+
+function Listing({ folder, path, versionOf, urlOf, restore }) {
+  const [search, searchBox] = useSearch();
+  const pages = useListing({ ...versionOf(path), search, recursive: search !== "" });
+  function row(entry) {
+    const entryPath = pathOf(entry);
+    const label = labelWithin(path, entryPath);
+    const href = entry.kind === "directory" ? urlOf(entryPath) : null;
+    const actions = html`${entry.kind === "file" && html`<${Button} class="quiet" icon="download" title="Download" aria-label="Download ${label}" action=${() => download(versionOf(entryPath))} />`}
+      <${Button} class="quiet" icon="rotate-ccw" title="Restore" aria-label="Restore ${label}" action=${restore(entryPath)} />`;
+    return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${href} event=${entry}>
+      ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
+    <//>`;
+  }
+  function table(page) {
+    if (page.items.length > 0)
+      return html`<${EntryTable} event="Changed">${sorted(page, directoriesFirst).map(row)}<//>`;
+    return html`<${Empty} icon="folder" title=${search ? "No names match" : "This directory is empty"} />`;
+  }
+  return html`<${Card}>
+    <header><${Breadcrumbs} folder=${folder.name} path=${path} urlOf=${urlOf} />${searchBox}</header>
+    <${Loaded} from=${pages}>${table}<//>
+    <${Pager} pages=${pages} />
+  <//>`;
+}
+
+function Revisions({ target, shown, urlOf }) {
+  const pages = usePages((before, signal) => loadLog({ target }, before, signal), target);
+  const row = (commit) =>
+    html`<tr key=${commit.revision}>
+      <td>
+        <a href=${urlOf(commit.revision)} onClick=${() => scrollTo(0, 0)}>Revision ${commit.revision}</a>
+        <p class="muted">${dateTime(commit.time)} · ${commit.node} · ${count(commit.changes, "change")}</p>
+      </td>
+      <td class="numeric">${commit.revision === shown && html`<${Badge} tone="info" label="Shown" />`}</td>
+    </tr>`;
+  const table = ({ items }) =>
+    html`<table>
+      <tbody>
+        ${items.map(row)}
+      </tbody>
+    </table>`;
+  return html`<${Card} title="Revisions"><${Loaded} from=${pages}>${table}<//><${Pager} pages=${pages} /><//>`;
+}
+
+const written = (result) => result.files + result.symlinks;
+
+/** RestoreDialog previews and then writes a version to the folder's directory, or to another one. */
+function RestoreDialog({ folder, path, version }) {
+  const [to, setTo] = useState(folder.path || `~/${folder.name}`);
+  const settled = useDebounced(to);
+  const preview = useLoad((signal) => call("restore", { ...version, to: settled, dry_run: true }, signal), settled);
+  const name = display(baseName(path)) || folder.name;
+  async function restore() {
+    const { result } = await call("restore", { ...version, to });
+    const done = `Restored ${count(written(result), "file")} to ${result.to}`;
+    if (result.failed === 0) return notify(done);
+    preview.reload();
+    const message = `${done}, but ${count(result.failed, "item")} could not be written`;
+    throw Object.assign(new Error(message), { paths: result.problems });
+  }
+  const describe = ({ result, synced, notice }) =>
+    html`<p>
+      <${Sentence} text=${notice} />This writes ${count(written(result), "file")} (${bytes(result.bytes)})${synced &&
+      ", which will sync to your other machines"}.
+      ${result.unchanged > 0 && ` It skips ${count(result.unchanged, "identical file")}.`}
+      ${result.replaced > 0 && html` It moves ${count(result.replaced, "replaced file")} to <code>.lockstep/reverted</code>.`}
+      ${result.failed > 0 && ` It skips ${count(result.failed, "item")} because something else is in the way.`}
+      ${" "}Nothing is deleted.
+    </p>`;
+  const changes = preview.data && written(preview.data.result) + preview.data.result.directories;
+  return html`<${Dialog}
+    title="Restore ${name} from revision ${version.rev.number}?"
+    submit="Restore"
+    action=${restore}
+    disabled=${to !== settled || !changes}
+  >
+    <${DirectoryField}
+      value=${to}
+      onValue=${setTo}
+      help="Choose the synced folder to put the files back, or another directory to get a copy."
+    />
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
