@@ -127,7 +127,7 @@ a numbered revision that you can inspect, restore or roll back.
 	}
 	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newStopCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
-		newStatusCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
+		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
 	addGroup("history", "History:",
 		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newRestoreCommand(a),
 		newUndeleteCommand(a), newCommitCommand(a), newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a),

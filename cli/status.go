@@ -40,7 +40,8 @@ Use --check for monitoring. It fails if there is no quorum, a folder is halted o
 paused, changes are blocked or need your decision, a conflict is open, data is
 corrupt, a full disk leaves history with too few copies, or an online node has
 been behind for an hour without progress. Halted folders and blocked changes on
-other online nodes fail the check too. Work in progress does not.`,
+other online nodes fail the check too. Work in progress does not. If another
+machine erases history, the check fails until you dismiss the alert.`,
 		Example: `  lockstep status
   lockstep status docs --watch
   lockstep status --check --json`,
@@ -120,6 +121,7 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	}
 	st.Folders = st.Folders[i : i+1]
 	st.Unsubscribed = nil
+	st.Alerts = slices.DeleteFunc(st.Alerts, func(a api.Alert) bool { return a.Cause.Folder != "" && a.Cause.Folder != o.folder })
 	return st, nil
 }
 
@@ -141,6 +143,7 @@ func statusWatcher(a *app) func(api.Status) error {
 		}
 	}
 	last := make(map[string]string)
+	var lastAlert uint64
 	return func(st api.Status) error {
 		next := make(map[string]string)
 		printChange := func(name, key, line string) error {
@@ -158,6 +161,12 @@ func statusWatcher(a *app) func(api.Status) error {
 		for _, f := range st.Folders {
 			if err := printChange(f.Name+":", render.Text(summary.Stable(f, st.Cluster)...), printable(f.Summary)); err != nil {
 				return err
+			}
+		}
+		for _, alert := range st.Alerts {
+			if alert.ID > lastAlert {
+				fmt.Fprintf(a.out.stdout, "%s  alert  %s\n", formatTime(a.env.now()), oneLine(render.Text(alert.Cause)))
+				lastAlert = alert.ID
 			}
 		}
 		for name := range last {
@@ -236,6 +245,10 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	}
 	if len(st.Unsubscribed) > 0 {
 		fmt.Fprintf(w, "\nfolders not on this node: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Unsubscribed, ", "), st.Unsubscribed[0])
+	}
+	if len(st.Alerts) > 0 {
+		fmt.Fprintln(w)
+		writeAlerts(w, st.Alerts)
 	}
 	return nil
 }

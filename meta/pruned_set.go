@@ -45,6 +45,18 @@ func (d prunedSet) firstNew(run RevisionRange) (first id.Revision, ok bool) {
 	return first, first <= run.Last
 }
 
+// NewestPruned compares two results of View.PrunedRanges. It returns the newest revision that is only
+// in after, or 0.
+func NewestPruned(before, after []RevisionRange) id.Revision {
+	for _, run := range slices.Backward(after) {
+		newest, _ := prunedSet(before).nearest(run.Last)
+		if newest >= run.First {
+			return newest
+		}
+	}
+	return 0
+}
+
 // mergeRanges sorts ranges, merges those that overlap or touch, and discards empty ones.
 func mergeRanges(ranges ...RevisionRange) prunedSet {
 	all := slices.DeleteFunc(slices.Clone(ranges), func(x RevisionRange) bool { return x.First > x.Last })

@@ -14,6 +14,9 @@ const (
 	MaxCopies    = maxMembers
 )
 
+// DefaultCopies applies if OptionCopies is not set, except to a single node without a bucket.
+const DefaultCopies = 2
+
 // Replication describes who stores a folder's history. Its methods do no I/O.
 type Replication struct {
 	// Copies is the minimum number of keepers. The default is 2, or 1 for a single node without a bucket.
@@ -28,7 +31,7 @@ type Replication struct {
 func (v *View) Replication(f id.Folder) (Replication, error) { return v.d.replication(f) }
 
 func (d reader) replication(f id.Folder) (Replication, error) {
-	r := Replication{Copies: 2}
+	r := Replication{Copies: DefaultCopies}
 	folder, _, err := d.folder(f)
 	if err != nil {
 		return r, err

@@ -40,6 +40,10 @@ var (
 		Name: "events", Live: true,
 		Summary: "Follow the node's events",
 	})
+	OpDismiss = unary[DismissRequest, DismissResult](Operation{
+		Name: "alerts/dismiss", Timeout: quickTimeout, Web: true,
+		Summary: "Dismiss alerts on this machine",
+	})
 	// OpDoctor can take several seconds.
 	OpDoctor = unary[DoctorRequest, DoctorReport](Operation{
 		Name: "doctor", Timeout: quickTimeout, Web: true,

@@ -29,6 +29,8 @@ type Status struct {
 	// Notices holds the text of each of NoticeReasons.
 	Notices []string    `json:"notices,omitempty"`
 	Scrub   ScrubStatus `json:"scrub"`
+	// Alerts lists recent destructive actions and mass rewrites, oldest first.
+	Alerts []Alert `json:"alerts"`
 	// Problems lists the conditions that need action. See summary.Problems.
 	Problems []*reason.Reason `json:"problems"`
 	// Change is a counter of state changes, for use in StatusRequest.After.

@@ -93,6 +93,8 @@ const (
 	RemotesDir = "remotes"
 	// BucketRecoveryFile exists until a node that was recovered from a bucket has written its files.
 	BucketRecoveryFile = "bucket-recovery.json"
+	// AlertsFile lists the destructive actions and mass rewrites that the node has noticed.
+	AlertsFile = "alerts.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
 	// UITokenFile holds the secret that gives access to the web UI.

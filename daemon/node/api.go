@@ -30,6 +30,7 @@ func (n *node) api() api.Handlers {
 	api.OpWhy.Handle(h, n.reporter.Why)
 	api.OpWait.Handle(h, n.waiter.Wait)
 	api.OpEvents.Handle(h, n.observer.Events)
+	api.OpDismiss.Handle(h, n.alerts.Dismiss)
 	api.OpDoctor.Handle(h, n.diagnostics.Doctor)
 
 	api.OpTrace.Handle(h, folders.Trace)

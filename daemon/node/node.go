@@ -31,6 +31,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
@@ -114,6 +115,7 @@ type node struct {
 
 	// Status.
 	changes     *status.Notifier
+	alerts      *alerts.Service
 	reporter    *status.Reporter
 	observer    *status.Observer
 	waiter      *status.Waiter
@@ -210,6 +212,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.forecast.Run,
 		n.purger.Run,
 		n.observer.Run,
+		n.alerts.Run,
 		status.NewConnectionLog(n.reporter.Cluster, n.log).Run,
 		n.reporter.Cluster.Interruptions.Run,
 		trimmer.Run,

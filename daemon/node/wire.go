@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -18,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
@@ -107,6 +109,12 @@ func (n *node) wireCluster() error {
 	if err != nil {
 		return err
 	}
+	// So must the alerts.
+	n.changes = status.NewNotifier()
+	n.alerts = alerts.Open(alerts.Options{
+		Home: n.home, Self: n.self, Machine: n.machine, Changed: n.changes.Notify, Now: time.Now, Log: n.log,
+		Proposed: func(f id.Folder, hash id.Digest) bool { return propose.Queued(n.local, f, hash) },
+	})
 	session := id.NewSession()
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members, Addresses: n.addresses,
@@ -149,7 +157,6 @@ func (n *node) wireCluster() error {
 // wireFolders creates the folder manager and its engines.
 func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
-	n.changes = status.NewNotifier()
 	n.folders = manager.NewManager(manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
@@ -263,7 +270,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Keepers: n.keepers, Superseded: n.remotes.Superseded,
 	}
 	reporter := &status.Reporter{
-		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored,
+		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List,
 		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 	}
 	n.reporter = reporter

@@ -68,6 +68,8 @@ type Reporter struct {
 	Unstored func(*meta.View, id.Folder, meta.Replication) (int, error)
 	// Notices describes recent storage incidents. See Notices.Storage.
 	Notices func() []*reason.Reason
+	// Alerts is alerts.Service.List.
+	Alerts func() []api.Alert
 
 	lag lagTracker
 }
@@ -93,6 +95,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		},
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
 	}
+	st.Alerts = r.Alerts()
 	if st.Remotes, err = r.Remotes(); err != nil {
 		return st, err
 	}

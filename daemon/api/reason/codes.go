@@ -336,6 +336,22 @@ const (
 	CheckpointOther     Code = "checkpoint_other"
 )
 
+// Alerts. Time is when the action happened. Nodes names the machine that took it, if that is known.
+const (
+	FilesRewritten     Code = "files_rewritten"     // Folder, Count, Total, Revision (the last one before)
+	HistoryPurged      Code = "history_purged"      // Folder, Path (the first), Count (above 1 if there are others)
+	HistoryPruned      Code = "history_pruned"      // Folder
+	HistoryReplaced    Code = "history_replaced"    // Folder
+	HistoryDestroyed   Code = "history_destroyed"   // Folder
+	TagDeleted         Code = "tag_deleted"         // Folder, Detail (the tag), Revision
+	RetentionShortened Code = "retention_shortened" // Folder, Detail (the former policy)
+	CopiesLowered      Code = "copies_lowered"      // Folder, Count, Total (the former number)
+	RemovedEverywhere  Code = "removed_everywhere"  // Folder
+	MachineRemoved     Code = "machine_removed"     // Detail (its name)
+	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
+	UrgentAlert        Code = "urgent_alert"        // Folder, Cause
+)
+
 // Notices in the results of commands.
 const (
 	CheckpointsExist   Code = "checkpoints_exist"

@@ -17,6 +17,7 @@ const (
 	InvalidSampleSize      Code = "invalid_sample_size"  // Count
 	InvalidTimeRange       Code = "invalid_time_range"
 	InvalidCursor          Code = "invalid_cursor"
+	UnknownAlert           Code = "unknown_alert"
 	UnknownConflict        Code = "unknown_conflict"
 	ConflictNotResolvable  Code = "conflict_not_resolvable" // Detail
 	ConflictChanged        Code = "conflict_changed"        // Detail

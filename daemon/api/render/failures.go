@@ -16,6 +16,7 @@ var historyFailures = table{
 	reason.InvalidSampleSize:      {hint: "use a number from 0 to {count:plain}"},
 	reason.InvalidTimeRange:       {hint: "choose a start before the end, and at most 200 years before it"},
 	reason.InvalidCursor:          {hint: "start again without a cursor"},
+	reason.UnknownAlert:           {hint: "see `lockstep alerts`"},
 	reason.UnknownConflict:        {hint: "see `lockstep conflicts --all`"},
 	reason.ConflictNotResolvable:  {hint: "see `lockstep conflicts show {detail:plain}`"},
 	reason.ConflictChanged:        {hint: "review it again with `lockstep conflicts show {detail:plain}`"},

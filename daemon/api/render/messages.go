@@ -22,6 +22,7 @@ type table map[reason.Code]message
 var tables = []table{
 	folderMessages, pathMessages, clusterMessages, storageMessages, requestMessages,
 	checkpointCauses,
+	alertMessages,
 	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,
 }
 

@@ -81,6 +81,10 @@ func expand(template string, r *reason.Reason) string {
 			return r.Path
 		case "{nodes}":
 			return Nodes(r.Nodes)
+		case "{author}":
+			return author(r)
+		case "{when}":
+			return when(r)
 		case "{nodes:all}":
 			return listNodes(r.Nodes, len(r.Nodes))
 		case "{nodes:plain}":

@@ -17,6 +17,10 @@ func CompleteStatus(st *api.Status, now time.Time) {
 	st.Problems = Problems(*st, now)
 	setText(&st.Node.Notice, st.Node.Reasons...)
 	setText(&st.Cluster.Notice, st.Cluster.Reasons...)
+	for i, a := range st.Alerts {
+		st.Alerts[i].Message = render.Message(a.Cause)
+		st.Alerts[i].Hint = render.Hint(a.Cause)
+	}
 	st.Notices = nil
 	for _, r := range st.NoticeReasons {
 		st.Notices = append(st.Notices, render.Text(r))

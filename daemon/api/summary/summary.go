@@ -258,6 +258,11 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 			out = append(out, r)
 		}
 	}
+	for _, a := range st.Alerts {
+		if a.Urgent {
+			out.add(reason.Reason{Code: reason.UrgentAlert, Folder: a.Cause.Folder, Cause: a.Cause})
+		}
+	}
 	for _, r := range st.Remotes {
 		if p := RemoteProblem(r); p != nil {
 			out = append(out, p)

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,9 +21,10 @@ const (
 	kindConflict kind = "conflict"
 	kindHeld     kind = "held"
 	kindError    kind = "error"
+	kindAlert    kind = "alert"
 )
 
-// event is one conflict, held mass deletion or error. Its JSON form is documented for users.
+// event is one conflict, held mass deletion, error or alert. Its JSON form is documented for users.
 type event struct {
 	Message  string         `json:"message"`
 	Folder   string         `json:"folder,omitempty"`
@@ -61,6 +63,20 @@ func (m conflictMark) advance(open []api.Conflict) (events []event, next conflic
 	}
 	if len(events) == 0 { // the list may be outdated while the log is replayed
 		return nil, m
+	}
+	return events, next
+}
+
+// newAlerts returns an event for each alert whose ID is not in reported, and the IDs to pass next time.
+func newAlerts(alerts []api.Alert, reported []uint64) (events []event, next []uint64) {
+	for _, a := range alerts {
+		next = append(next, a.ID)
+		if !slices.Contains(reported, a.ID) {
+			events = append(events, event{Message: render.Text(a.Cause), Folder: a.Cause.Folder, Path: a.Cause.Path, Cause: a.Cause})
+		}
+	}
+	if len(events) == 0 { // a halted node lists no alerts
+		return nil, reported
 	}
 	return events, next
 }

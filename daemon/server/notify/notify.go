@@ -38,6 +38,8 @@ type Notifier struct {
 // savedState is the content of notified.json.
 type savedState struct {
 	Conflicts map[string]conflictMark `json:"conflicts"` // by folder ID
+	// Alerts holds the IDs of the alerts that were reported.
+	Alerts []uint64 `json:"alerts,omitempty"`
 	// ExitError is the last fatal error reported. It prevents a restart loop from repeating it.
 	ExitError string `json:"exit_error,omitempty"`
 }
@@ -103,6 +105,7 @@ func (n *Notifier) ReportExit(ctx context.Context, err error) {
 // check sends notifications for what is new in st, and reports whether there were any.
 func (n *Notifier) check(ctx context.Context, st api.Status) bool {
 	due := n.conditions.update(st, time.Now())
+	alerted := n.sendAlerts(ctx, st.Alerts)
 	conflicts := n.newConflicts(ctx, st)
 	n.send(ctx, kindConflict, conflicts)
 	changed := len(conflicts) > 0 || n.saved.ExitError != ""
@@ -113,7 +116,21 @@ func (n *Notifier) check(ctx context.Context, st api.Status) bool {
 	}
 	n.send(ctx, kindHeld, due[kindHeld])
 	n.send(ctx, kindError, due[kindError])
-	return len(conflicts) > 0 || len(due) > 0
+	return alerted || len(conflicts) > 0 || len(due) > 0
+}
+
+// sendAlerts sends the alerts that are new, and reports whether there were any.
+func (n *Notifier) sendAlerts(ctx context.Context, alerts []api.Alert) bool {
+	events, reported := newAlerts(alerts, n.saved.Alerts)
+	if len(events) == 0 {
+		return false
+	}
+	n.send(ctx, kindAlert, events)
+	if ctx.Err() == nil { // Otherwise they are reported after the next start.
+		n.saved.Alerts = reported
+		n.save()
+	}
+	return true
 }
 
 // newConflicts returns the unreported open conflicts in the folders that this node syncs.

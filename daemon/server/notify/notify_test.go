@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 func TestConflictsAreReportedOnce(t *testing.T) {
@@ -34,6 +36,22 @@ func TestConflictsAreReportedOnce(t *testing.T) {
 		if got, mark = mark.advance(step.open); len(got) != step.want {
 			t.Errorf("%s: got %d events, want %d", step.name, len(got), step.want)
 		}
+	}
+}
+
+func TestAlertsAreReportedOnce(t *testing.T) {
+	dir := home.Dir(t.TempDir())
+	args := shell(t, `echo "$LOCKSTEP_EVENT $LOCKSTEP_COUNT" >>out`, time.Minute).args
+	for _, ids := range [][]uint64{{1, 2}, {1, 2}, nil, {2}, {2, 3}} {
+		var st api.Status
+		for _, id := range ids {
+			st.Alerts = append(st.Alerts, api.Alert{ID: id, Cause: reason.New(reason.HistoryPurged)})
+		}
+		restarted := New(dir, args, time.Minute, slog.New(slog.DiscardHandler))
+		restarted.check(t.Context(), st)
+	}
+	if got, _ := os.ReadFile(dir.Path("out")); string(got) != "alert 2\nalert 1\n" {
+		t.Errorf("got notifications %q", got)
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// gracePeriod is how long a removed folder can be restored.
-	gracePeriod    = 30 * 24 * time.Hour
+	// GracePeriod is how long a removed folder can be restored.
+	GracePeriod    = 30 * 24 * time.Hour
 	expiryInterval = 6 * time.Hour
 	removalsNote   = "removals" // local note: removals
 )
@@ -48,7 +48,7 @@ func (s *Service) describeRemoved(v *meta.View, f meta.Folder) (api.RemovedFolde
 	head, err := v.Head(f.ID)
 	return api.RemovedFolder{
 		Name: f.Name, ID: f.ID.String(), Path: s.opts.Folders.Removed()[f.ID].Root, HeadRevision: uint64(head.Revision),
-		Removed: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Expires: f.RemovedAt.Add(gracePeriod),
+		Removed: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Expires: f.RemovedAt.Add(GracePeriod),
 	}, err
 }
 
@@ -136,7 +136,7 @@ func (old removals) update(all []meta.Folder, earliest, latest time.Time) (next 
 			r = removal{f.RemovedAt, latest}
 		}
 		next[f.ID] = r
-		if min(earliest.Sub(r.At), earliest.Sub(r.Seen)) >= gracePeriod {
+		if min(earliest.Sub(r.At), earliest.Sub(r.Seen)) >= GracePeriod {
 			expired = append(expired, f)
 		}
 	}

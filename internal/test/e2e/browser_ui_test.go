@@ -311,6 +311,35 @@ func TestBrowserPurge(t *testing.T) {
 }
 
 // The page says so when a restore does not update the file that the user is looking at.
+func TestBrowserAlerts(t *testing.T) {
+	u := newUITest(t)
+	fill := func(n *harness.Node, content string) {
+		for i := range 30 {
+			writeFile(t, n, fmt.Sprint(i), []byte(content))
+		}
+		lockstep(t, u.ctx, n, 0, "wait", "--all")
+	}
+	u.share()
+	fill(u.desktop, "original")
+	lockstep(t, u.ctx, u.laptop, 0, "tag", "safe")
+	lockstep(t, u.ctx, u.laptop, 0, "tag", "--delete", "safe")
+	lockstep(t, u.ctx, u.laptop, 0, "folder", "set", folderName, "retention=all=1d")
+	fill(u.laptop, "encrypted")
+	u.see(`"laptop" shortened the retention`)
+	u.see(`"laptop" rewrote or renamed 30 of the 30 files`)
+	u.audit("alerts")
+
+	u.click("Review rollback")
+	u.see("This changes 30 items")
+	u.click("Roll back")
+	u.expect("0", "original")
+	u.seeNo("rewrote or renamed")
+	u.click("Dismiss alert")
+	u.seeNo("deleted the tag")
+	u.click("Dismiss alert")
+	u.seeNo("shortened the retention")
+}
+
 func TestBrowserRestoreElsewhere(t *testing.T) {
 	u := newUITest(t)
 	u.share()

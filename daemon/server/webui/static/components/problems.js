@@ -135,6 +135,7 @@ function remedy(problem, status) {
 /** Problems lists all problems, or those that affect the folder named only. */
 export function Problems({ status, only }) {
   return status.problems.map((problem, i) => {
+    if (problem.code === "urgent_alert") return null; // See Alerts.
     if (only && problem.folder && problem.folder !== only) return null;
     const { message, hint, actions, paths } = { ...status.messages.problems[i], ...remedy(problem, status) };
     return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone="warn" actions=${actions}>

@@ -1,4 +1,5 @@
 // The header and tabs that all pages of a folder share.
+import { Alerts } from "../components/alerts.js";
 import { Badge, PageHeader } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { bytes, count } from "../lib/format.js";
@@ -32,6 +33,7 @@ export function Folder({ status, folder, tab, path, query }) {
     >
       <${PauseButton} folder=${folder} />
     <//>
+    <${Alerts} status=${status} only=${folder.name} />
     <${Problems} status=${status} only=${folder.name} />
     <nav class="tabs" aria-label="Folder">
       ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}

@@ -1,5 +1,6 @@
 import { Button, openDialog } from "../components/actions.js";
 import { AddFolderDialog } from "../components/addfolder.js";
+import { Alerts } from "../components/alerts.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { ThroughputChart } from "../components/charts.js";
 import { PauseButton, Problems } from "../components/problems.js";
@@ -22,6 +23,7 @@ export function Overview({ status }) {
     >
       <${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
     <//>
+    <${Alerts} status=${status} />
     <${Problems} status=${status} />
     ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <${Card} title="Folders">

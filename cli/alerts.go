@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func newAlertsCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "alerts",
+		Short: "List recent destructive actions and mass rewrites",
+		Long: `List who recently erased history, weakened its protection or rewrote most of a
+folder's files, and how to undo it. "lockstep status" shows the same alerts.
+
+Each machine keeps its own alerts for a week, or until you dismiss them there.
+Those marked as urgent fail "lockstep status --check".`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runAlerts(cmd.Context(), a) },
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "dismiss [NUMBER]...",
+		Short: "Dismiss alerts on this machine",
+		Long: `Dismiss the alerts with these numbers, or all of them. This undoes nothing, and
+other machines keep their alerts.`,
+		Example: `  lockstep alerts dismiss
+  lockstep alerts dismiss 3 4`,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, args []string) error { return runDismiss(cmd.Context(), a, args) },
+	})
+	return cmd
+}
+
+func runAlerts(ctx context.Context, a *app) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printArray(a.out.stdout, st.Alerts)
+	}
+	if len(st.Alerts) == 0 {
+		_, err := fmt.Fprintln(a.out.stderr, "no alerts")
+		return err
+	}
+	var text strings.Builder
+	writeAlerts(&text, st.Alerts)
+	_, err = io.WriteString(a.out.stdout, text.String())
+	return err
+}
+
+func runDismiss(ctx context.Context, a *app, args []string) error {
+	var r api.DismissRequest
+	for _, arg := range args {
+		number, err := strconv.ParseUint(arg, 10, 64)
+		if err != nil {
+			return badUsage("alerts dismiss: %q is not the number of an alert; see `lockstep alerts`", arg)
+		}
+		r.IDs = append(r.IDs, number)
+	}
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	res, err := api.OpDismiss.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	_, err = fmt.Fprintf(a.out.stdout, "dismissed %s on this machine\n", plural(uint64(res.Dismissed), "alert", "alerts"))
+	return err
+}
+
+// writeAlerts lists one or more alerts, each with the way back.
+func writeAlerts(w *strings.Builder, alerts []api.Alert) {
+	for _, alert := range alerts {
+		label := fmt.Sprintf("alert %d", alert.ID)
+		if alert.Urgent {
+			label += " (urgent)"
+		}
+		wrapPhrase(w, "", 2, label+": "+oneLine(alert.Message))
+		wrapPhrase(w, "  ", 2, oneLine(alert.Hint))
+	}
+	fmt.Fprintln(w, "dismiss alerts on this machine with `lockstep alerts dismiss`")
+}

@@ -1,0 +1,28 @@
+package api
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// Alert reports that a machine destroyed history, weakened its protection, or rewrote most of a
+// folder. Each machine keeps its own alerts until they are dismissed there, or for a week.
+type Alert struct {
+	// ID identifies the alert on this machine. Newer alerts have higher IDs.
+	ID uint64 `json:"id"`
+	// Cause says who did what and when.
+	Cause *reason.Reason `json:"cause"`
+	// Message is the text of Cause, and Hint describes the way back.
+	Message string `json:"message"`
+	Hint    string `json:"hint"`
+	// Urgent is true if history is being lost, and this machine did not ask for that. An urgent
+	// alert is also listed in Status.Problems.
+	Urgent bool `json:"urgent"`
+}
+
+// DismissRequest selects the alerts to dismiss on this machine.
+type DismissRequest struct {
+	IDs []uint64 `json:"ids,omitempty"` // empty for all alerts
+}
+
+// DismissResult counts the alerts that were dismissed.
+type DismissResult struct {
+	Dismissed int `json:"dismissed"`
+}

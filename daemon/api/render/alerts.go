@@ -1,0 +1,69 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+const hintCheckpoints = "if that was not intended, run `lockstep checkpoints` soon on the machines that store history"
+
+// alertMessages describes destructive actions and mass rewrites, and the way back from each.
+var alertMessages = table{
+	reason.UrgentAlert:  {text: "{cause}"},
+	reason.AlertsFolded: {text: "{cause}, after {count} similar actions that are not listed", one: "{cause}, after a similar action that is not listed"},
+
+	reason.FilesRewritten: {
+		text: "{author} rewrote or renamed {count} of the {total} files in {folder}, starting {when}",
+		hint: "if that was not intended, stop that machine and run `lockstep rollback {folder}@{revision}`",
+	},
+	reason.HistoryPurged: {
+		text: "{author} purged {path} and other paths from the history of {folder} {when}",
+		one:  "{author} purged {path} from the history of {folder} {when}",
+		hint: hintCheckpoints,
+	},
+	reason.HistoryPruned: {
+		text: "{author} pruned revisions of {folder} that its retention policy keeps, {when}",
+		hint: hintCheckpoints,
+	},
+	reason.HistoryReplaced: {
+		text: "{author} dropped or replaced the history of {folder} {when}",
+		hint: hintCheckpoints,
+	},
+	reason.TagDeleted: {
+		text: "{author} deleted the tag {detail:quoted} of {folder} {when}",
+		hint: "to put it back, run `lockstep tag {detail:plain} {folder}@{revision}`",
+	},
+	reason.RetentionShortened: {
+		text: "{author} shortened the retention of {folder} {when}",
+		hint: "to undo that, run `lockstep folder set {folder} retention={detail:plain}`, and see `lockstep checkpoints` for what was pruned",
+	},
+	reason.CopiesLowered: {
+		text: "{author} lowered the copies of {folder} from {total} to {count} {when}",
+		hint: "to undo that, run `lockstep folder set {folder} copies={total}`",
+	},
+	reason.RemovedEverywhere: {
+		text: "{author} removed the folder {folder} from all machines {when}",
+		hint: "to bring it back, run `lockstep folder restore {folder}`",
+	},
+	reason.HistoryDestroyed: {
+		text: "{author} destroyed the folder {folder} and its history {when}",
+		hint: hintCheckpoints,
+	},
+	reason.MachineRemoved: {
+		text: "{author} removed the machine {detail:quoted} {when}",
+		hint: "to add it again, run `lockstep invite`",
+	},
+}
+
+// author names the machine that caused r.
+func author(r *reason.Reason) string {
+	if len(r.Nodes) == 0 {
+		return "another machine"
+	}
+	return Nodes(r.Nodes)
+}
+
+// when says when r happened. If its author is not known, its time is only when it was noticed.
+func when(r *reason.Reason) string {
+	if len(r.Nodes) == 0 {
+		return expand("some time before {time:date}", r)
+	}
+	return expand("on {time:date}", r)
+}

@@ -1,0 +1,155 @@
+package alerts
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/retention"
+)
+
+// losesHistory reports whether an alert is about content that will be erased. The other actions can be
+// undone, and some are routine, such as moving a tag.
+func losesHistory(code reason.Code) bool {
+	switch code {
+	case reason.HistoryPurged, reason.HistoryPruned, reason.HistoryReplaced, reason.HistoryDestroyed, reason.RetentionShortened:
+		return true
+	}
+	return false
+}
+
+// describeAction returns the cause of the alert for an action that is about to be applied to v, or
+// nil if the action is routine or harmless.
+func describeAction(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
+	r, err := judge(a, v, now)
+	if err != nil || r == nil {
+		return nil, err
+	}
+	if !a.Folder.IsZero() {
+		r.Folder = safeName(a.FolderName)
+	}
+	r.Nodes = nameOf(a.Author, map[id.Node]string{a.Author: a.AuthorName})
+	r.Time = a.Time
+	return r, nil
+}
+
+// judge returns the code and details for describeAction.
+func judge(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
+	switch a.Kind {
+	case meta.ActionPurge:
+		return purged(a.Path), nil
+	case meta.ActionPrune:
+		early, err := prunedEarly(v, a.Folder, a.Revision, a.New, now)
+		if err != nil || !early {
+			return nil, err
+		}
+		return reason.New(reason.HistoryPruned), nil
+	case meta.ActionTagRemove:
+		tag, _, err := v.Tag(a.Folder, a.Tag)
+		return tagDeleted(tag), err
+	case meta.ActionRetention:
+		return retentionShortened(a.Old, a.New), nil
+	case meta.ActionCopies:
+		before, err := v.Replication(a.Folder)
+		return copiesLowered(before.Copies, a.New), err
+	case meta.ActionFolderRemove:
+		return reason.New(reason.RemovedEverywhere), nil
+	case meta.ActionFolderDestroy:
+		f, _, err := v.Folder(a.Folder)
+		return destroyed(f, now), err
+	case meta.ActionNodeRemove:
+		started, err := v.HasStarted(a.Node)
+		if err != nil || !started { // Joins that never finished are removed automatically.
+			return nil, err
+		}
+		return machineRemoved(a.NodeName), nil
+	}
+	return nil, nil
+}
+
+func purged(path id.Path) *reason.Reason {
+	return &reason.Reason{Code: reason.HistoryPurged, Path: fmt.Sprintf("%.200s", string(path)), Count: 1}
+}
+
+func tagDeleted(tag meta.Tag) *reason.Reason {
+	return &reason.Reason{Code: reason.TagDeleted, Detail: safeName(tag.Name), Revision: uint64(tag.Revision)}
+}
+
+func machineRemoved(name string) *reason.Reason {
+	return &reason.Reason{Code: reason.MachineRemoved, Detail: safeName(name)}
+}
+
+// retentionShortened compares two values of meta.OptionRetention. It returns nil unless after keeps less.
+func retentionShortened(before, after string) *reason.Reason {
+	if policyOf(after).Covers(policyOf(before)) {
+		return nil
+	}
+	return &reason.Reason{Code: reason.RetentionShortened, Detail: policyOf(before).String()}
+}
+
+// copiesLowered compares the former number of copies with a new value of meta.OptionCopies.
+// It returns nil unless that is lower.
+func copiesLowered(before int, option string) *reason.Reason {
+	after, ok := meta.ParseCopies(option)
+	if !ok {
+		after = meta.DefaultCopies
+	}
+	if after >= before {
+		return nil
+	}
+	return &reason.Reason{Code: reason.CopiesLowered, Count: after, Total: before}
+}
+
+// destroyed judges the destruction of a folder by its record before that. It returns nil if the folder has expired.
+func destroyed(f meta.Folder, now time.Time) *reason.Reason {
+	if f.Removed && now.Sub(f.RemovedAt) >= purge.GracePeriod-maxClockSkew {
+		return nil
+	}
+	return reason.New(reason.HistoryDestroyed)
+}
+
+// maxClockSkew is how far the clock of a machine that prunes or expires history may be ahead.
+const maxClockSkew = time.Hour
+
+// prunedEarly reports whether a revision is from the time in which a policy keeps every revision.
+// It does not check the other rules, because that would take all of the folder's history. A revision of
+// 0 means that none is pruned.
+func prunedEarly(v *meta.View, f id.Folder, revision id.Revision, policy string, now time.Time) (bool, error) {
+	if revision == 0 {
+		return false, nil
+	}
+	next, found, err := v.Commit(f, revision+1)
+	if err != nil || !found {
+		return false, err
+	}
+	return policyOf(policy).KeepsAll(now.Sub(next.Time) + maxClockSkew), nil
+}
+
+// policyOf interprets a value of meta.OptionRetention. Nothing is pruned if it is unset or invalid.
+func policyOf(option string) retention.Policy {
+	policy, err := retention.Parse(option)
+	if err != nil {
+		return retention.Policy{}
+	}
+	return policy
+}
+
+// nameOf returns the value of reason.Reason.Nodes for an author.
+func nameOf(author id.Node, names map[id.Node]string) []string {
+	if names[author] == "" {
+		return []string{author.Short()}
+	}
+	return []string{safeName(names[author])}
+}
+
+// safeName replaces an invalid name, which a hostile snapshot may contain. Alerts put names into
+// commands that the user copies.
+func safeName(name string) string {
+	if id.CheckName(name) != nil {
+		return "NAME"
+	}
+	return name
+}

@@ -1,0 +1,294 @@
+// Package alerts notices destructive actions and mass rewrites, and keeps a short list of them.
+//
+// The list is a local file, so no other machine can erase it. Destructive actions are observed as the
+// log is applied, or found by comparing the state before and after a snapshot. Mass rewrites are found
+// by reading each new revision once. The file also records how far both have got, so that
+// replaying the log reports nothing twice.
+package alerts
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// scanInterval is the minimum time between searches for mass rewrites.
+	scanInterval = 500 * time.Millisecond
+	// saveInterval is the minimum time between writes that only record progress.
+	saveInterval = time.Minute
+)
+
+// Options configures a Service. All fields are required.
+type Options struct {
+	Home    home.Dir
+	Self    id.Node
+	Machine *meta.Machine
+	// Proposed reports whether this node has queued the command with the given hash. Unlike the
+	// author of a log entry, a hostile leader cannot forge that.
+	Proposed func(folder id.Folder, hash id.Digest) bool
+	// Changed is called when the list has changed. It must not block.
+	Changed func()
+	Now     func() time.Time
+	Log     *slog.Logger
+}
+
+// Service keeps a node's alerts. It is safe for concurrent use.
+type Service struct {
+	opts Options
+
+	// beforeSnapshot is used only by the goroutine that applies the log.
+	beforeSnapshot inventory
+
+	mu      sync.Mutex // guards the fields below
+	state   state
+	dirty   bool // state differs from the file
+	savedAt time.Time
+}
+
+// state is the content of home.AlertsFile.
+type state struct {
+	list
+	// Started is false until the node has seen its own admission. It does not report the time before.
+	Started bool                 `json:"started"`
+	Seen    logMark              `json:"seen"`
+	Cursors map[id.Folder]cursor `json:"cursors"`
+}
+
+// logMark separates the actions that have been seen from new ones. The index alone is not enough,
+// because indexes are reused after a cluster recovers with a shorter log.
+type logMark struct {
+	Index uint64 `json:"index"`
+	// Kinds lists the actions of the entry at Index that have been seen.
+	Kinds []meta.ActionKind `json:"kinds,omitempty"`
+	Time  time.Time         `json:"time"`
+}
+
+// advance reports whether a is new, and if so moves m past it.
+func (m *logMark) advance(a meta.Action) bool {
+	passed := a.Index < m.Index
+	if a.Index == m.Index {
+		passed = slices.Contains(m.Kinds, a.Kind)
+	}
+	if passed && !a.Time.After(m.Time) {
+		return false
+	}
+	if a.Index != m.Index {
+		m.Kinds = nil
+	}
+	m.Index = a.Index
+	m.Kinds = append(m.Kinds, a.Kind)
+	if a.Time.After(m.Time) {
+		m.Time = a.Time
+	}
+	return true
+}
+
+// Open loads the alerts and starts to observe the machine, which must not be applying entries yet.
+// Failures to read or write the alerts are logged, and never stop the node.
+func Open(o Options) *Service {
+	s := &Service{opts: o}
+	if err := home.ReadJSON(o.Home.Path(home.AlertsFile), &s.state); err != nil {
+		o.Log.Warn("earlier alerts are lost", "error", err)
+		s.state = state{}
+	}
+	if s.state.Cursors == nil {
+		s.state.Cursors = make(map[id.Folder]cursor)
+	}
+	v := o.Machine.View()
+	defer v.Close()
+	_, err := s.start(v)
+	s.warn(err)
+	o.Machine.Observe(meta.Observer{
+		Before: func(a meta.Action, v *meta.View) error {
+			s.warn(s.observe(a, v))
+			return nil
+		},
+		AfterSnapshot: func(v *meta.View) { s.warn(s.observeSnapshot(v)) },
+	})
+	return s
+}
+
+// Run looks for mass rewrites until ctx is done. An idle node does no work.
+func (s *Service) Run(ctx context.Context) error {
+	applied, stop := s.opts.Machine.Watch()
+	defer stop()
+	defer s.saveProgress(0)
+	for {
+		err := s.scan(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		s.warn(err)
+		s.saveProgress(saveInterval)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(scanInterval):
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-applied:
+		}
+	}
+}
+
+// List returns the current alerts, oldest first, without their text.
+func (s *Service) List() []api.Alert {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state.expire(s.opts.Now())
+	out := []api.Alert{}
+	for _, a := range s.state.Alerts {
+		cause := &a.Cause
+		if a.Folded > 0 {
+			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
+		}
+		out = append(out, api.Alert{ID: a.ID, Cause: cause, Urgent: a.Urgent})
+	}
+	return out
+}
+
+// Dismiss handles api.OpDismiss. It dismisses nothing if one of the IDs is unknown.
+func (s *Service) Dismiss(_ context.Context, r api.DismissRequest) (api.DismissResult, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state.expire(s.opts.Now())
+	for _, number := range r.IDs {
+		if !slices.ContainsFunc(s.state.Alerts, func(a alert) bool { return a.ID == number }) {
+			return api.DismissResult{}, reason.Errorf(reason.UnknownAlert, "this machine has no alert %d", number)
+		}
+	}
+	dismissed := s.state.remove(func(a alert) bool { return len(r.IDs) == 0 || slices.Contains(r.IDs, a.ID) })
+	s.opts.Changed()
+	return api.DismissResult{Dismissed: dismissed}, s.save()
+}
+
+// start reports whether the node has been admitted. The first time, it skips all that v contains.
+func (s *Service) start(v *meta.View) (started bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state.Started {
+		return true, nil
+	}
+	if _, member, err := v.Node(s.opts.Self); err != nil || !member {
+		return false, err
+	}
+	applied, err := v.AppliedIndex()
+	if err != nil {
+		return false, err
+	}
+	folders, err := v.Folders()
+	if err != nil {
+		return false, err
+	}
+	for _, f := range folders {
+		if s.state.Cursors[f.ID], err = cursorAtHead(v, f.ID); err != nil {
+			return false, err
+		}
+	}
+	s.state.Started = true
+	s.state.Seen = logMark{Index: applied + 1, Time: s.opts.Now()}
+	s.warn(s.save())
+	return true, nil
+}
+
+// observe reports an action that is about to be applied to v.
+func (s *Service) observe(a meta.Action, v *meta.View) error {
+	started, err := s.start(v)
+	if err != nil || !started {
+		return err
+	}
+	if a.Kind == meta.ActionSnapshot {
+		s.beforeSnapshot, err = takeInventory(v)
+		return err
+	}
+	cause, err := describeAction(a, v, s.opts.Now())
+	if err != nil {
+		return err
+	}
+	own := cause != nil && a.Author == s.opts.Self && s.opts.Proposed(a.Folder, a.Proposal)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.state.Seen.advance(a) {
+		return nil
+	}
+	s.dirty = true
+	if cause != nil {
+		s.add(alert{Folder: a.Folder, Cause: *cause, Urgent: losesHistory(cause.Code) && !own})
+	}
+	return nil
+}
+
+// observeSnapshot reports what the snapshot in v has taken away.
+func (s *Service) observeSnapshot(v *meta.View) error {
+	before := s.beforeSnapshot
+	s.beforeSnapshot = inventory{}
+	if started, err := s.start(v); err != nil || !started {
+		return err
+	}
+	applied, err := v.AppliedIndex()
+	if err != nil {
+		return err
+	}
+	found, err := before.losses(v, s.opts.Now())
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if applied >= s.state.Seen.Index {
+		s.state.Seen = logMark{Index: applied + 1, Time: s.opts.Now()}
+		s.dirty = true
+	}
+	for _, a := range found {
+		s.add(a)
+	}
+	return err
+}
+
+// add records an alert. Only one that gets an entry of its own is written at once, so that a flood
+// does not slow down the log. The caller holds s.mu.
+func (s *Service) add(a alert) {
+	a.Noticed = s.opts.Now()
+	lastID := s.state.LastID
+	s.state.add(a)
+	s.dirty = true
+	if s.state.LastID != lastID {
+		s.opts.Log.Warn("new alert", "reason", &a.Cause)
+		s.warn(s.save())
+	}
+	s.opts.Changed()
+}
+
+// saveProgress writes the state if it has changed and was last written at least age ago.
+func (s *Service) saveProgress(age time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.dirty && time.Since(s.savedAt) >= age {
+		s.warn(s.save())
+	}
+}
+
+// save writes the state. The caller holds s.mu.
+func (s *Service) save() error {
+	s.savedAt = time.Now()
+	err := home.WriteJSON(s.opts.Home.Path(home.AlertsFile), s.state)
+	s.dirty = err != nil
+	return err
+}
+
+// warn logs err unless it is nil.
+func (s *Service) warn(err error) {
+	if err != nil {
+		s.opts.Log.Warn("alerts may be incomplete", "error", err)
+	}
+}

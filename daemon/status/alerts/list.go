@@ -1,0 +1,105 @@
+package alerts
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// lifetime is how long an alert is kept unless it is dismissed.
+	lifetime = 7 * 24 * time.Hour
+	// repeatPeriod is how long an alert absorbs repeats of its action. A later repeat is a new
+	// alert, so that the user is notified again.
+	repeatPeriod = time.Hour
+	// maxPerKind limits the alerts with one code. One more stands for all that follow them.
+	maxPerKind = 10
+)
+
+// alert is the stored form of an api.Alert.
+type alert struct {
+	ID     uint64        `json:"id"`
+	Folder id.Folder     `json:"folder,omitzero"`
+	Author id.Node       `json:"author,omitzero"` // only for a mass rewrite
+	Cause  reason.Reason `json:"cause"`
+	Urgent bool          `json:"urgent,omitempty"`
+	// Noticed is the local time. The time in Cause comes from another machine, and may be false.
+	Noticed time.Time `json:"noticed"`
+	// Folded counts the earlier alerts of this kind that this one has replaced for lack of room.
+	Folded int `json:"folded,omitempty"`
+}
+
+// repeats reports whether a says nothing that the user needs beyond earlier. Of several changes
+// to a setting, the first has the value to go back to.
+func (a alert) repeats(earlier alert) bool {
+	sameKind := a.Cause.Code == earlier.Cause.Code && a.Urgent == earlier.Urgent
+	sameParties := a.Folder == earlier.Folder && slices.Equal(a.Cause.Nodes, earlier.Cause.Nodes)
+	if !sameKind || !sameParties || a.Noticed.Sub(earlier.Noticed) >= repeatPeriod {
+		return false
+	}
+	switch a.Cause.Code {
+	case reason.TagDeleted, reason.MachineRemoved, reason.FilesRewritten:
+		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
+	}
+	return true
+}
+
+// list is a bounded list of alerts, oldest first. Alerts of one kind never displace those of
+// another, nor the first few of their own.
+type list struct {
+	Alerts []alert `json:"alerts"`
+	LastID uint64  `json:"last_id"`
+}
+
+// add records a, whose ID it chooses.
+func (l *list) add(a alert) {
+	l.expire(a.Noticed)
+	if i := slices.IndexFunc(l.Alerts, a.repeats); i >= 0 {
+		earlier := &l.Alerts[i].Cause
+		if earlier.Code == reason.HistoryPurged && earlier.Path != a.Cause.Path {
+			earlier.Count++
+		}
+		return
+	}
+	if i, full := l.lastOfKind(a.Cause.Code); full {
+		last := l.Alerts[i]
+		a.Folded = last.Folded + 1
+		becameUrgent := a.Urgent && !last.Urgent
+		a.Urgent = a.Urgent || last.Urgent
+		if a.Noticed.Sub(last.Noticed) < repeatPeriod && !becameUrgent {
+			a.ID = last.ID
+			a.Noticed = last.Noticed
+			l.Alerts[i] = a
+			return
+		}
+		l.Alerts = slices.Delete(l.Alerts, i, i+1)
+	}
+	l.LastID++
+	a.ID = l.LastID
+	l.Alerts = append(l.Alerts, a)
+}
+
+// lastOfKind returns the index of the newest alert with a code, and whether there is no room for another.
+func (l *list) lastOfKind(code reason.Code) (index int, full bool) {
+	count := 0
+	for i, a := range l.Alerts {
+		if a.Cause.Code == code {
+			index = i
+			count++
+		}
+	}
+	return index, count > maxPerKind
+}
+
+// remove deletes the alerts that match, and returns their number.
+func (l *list) remove(match func(alert) bool) int {
+	before := len(l.Alerts)
+	l.Alerts = slices.DeleteFunc(l.Alerts, match)
+	return before - len(l.Alerts)
+}
+
+func (l *list) expire(now time.Time) {
+	l.remove(func(a alert) bool { return now.Sub(a.Noticed) >= lifetime })
+}

@@ -1,0 +1,165 @@
+package alerts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// scan reads the revisions that are new since the last call. It must not run concurrently with itself.
+func (s *Service) scan(ctx context.Context) error {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	if started, err := s.start(v); err != nil || !started {
+		return err
+	}
+	folders, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, f := range folders {
+		if err := s.scanFolder(ctx, v, f); err != nil {
+			failures = append(failures, fmt.Errorf("look for mass rewrites in %q: %w", f.Name, err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) error {
+	head, err := cursorAtHead(v, f.ID)
+	if err != nil {
+		return err
+	}
+	c := s.cursor(f)
+	if c.Hash == head.Hash {
+		return nil
+	}
+	last, _, err := v.Commit(f.ID, c.Revision)
+	if err != nil {
+		return err
+	}
+	switch {
+	case head.Revision < c.Revision && !head.Time.After(c.Time):
+		return nil // The log is being replayed.
+	case last.Hash != c.Hash:
+		s.setCursor(f.ID, head) // The history was replaced.
+		return nil
+	}
+
+	c = c.clone()
+	tree := v.Entries(f.ID)
+	for c.Revision < head.Revision {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		commit, found, err := v.Commit(f.ID, c.Revision+1)
+		if err != nil {
+			return err
+		}
+		if !found {
+			return fmt.Errorf("revision %d is missing", c.Revision+1)
+		}
+		b := c.advance(tree, commit)
+		if err := tree.Err(); err != nil {
+			return err
+		}
+		if b.isMassRewrite() && commit.Node != s.opts.Self {
+			if err := s.reportRewrite(v, f, commit.Node, b); err != nil {
+				return err
+			}
+			b.Reported = true
+		}
+		c.Bursts[commit.Node] = b
+		if commit.Origin == meta.OriginRollback {
+			s.clearRolledBack(tree, commit, c.Bursts)
+		}
+	}
+	c.Files = head.Files // Counting is not exact where revisions were pruned.
+	s.setCursor(f.ID, c)
+	return tree.Err()
+}
+
+// cursor returns a folder's cursor. It also gives the folder's alerts its current name, so that their
+// commands keep working.
+func (s *Service) cursor(f meta.Folder) cursor {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, a := range s.state.Alerts {
+		if a.Folder == f.ID {
+			s.state.Alerts[i].Cause.Folder = safeName(f.Name)
+		}
+	}
+	return s.state.Cursors[f.ID]
+}
+
+func (s *Service) setCursor(f id.Folder, c cursor) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state.Cursors[f] = c
+	s.dirty = true
+}
+
+// reportRewrite adds or updates the alert for a burst, unless that was dismissed.
+func (s *Service) reportRewrite(v *meta.View, f meta.Folder, author id.Node, b burst) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.IndexFunc(s.state.Alerts, func(a alert) bool { return a.isRewriteOf(f.ID) && a.Author == author && a.base() == b.Base })
+	if i >= 0 {
+		s.state.Alerts[i].Cause.Count = b.count()
+		return nil
+	}
+	if b.Reported {
+		return nil
+	}
+	names, err := v.NodeNames()
+	if err != nil {
+		return err
+	}
+	s.add(alert{Folder: f.ID, Author: author, Cause: reason.Reason{
+		Code: reason.FilesRewritten, Folder: safeName(f.Name), Nodes: nameOf(author, names), Time: b.Start,
+		Count: b.count(), Total: b.Files, Revision: uint64(b.Base),
+	}})
+	return nil
+}
+
+// clearRolledBack removes the alerts and bursts of the mass rewrites that a rollback has mostly undone.
+func (s *Service) clearRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]burst) {
+	undoes := func(base id.Revision, count int) bool {
+		return base < rollback.Revision && 2*restoredBy(tree, rollback.Revision, base) > count
+	}
+	for author, b := range bursts {
+		if !b.harmless() && undoes(b.Base, b.count()) {
+			delete(bursts, author)
+		}
+	}
+
+	s.mu.Lock()
+	alerts := slices.Clone(s.state.Alerts)
+	s.mu.Unlock()
+	for _, a := range alerts {
+		if a.isRewriteOf(rollback.Folder) && undoes(a.base(), a.Cause.Count) {
+			s.clear(a.ID)
+		}
+	}
+}
+
+func (s *Service) clear(number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state.remove(func(a alert) bool { return a.ID == number })
+	s.opts.Changed()
+}
+
+func (a alert) isRewriteOf(f id.Folder) bool {
+	return a.Cause.Code == reason.FilesRewritten && a.Folder == f
+}
+
+// base returns the revision before a mass rewrite.
+func (a alert) base() id.Revision { return id.Revision(a.Cause.Revision) }

@@ -1,0 +1,167 @@
+package alerts
+
+import (
+	"errors"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// inventory is the part of the state that a snapshot can take away. A snapshot does not contain the
+// commands that led to it, so their effects are found by comparison.
+type inventory struct {
+	folders []folderInventory
+	members []meta.NodeRecord // those that have finished joining
+}
+
+type folderInventory struct {
+	record meta.Folder
+	head   meta.Commit
+	tags   []meta.Tag
+	pruned []meta.RevisionRange
+	purges []meta.Purge
+	copies int
+}
+
+func takeInventory(v *meta.View) (inventory, error) {
+	var out inventory
+	folders, err := v.Folders()
+	if err != nil {
+		return out, err
+	}
+	for _, f := range folders {
+		if f.Destroyed() {
+			continue
+		}
+		contents, err := takeFolderInventory(v, f)
+		if err != nil {
+			return out, err
+		}
+		out.folders = append(out.folders, contents)
+	}
+	members, err := v.Nodes()
+	if err != nil {
+		return out, err
+	}
+	for _, member := range members {
+		started, err := v.HasStarted(member.ID)
+		if err != nil {
+			return out, err
+		}
+		if started {
+			out.members = append(out.members, member)
+		}
+	}
+	return out, nil
+}
+
+func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err error) {
+	out.record = f
+	if out.head, err = v.Head(f.ID); err != nil {
+		return out, err
+	}
+	if out.tags, err = v.Tags(f.ID); err != nil {
+		return out, err
+	}
+	if out.pruned, err = v.PrunedRanges(f.ID); err != nil {
+		return out, err
+	}
+	if out.purges, err = v.Purges(f.ID); err != nil {
+		return out, err
+	}
+	replication, err := v.Replication(f.ID)
+	out.copies = replication.Copies
+	return out, err
+}
+
+// losses returns an alert for everything in the inventory that v lacks or protects less. Where the
+// state does not record who did it, the alert has no author, and its time is now. The alerts
+// are valid even if there is an error.
+func (before inventory) losses(v *meta.View, now time.Time) ([]alert, error) {
+	var out []alert
+	add := func(f id.Folder, cause *reason.Reason) {
+		if len(cause.Nodes) == 0 {
+			cause.Time = now
+		}
+		out = append(out, alert{Folder: f, Cause: *cause, Urgent: losesHistory(cause.Code)})
+	}
+	names, namesErr := v.NodeNames()
+	failures := []error{namesErr}
+	for _, f := range before.folders {
+		causes, err := f.losses(v, names, now)
+		if err != nil { // The folder was readable before.
+			failures = append(failures, err)
+			causes = []*reason.Reason{reason.New(reason.HistoryReplaced)}
+		}
+		for _, cause := range causes {
+			if cause != nil {
+				cause.Folder = safeName(f.record.Name)
+				add(f.record.ID, cause)
+			}
+		}
+	}
+	for _, member := range before.members {
+		if _, known := names[member.ID]; !known { // A member that rejoins is known by its former IDs too.
+			add(id.Folder{}, machineRemoved(member.Name))
+		}
+	}
+	return out, errors.Join(failures...)
+}
+
+// losses is like inventory.losses for one folder. Some of the results may be nil.
+func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now time.Time) ([]*reason.Reason, error) {
+	f, exists, err := v.Folder(before.record.ID)
+	if err != nil {
+		return nil, err
+	}
+	if f.Destroyed() {
+		return []*reason.Reason{destroyed(before.record, now)}, nil
+	}
+	formerHead, _, err := v.Commit(before.record.ID, before.head.Revision)
+	if err != nil {
+		return nil, err
+	}
+	if !exists || formerHead.Hash != before.head.Hash {
+		return []*reason.Reason{reason.New(reason.HistoryReplaced)}, nil
+	}
+	after, err := takeFolderInventory(v, f)
+	if err != nil {
+		return nil, err
+	}
+
+	oldPolicy := before.record.Options[meta.OptionRetention]
+	newPolicy := f.Options[meta.OptionRetention]
+	out := []*reason.Reason{
+		retentionShortened(oldPolicy, newPolicy),
+		copiesLowered(before.copies, f.Options[meta.OptionCopies]),
+	}
+	if f.Removed && !before.record.Removed {
+		out = append(out, &reason.Reason{Code: reason.RemovedEverywhere, Nodes: nameOf(f.RemovedBy, names), Time: f.RemovedAt})
+	}
+	for _, p := range after.purges[min(len(before.purges), len(after.purges)):] {
+		cause := purged(p.Path)
+		cause.Nodes = nameOf(p.Node, names)
+		cause.Time = p.Time
+		out = append(out, cause)
+	}
+	for _, tag := range before.tags {
+		current, _, err := v.Tag(f.ID, tag.Name)
+		if err != nil {
+			return nil, err
+		}
+		if current.Revision != tag.Revision {
+			out = append(out, tagDeleted(tag))
+		}
+	}
+
+	// It is not known which of the two policies applied to a prune.
+	newest := meta.NewestPruned(before.pruned, after.pruned)
+	for _, policy := range []string{oldPolicy, newPolicy} {
+		if early, err := prunedEarly(v, f.ID, newest, policy, now); err != nil || !early {
+			return out, err
+		}
+	}
+	return append(out, reason.New(reason.HistoryPruned)), nil
+}
