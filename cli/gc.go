@@ -21,6 +21,10 @@ func newGCCommand(a *app) *cobra.Command {
 no version, queued change or transfer needs. Syncing continues, and it is safe
 to interrupt the command.
 
+History that was pruned, or that another machine erased, stays in this machine's
+checkpoints for erase_delay, by default seven days. --now lists the checkpoints,
+asks for confirmation and drops them. It does not affect other machines.
+
 If a version's manifest (the list of its chunks) is damaged and no online node
 has a copy, nothing is freed and the error names the version. Start any nodes
 that may have it. As a last resort, --accept-loss discards such versions, but
@@ -29,9 +33,10 @@ only after every node has confirmed that it has no copy.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGC(cmd.Context(), a, r) },
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
+	cmd.Flags().BoolVar(&r.Now, "now", false, "also drop this machine's checkpoints, and free what they hold back")
 	cmd.Flags().BoolVar(&r.DestroyRemoved, "destroy-removed", false, "first destroy all removed folders, on every node")
 	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation of --destroy-removed")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation of --now or --destroy-removed")
 	return cmd
 }
 
@@ -52,6 +57,54 @@ func confirmDestroyRemoved(ctx context.Context, a *app, svc api.Service) (bool, 
 	return true, a.prompt.confirmDestruction(ctx, "gc --destroy-removed", question)
 }
 
+// confirmNow lists the checkpoints and asks whether to drop them. It returns the value for GCRequest.Plan.
+func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (plan string, err error) {
+	question := "Drop this machine's checkpoints, and erase the history that only they hold?"
+	if !a.prompt.shouldAsk() {
+		return "", a.prompt.confirmDestruction(ctx, "gc --now", question)
+	}
+	r.DryRun = true
+	bar := a.out.progress("gc")
+	preview, err := api.OpGC.Call(ctx, svc, r)
+	bar.stop()
+	if err != nil {
+		return "", err
+	}
+	list, err := api.OpCheckpoints.Call(ctx, svc, api.CheckpointsRequest{})
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	for _, c := range list {
+		writeCheckpoint(&text, c)
+	}
+	if len(list) == 0 {
+		text.WriteString("this machine has no checkpoints at the moment\n")
+	}
+	for _, x := range preview.Retention {
+		fmt.Fprintf(&text, "%s: would prune %s without keeping a checkpoint\n", x.Folder, plural(x.Pruned, "revision", "revisions"))
+	}
+	fmt.Fprintf(&text, "would free %s\n", size(preview.Freed))
+	if _, err := io.WriteString(a.out.stderr, text.String()); err != nil {
+		return "", err
+	}
+	return preview.Plan, a.prompt.confirmDestruction(ctx, "gc --now", question)
+}
+
+// printHeldBack says what checkpoints hold back, and how to free it.
+func printHeldBack(w io.Writer, held *api.HeldBack) error {
+	if held == nil {
+		return nil
+	}
+	until := "until you drop them"
+	if !held.Until.IsZero() {
+		until = "until " + formatTime(held.Until)
+	}
+	_, err := fmt.Fprintf(w, "checkpoints hold back %s of that %s; see `lockstep checkpoints`, or free it with `lockstep gc --now`\n",
+		size(held.Bytes), until)
+	return err
+}
+
 func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
@@ -59,6 +112,11 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	}
 	if r.DestroyRemoved && !r.DryRun && !a.prompt.yes {
 		if r.DestroyRemoved, err = confirmDestroyRemoved(ctx, a, svc); err != nil {
+			return err
+		}
+	}
+	if r.Now && !r.DryRun && !a.prompt.yes {
+		if r.Plan, err = confirmNow(ctx, a, svc, r); err != nil {
 			return err
 		}
 	}
@@ -74,10 +132,12 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	a.out.notice(res.Notice)
 	discarded := "discarded %s because its manifest is lost\n"
 	pruned := "%s: pruned %s (retention=%s)\n"
+	dropped := "dropped checkpoint %s\n"
 	freed := "freed %s; %s is still in use\n"
 	if r.DryRun {
 		discarded = "would discard %s because its manifest is lost\n"
 		pruned = "%s: would prune %s (retention=%s)\n"
+		dropped = "would drop checkpoint %s\n"
 		freed = "would free %s; %s is still in use\n"
 	}
 	for _, x := range res.Abandoned {
@@ -90,12 +150,20 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 			return err
 		}
 	}
+	for _, name := range res.Dropped {
+		if _, err := fmt.Fprintf(a.out.stdout, dropped, name); err != nil {
+			return err
+		}
+	}
 	for _, x := range res.NotApplied {
 		if _, err := fmt.Fprintf(a.out.stderr, "lockstep: the retention policy of %s was not applied: %s\n", x.Folder, x.Reason); err != nil {
 			return err
 		}
 	}
 	_, err = fmt.Fprintf(a.out.stdout, freed, size(res.Freed), size(res.Needed))
+	if err == nil {
+		err = printHeldBack(a.out.stdout, res.HeldBack)
+	}
 	if err == nil && res.Kept > 0 {
 		_, err = fmt.Fprintf(a.out.stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
 	}

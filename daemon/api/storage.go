@@ -106,6 +106,10 @@ type GCRequest struct {
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// DestroyRemoved first destroys all removed folders, on every node.
 	DestroyRemoved bool `json:"destroy_removed,omitempty"`
+	// Now drops this node's checkpoints, so that what they hold is freed too.
+	Now bool `json:"now,omitempty"`
+	// Plan, if set, is from a dry run with Now. The request fails if the checkpoints have changed since.
+	Plan string `json:"plan,omitempty"`
 }
 
 // GCResult reports what was freed, or would be in a dry run.
@@ -129,6 +133,20 @@ type GCResult struct {
 	Needed int64 `json:"needed_bytes"`
 	// Abandoned lists the first few versions abandoned under AcceptLoss, as FOLDER:PATH@REV.
 	Abandoned []string `json:"abandoned"`
+	// Dropped names the checkpoints that Now dropped. Plan identifies them for GCRequest.Plan.
+	Dropped []string `json:"dropped_checkpoints"`
+	Plan    string   `json:"plan,omitempty"`
+	// HeldBack is set if checkpoints keep space from being freed.
+	HeldBack *HeldBack `json:"held_back,omitempty"`
+}
+
+// HeldBack describes the space that only checkpoints need.
+type HeldBack struct {
+	Checkpoints int `json:"checkpoints"`
+	// Bytes is an estimate, and is part of GCResult.Needed.
+	Bytes int64 `json:"bytes"`
+	// Until is when the last of the checkpoints expires. It is zero if one never does.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // NotApplied says why a folder's policy was not applied.

@@ -84,12 +84,13 @@ type Options struct {
 	Upload func() content.Upload
 	// Moved is called when the applied revision changes.
 	Moved func()
-	// Room, Reserve, CacheRoom, Online and IsKeeper are described at workspace.Workspace.
+	// Room, Reserve, CacheRoom, Online, IsKeeper and HeldBack are described at workspace.Workspace.
 	Room      func() error
 	Reserve   vfs.Reserve
 	CacheRoom func() int64
 	Online    func(id.Node) bool
 	IsKeeper  func() bool
+	HeldBack  func() bool
 	Log       *slog.Logger
 
 	Mode Mode
@@ -118,7 +119,7 @@ func (o Options) workspace() *workspace.Workspace {
 		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks.For(o.ID),
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
-		IsKeeper: o.IsKeeper, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
+		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
 	}
 	if o.FS == nil {
 		ws.OpenRoot = vfs.OpenReal

@@ -49,6 +49,8 @@ type Options struct {
 	Reserve vfs.Reserve
 	// CacheRoom returns how many more bytes fit in the node's cache. It is not called before Run.
 	CacheRoom func() int64
+	// HeldBack, if set, reports whether a checkpoint keeps a folder's history.
+	HeldBack func(id.Folder) bool
 	// Changed is called when an engine is added, halted, replaced or removed. It must not block.
 	Changed func()
 }
@@ -242,7 +244,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Room: func() error { return diskguard.CheckSpace(m.opts.Home) }, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
-		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online,
+		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online, HeldBack: func() bool { return m.heldBack(f) },
 		IsKeeper: func() bool {
 			v := m.opts.Machine.View()
 			defer v.Close()
@@ -483,7 +485,8 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 // durable means that enough keepers hold the head, so that only newer changes need packing.
 func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable bool) (unreadable int, err error) {
 	clusterNeedsFiles := !everywhere && !durable
-	rescue := clusterNeedsFiles || m.needsRescue(f)
+	keeperNeedsFiles := everywhere && m.protects(f) // Another node may be erasing the folder.
+	rescue := clusterNeedsFiles || keeperNeedsFiles || m.needsRescue(f)
 	if e := m.Engine(f); e != nil && rescue { // slow, so do most of it without the lock
 		_, err := e.Content().Rescue(ctx)
 		mustProceed := everywhere && ctx.Err() == nil

@@ -139,3 +139,14 @@ func (m *Manager) needsRescue(f id.Folder) bool {
 	}
 	return !rec.Destroyed() && r.Durable(1) < head.Revision
 }
+
+func (m *Manager) heldBack(f id.Folder) bool { return m.opts.HeldBack != nil && m.opts.HeldBack(f) }
+
+// protects reports whether this node keeps the history of f, or still does so in a checkpoint. If the
+// metadata cannot be read, it assumes so.
+func (m *Manager) protects(f id.Folder) bool {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	r, err := v.Replication(f)
+	return err != nil || r.Keeper(m.opts.Self).Active || m.heldBack(f)
+}

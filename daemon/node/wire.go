@@ -105,7 +105,7 @@ func (n *node) wireCluster() error {
 		return err
 	}
 	// The clock must be loaded before Raft applies any entries.
-	n.clock, err = gc.NewClock(gc.ClockOptions{Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Log: n.log})
+	n.clock, err = gc.NewClock(gc.ClockOptions{Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Log: n.log, Now: n.now})
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (n *node) wireFolders() error {
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
-		Changed: func() { n.changes.Notify(); n.keepers.Wake() },
+		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake() },
 	})
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,
@@ -204,11 +204,11 @@ func (n *node) wireStorage() (err error) {
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
 		Peers: n.peers, Folders: n.folders, Marker: marker, Pruner: n.pruner,
 		Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
-		CacheSize: n.settings.CacheSize,
+		CacheSize: n.settings.CacheSize, Checkpoints: n.checkpoints,
 	})
 	n.purger = purge.New(purge.Options{
 		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,
-		Folders: n.folders, Collector: n.collector, Keepers: n.keepers, Clock: n.clock, Log: n.log,
+		Folders: n.folders, Collector: n.collector, Keepers: n.keepers, Clock: n.clock, Checkpoints: n.checkpoints, Log: n.log,
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,

@@ -51,6 +51,7 @@ func fillNilLists(result any) {
 		fill(&r.Retention)
 		fill(&r.NotApplied)
 		fill(&r.Abandoned)
+		fill(&r.Dropped)
 	case *api.VerifyResult:
 		fill(&r.OnPeers)
 		fill(&r.Behind)

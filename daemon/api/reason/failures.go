@@ -77,6 +77,7 @@ const (
 	PurgeNoHistory         Code = "purge_no_history"   // Folder
 	PurgeStillExists       Code = "purge_still_exists"
 	PurgeCopyExists        Code = "purge_copy_exists"
+	CheckpointsChanged     Code = "checkpoints_changed"
 	PurgePreviewStale      Code = "purge_preview_stale"
 	UnknownRemovedFolder   Code = "unknown_removed_folder"
 	AmbiguousRemovedFolder Code = "ambiguous_removed_folder"

@@ -109,7 +109,7 @@ var clusterMessages = table{
 
 	reason.VotersUnreachable: {text: "local changes are queued while this node cannot reach {nodes}"},
 	reason.Rejoined:          {text: "this node rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
-	reason.VersionsArchived:  {text: "old versions that only this node had are archived in its home directory"},
+	reason.VersionsArchived:  {text: "old versions that only this node had are kept in a checkpoint; see `lockstep checkpoints`"},
 	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these nodes: {nodes:plain}",

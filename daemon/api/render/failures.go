@@ -79,6 +79,7 @@ var storageFailures = table{
 	reason.PurgeNoHistory:         {hint: "see `lockstep ls --deleted -R {folder}`"},
 	reason.PurgeStillExists:       {hint: "delete it or move it out of the folder first, or use --keep-current to purge only earlier content"},
 	reason.PurgeCopyExists:        {hint: "purge that path instead"},
+	reason.CheckpointsChanged:     {hint: "nothing was dropped; look at `lockstep checkpoints` and try again"},
 	reason.PurgePreviewStale:      {hint: "nothing was purged; try again"},
 	reason.UnknownRemovedFolder:   {hint: "see `lockstep folder ls --removed`"},
 	reason.AmbiguousRemovedFolder: {hint: "use an ID from `lockstep folder ls --removed`"},

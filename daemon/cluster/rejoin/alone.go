@@ -8,6 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
+	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -48,6 +50,9 @@ func (n *stoppedNode) recoverStores(why string) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := n.protect(machine, metaStore); err != nil {
+		return err
+	}
 	db, err := mappings.OpenLocal(n.home, local.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
 		return err
@@ -65,6 +70,20 @@ func (n *stoppedNode) recoverStores(why string) (err error) {
 	}
 	// The saved commit index may refer to entries that only other members had.
 	return db.ShorterHistory(machine.AppliedIndex())
+}
+
+// protect makes the machine take checkpoints, because a recovery applies the rest of the log.
+func (n *stoppedNode) protect(machine *meta.Machine, metaStore *store.Store) error {
+	settings, err := config.Load(string(n.home))
+	if err != nil {
+		return err
+	}
+	checkpoints, err := checkpoint.Open(checkpoint.Options{Home: n.home, Delay: settings.EraseDelay, Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return err
+	}
+	checkpoints.Protect(machine, metaStore, n.self)
+	return nil
 }
 
 // recoverRaft makes this node the only server in the Raft configuration.

@@ -70,10 +70,13 @@ func (w *Workspace) WithCoverage(fn func(Coverage)) {
 	fn(CoverageOf(v, w.ID, w.Self))
 }
 
-// Covered is Coverage.CoversContent for the current coverage.
+// Covered is Coverage.CoversContent for the current coverage. Nothing is covered while a checkpoint
+// keeps the folder, because that may need content which is only in the folder's files.
 func (w *Workspace) Covered(e entry.ID, hash id.Digest) (covered bool) {
 	w.WithCoverage(func(c Coverage) { covered = c.CoversContent(e, hash) })
-	return covered
+	// This is checked last, because a checkpoint is taken before the coverage changes.
+	held := w.HeldBack != nil && w.HeldBack()
+	return covered && !held
 }
 
 // PacksOnArrival reports whether received files are packed while they are downloaded. A keeper has to

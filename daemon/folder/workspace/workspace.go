@@ -49,6 +49,8 @@ type Workspace struct {
 	Online    func(id.Node) bool
 	// IsKeeper, if set, reports whether this node stores the folder's whole history.
 	IsKeeper func() bool
+	// HeldBack, if set, reports whether a checkpoint keeps the folder's history on this node.
+	HeldBack func() bool
 	// SharedAttrs has the optional attributes that the folder syncs. Privileged is true if this node
 	// applies those that need root.
 	SharedAttrs attrs.Scope

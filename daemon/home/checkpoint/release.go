@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -95,6 +96,24 @@ func (s *Store) hasDropped() bool {
 	return slices.ContainsFunc(s.items, func(it *item) bool { return it.dropped })
 }
 
+// WaitDropped waits until no dropped checkpoint is being read, or ctx is done.
+func (s *Store) WaitDropped(ctx context.Context) {
+	changed, stop := s.Watch()
+	defer stop()
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		waiting := s.hasDropped()
+		s.mu.Unlock()
+		if !waiting {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // Collected records a complete collection. releases is the result of Releases from before it began.
 func (s *Store) Collected(releases int) error {
 	s.mu.Lock()
@@ -116,41 +135,36 @@ type Hold struct {
 // Held reports whether a checkpoint keeps the content.
 func (h Hold) Held() bool { return h.Checkpoint != "" }
 
-// HoldOn reports how long checkpoints keep content that e has erased from the current state. It
-// opens the checkpoints that precede e, until it finds one.
-func (s *Store) HoldOn(current *meta.View, e meta.Erasure) (Hold, error) {
-	all := s.List()
-	slices.SortStableFunc(all, compareExpiry)
-	for _, c := range slices.Backward(all) {
-		p, kept := c.Kept[e.Folder]
-		if kept && p.Purges >= e.Number {
-			continue
-		}
-		found := false
-		err := s.withState(c.Name, func(m *meta.Machine) (err error) {
-			v := m.View()
-			defer v.Close()
-			found, err = v.HasErased(current, e)
-			return err
-		})
-		if err != nil {
-			return Hold{}, err
-		}
-		if found {
-			return Hold{Checkpoint: c.Name, Until: c.Expires}, nil
-		}
+// Outlasts reports whether h ends after other.
+func (h Hold) Outlasts(other Hold) bool {
+	switch {
+	case !h.Held() || !other.Held():
+		return h.Held()
+	case other.Until.IsZero():
+		return false
 	}
-	return Hold{}, nil
+	return h.Until.IsZero() || h.Until.After(other.Until)
 }
 
-func compareExpiry(a, b Checkpoint) int {
-	switch {
-	case a.Permanent == b.Permanent:
-		return a.Expires.Compare(b.Expires)
-	case a.Permanent:
-		return 1
+// HoldOn reports how long checkpoints keep content that e has erased from the current state. It may
+// open each checkpoint that precedes e.
+func (s *Store) HoldOn(current *meta.View, e meta.Erasure) (longest Hold, err error) {
+	holdOf := func(c Checkpoint) Hold { return Hold{Checkpoint: c.Name, Until: c.Expires} }
+	mayExtend := func(c Checkpoint) bool {
+		p, kept := c.Kept[e.Folder]
+		takenAfter := kept && p.Purges >= e.Number
+		return !takenAfter && holdOf(c).Outlasts(longest)
 	}
-	return -1
+	err = s.eachRoot(mayExtend, func(c Checkpoint, m *meta.Machine) error {
+		v := m.View()
+		defer v.Close()
+		found, err := v.HasErased(current, e)
+		if found {
+			longest = holdOf(c)
+		}
+		return err
+	})
+	return longest, err
 }
 
 // withState calls fn with the state in a checkpoint, unless it has been dropped.
@@ -199,6 +213,9 @@ func (s *Store) releaseFrom(name string, current *meta.View, e meta.Erasure, pro
 		return nil
 	}
 	c := it.Checkpoint
+	if _, kept := c.Kept[e.Folder]; !kept {
+		return nil
+	}
 	c.Kept = maps.Clone(c.Kept)
 	delete(c.Kept, e.Folder)
 	return s.update(it, c)

@@ -152,17 +152,25 @@ func (s *Store) List() []Checkpoint {
 func (s *Store) list() []Checkpoint {
 	var all []Checkpoint
 	for _, it := range s.items {
-		if it.dropped {
-			continue
+		if !it.dropped {
+			all = append(all, s.describe(it))
 		}
-		c := it.Checkpoint
-		if !c.Permanent {
-			c.Expires = c.LastAction.Add(s.opts.Delay)
-		}
-		all = append(all, c)
 	}
 	return all
 }
+
+// describe returns the record of it, with its expiry. The caller must hold s.mu.
+func (s *Store) describe(it *item) Checkpoint {
+	c := it.Checkpoint
+	c.Expires = time.Time{}
+	if !c.Permanent {
+		c.Expires = c.LastAction.Add(s.opts.Delay)
+	}
+	return c
+}
+
+// Delay returns how long a checkpoint lasts after its last action.
+func (s *Store) Delay() time.Duration { return s.opts.Delay }
 
 // Keeps reports whether a checkpoint holds the whole history that a folder once had.
 func (s *Store) Keeps(f id.Folder) bool {
@@ -250,25 +258,31 @@ func (s *Store) finishUse(it *item) {
 // EachRoot calls fn for every checkpoint whose content must be kept, newest first. That includes
 // dropped ones that are still being read. Only one is open at a time.
 func (s *Store) EachRoot(fn func(Checkpoint, *meta.Machine) error) error {
+	return s.eachRoot(func(Checkpoint) bool { return true }, fn)
+}
+
+// eachRoot is like EachRoot for the checkpoints that are wanted. It holds s.mu while it calls wanted.
+func (s *Store) eachRoot(wanted func(Checkpoint) bool, fn func(Checkpoint, *meta.Machine) error) error {
 	s.mu.Lock()
 	all := slices.Clone(s.items)
 	s.mu.Unlock()
 	for _, it := range slices.Backward(all) {
-		if err := s.visit(it, fn); err != nil {
+		if err := s.visit(it, wanted, fn); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// visit calls fn for it, unless it has been removed.
-func (s *Store) visit(it *item, fn func(Checkpoint, *meta.Machine) error) error {
+// visit calls fn for it if it is wanted, unless it has been removed.
+func (s *Store) visit(it *item, wanted func(Checkpoint) bool, fn func(Checkpoint, *meta.Machine) error) error {
 	s.mu.Lock()
-	if it.dropped && it.users == 0 {
+	c := s.describe(it)
+	removed := it.dropped && it.users == 0
+	if removed || !wanted(c) {
 		s.mu.Unlock()
 		return nil
 	}
-	c := it.Checkpoint
 	m, release, err := s.use(it)
 	s.mu.Unlock()
 	if err != nil {

@@ -31,7 +31,8 @@ type cache struct {
 	mu      sync.Mutex
 	used    int64
 	written map[id.Folder]int64 // nil before the first measurement
-	kept    map[id.Folder]bool
+	// kept has the folders of which this node was a keeper, and held those that a checkpoint kept.
+	kept, held map[id.Folder]bool
 }
 
 // cacheState describes the folders of which this node is not a keeper.
@@ -57,6 +58,7 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 	}
 	written := map[id.Folder]int64{}
 	kept := map[id.Folder]bool{}
+	held := map[id.Folder]bool{}
 	firstTime := cache.written == nil
 	for _, f := range all {
 		coverage := workspace.CoverageOf(v, f.ID, c.self)
@@ -64,13 +66,15 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 		synced := c.folders.Engine(f.ID) != nil
 		written[f.ID] = space.Written
 		kept[f.ID] = !coverage.IsCache()
+		held[f.ID] = c.checkpoints.Keeps(f.ID)
 		if kept[f.ID] || f.Destroyed() {
 			continue
 		}
 		cache.used += space.Written - cache.written[f.ID]
 		resigned := cache.kept[f.ID]
+		released := cache.held[f.ID] && !held[f.ID]
 		unmeasured := firstTime && synced
-		if resigned || unmeasured { // All packs may be cache.
+		if resigned || released || unmeasured { // All packs may be cache.
 			cache.used = packs
 		}
 		watermark, atHead := coverage.Watermark()
@@ -85,6 +89,7 @@ func (c *Collector) measureCache() (s cacheState, err error) {
 	}
 	cache.written = written
 	cache.kept = kept
+	cache.held = held
 	s.used = cache.used
 	return s, nil
 }

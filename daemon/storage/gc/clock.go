@@ -62,6 +62,8 @@ type ClockOptions struct {
 	Members *cluster.Members
 	Peers   *peers.Peers
 	Log     *slog.Logger
+	// Now is the system clock. It defaults to time.Now.
+	Now func() time.Time
 }
 
 // Clock supplies the time against which revisions age. It keeps a system clock that jumps ahead
@@ -72,6 +74,7 @@ type Clock struct {
 	members *cluster.Members
 	peers   *peers.Peers
 	log     *slog.Logger
+	now     func() time.Time
 
 	mu      sync.Mutex // guards the fields below
 	state   trustedTime
@@ -87,6 +90,10 @@ func NewClock(o ClockOptions) (*Clock, error) {
 		members: o.Members,
 		peers:   o.Peers,
 		log:     o.Log,
+		now:     o.Now,
+	}
+	if c.now == nil {
+		c.now = time.Now
 	}
 	if err := c.load(); err != nil {
 		return nil, fmt.Errorf("load trusted time: %w", err)
@@ -130,8 +137,8 @@ func (c *Clock) save(sync bool) error {
 	return c.local.SetNote(trustedTimeKey, note, sync)
 }
 
-// checkpoint updates and saves the state. It returns the notice from safeNow.
-func (c *Clock) checkpoint(now time.Time) (notice string) {
+// record updates and saves the state. It returns the notice from safeNow.
+func (c *Clock) record(now time.Time) (notice string) {
 	_, notice = c.safeNow(now)
 	if err := c.save(false); err != nil {
 		c.log.Warn("could not save the trusted time", "error", err)
@@ -141,7 +148,7 @@ func (c *Clock) checkpoint(now time.Time) (notice string) {
 
 // Bounds returns the earliest and the latest plausible value of the current time.
 func (c *Clock) Bounds() (earliest, latest time.Time) {
-	now := time.Now()
+	now := c.now()
 	earliest, _ = c.safeNow(now)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -52,12 +52,12 @@ func TestClockAhead(t *testing.T) {
 	}
 	run(clockWait / 2)
 	check("after half a day", 0, 0)
-	fx.clock.checkpoint(time.Now())
+	fx.clock.record(time.Now())
 	fx.restart(t)
 	check("after a restart", 0, 0)
 	run(clockWait / 2)
 	check("after a day", 2, 1)
-	fx.clock.checkpoint(time.Now())
+	fx.clock.record(time.Now())
 	fx.restart(t)
 	check("after a day and a restart", 2, 1)
 }

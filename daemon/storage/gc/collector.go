@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
@@ -38,18 +39,19 @@ const maxNamed = 5
 
 // Options holds the dependencies of a Collector.
 type Options struct {
-	Machine  *meta.Machine
-	Local    *local.DB
-	Chunks   *chunks.Store
-	Raft     *raftnode.Node
-	Members  *cluster.Members
-	Peers    *peers.Peers
-	Folders  *manager.Manager
-	Marker   *Marker
-	Pruner   *Pruner
-	Repairer Repairer
-	Connect  func(context.Context) // establishes which peers are online
-	Log      *slog.Logger
+	Machine     *meta.Machine
+	Local       *local.DB
+	Chunks      *chunks.Store
+	Raft        *raftnode.Node
+	Members     *cluster.Members
+	Peers       *peers.Peers
+	Folders     *manager.Manager
+	Marker      *Marker
+	Pruner      *Pruner
+	Repairer    Repairer
+	Checkpoints *checkpoint.Store
+	Connect     func(context.Context) // establishes which peers are online
+	Log         *slog.Logger
 	// CacheSize limits the bytes that are stored for folders of which this node is not a keeper.
 	CacheSize int64
 }
@@ -57,20 +59,21 @@ type Options struct {
 // Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
 // store allows only one collection at a time.
 type Collector struct {
-	self     id.Node
-	machine  *meta.Machine
-	local    *local.DB
-	chunks   *chunks.Store
-	raft     *raftnode.Node
-	members  *cluster.Members
-	peers    *peers.Peers
-	folders  *manager.Manager
-	marker   *Marker
-	pruner   *Pruner
-	repairer Repairer
-	connect  func(context.Context)
-	log      *slog.Logger
-	cache    cache
+	self        id.Node
+	machine     *meta.Machine
+	local       *local.DB
+	chunks      *chunks.Store
+	raft        *raftnode.Node
+	members     *cluster.Members
+	peers       *peers.Peers
+	folders     *manager.Manager
+	marker      *Marker
+	pruner      *Pruner
+	repairer    Repairer
+	checkpoints *checkpoint.Store
+	connect     func(context.Context)
+	log         *slog.Logger
+	cache       cache
 	// running makes requests, erasures and evictions wait for each other instead of failing.
 	running *semaphore.Weighted
 }
@@ -78,32 +81,46 @@ type Collector struct {
 // New returns a Collector.
 func New(o Options) *Collector {
 	return &Collector{
-		self:     o.Members.Self(),
-		machine:  o.Machine,
-		local:    o.Local,
-		chunks:   o.Chunks,
-		raft:     o.Raft,
-		members:  o.Members,
-		peers:    o.Peers,
-		folders:  o.Folders,
-		marker:   o.Marker,
-		pruner:   o.Pruner,
-		repairer: o.Repairer,
-		connect:  o.Connect,
-		log:      o.Log,
-		running:  semaphore.NewWeighted(1),
-		cache:    cache{size: o.CacheSize},
+		self:        o.Members.Self(),
+		machine:     o.Machine,
+		local:       o.Local,
+		chunks:      o.Chunks,
+		raft:        o.Raft,
+		members:     o.Members,
+		peers:       o.Peers,
+		folders:     o.Folders,
+		marker:      o.Marker,
+		pruner:      o.Pruner,
+		repairer:    o.Repairer,
+		checkpoints: o.Checkpoints,
+		connect:     o.Connect,
+		log:         o.Log,
+		running:     semaphore.NewWeighted(1),
+		cache:       cache{size: o.CacheSize},
 	}
 }
 
 // GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
 // is lost, unless r.AcceptLoss is set and no member has a copy.
-// With r.Ended it calls destroyRemoved first.
-func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (res api.GCResult, err error) {
+// With r.DestroyRemoved it calls destroyRemoved first. With r.Now it drops all checkpoints, including
+// those that its own pruning causes.
+func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (api.GCResult, error) {
+	res, err := c.freeSpace(ctx, r, destroyRemoved)
+	if err != nil || r.Now {
+		return res, err
+	}
+	res.HeldBack, err = c.heldBack(ctx)
+	return res, err
+}
+
+func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (res api.GCResult, err error) {
 	if err := c.running.Acquire(ctx, 1); err != nil {
 		return res, err
 	}
 	defer c.running.Release(1)
+	if res.Plan, err = c.checkDropPlan(r); err != nil {
+		return res, err
+	}
 	if r.DestroyRemoved && !r.DryRun {
 		if err := destroyRemoved(); err != nil {
 			return res, err
@@ -116,6 +133,9 @@ func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func
 		}
 	}
 	if err := c.pruner.applyPolicies(ctx, &res); err != nil {
+		return res, err
+	}
+	if res.Dropped, err = c.dropCheckpoints(ctx, r); err != nil {
 		return res, err
 	}
 	if !r.DryRun {
@@ -171,6 +191,7 @@ func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Fo
 	resumeRepair := func() {}
 	defer func() { resumeRepair() }()
 	var leaseErr error
+	releases := c.checkpoints.Releases()
 	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, Mark: func(ctx context.Context, live *chunks.Marker) error {
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
 			resumeRepair = c.repairer.Pause()
@@ -185,11 +206,16 @@ func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Fo
 			}
 		}
 		if r.DryRun {
-			if err := c.exemptPrunable(ctx, exempt); err != nil {
+			if err := c.exemptPrunable(ctx, r, exempt); err != nil {
 				return err
 			}
 		}
-		err := c.marker.Mark(ctx, live, exempt)
+		var err error
+		if r.DryRun && r.Now {
+			err = liveset.Mark(ctx, live, c.local, c.machine, exempt)
+		} else {
+			err = c.marker.Mark(ctx, live, exempt)
+		}
 		lost = live.Lost()
 		if err != nil || r.DryRun {
 			return err
@@ -201,7 +227,7 @@ func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Fo
 		return stats, nil, leaseErr
 	}
 	if err == nil && !r.DryRun {
-		err = c.collected()
+		err = errors.Join(c.collected(), c.checkpoints.Collected(releases))
 		c.log.Info("garbage collection finished", "objects", stats.Objects, "freed", stats.Freed, "kept", stats.Remaining, "needed", stats.Live)
 	}
 	return stats, lost, err
@@ -221,9 +247,13 @@ func (c *Collector) exemptRemoved(exempt liveset.Exemptions) (err error) {
 	return err
 }
 
-// exemptPrunable makes a dry run account for the revisions that a real run would prune first.
-func (c *Collector) exemptPrunable(ctx context.Context, exempt liveset.Exemptions) error {
+// exemptPrunable makes a dry run account for the revisions that a real run would prune first,
+// unless a checkpoint would hold them.
+func (c *Collector) exemptPrunable(ctx context.Context, request api.GCRequest, exempt liveset.Exemptions) error {
 	for f := range c.folders.Engines() {
+		if !request.Now && c.wouldHold(f) {
+			continue
+		}
 		r, err := c.pruner.plan(ctx, f, "", nil)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

@@ -13,6 +13,9 @@
 //  4. Online peers confirm that they are not reading pruned history.
 //  5. The chunk store frees the unmarked chunks.
 //
+// What is pruned or purged stays in a checkpoint for a while (see package
+// checkpoint). The Collector drops those that have expired, and then collects.
+//
 // An error before the last step frees nothing. A lost manifest is such an error,
 // because the chunks that it references are unknown. Without a retention policy
 // or a full cache, garbage is collected only on request.

@@ -99,15 +99,14 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	return nil
 }
 
-// Mark marks every chunk that the node references, including through its checkpoints. exempt may be
-// nil, and does not apply to them.
+// Mark marks every chunk that the node references, including through its checkpoints. exempt may be nil.
 func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.Exemptions) error {
 	if err := liveset.Mark(ctx, live, mk.local, mk.machine, exempt); err != nil {
 		return err
 	}
 	// Checkpoints come last. One is taken before history changes, so whatever the scan missed is in one by now.
 	return mk.checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
-		return liveset.MarkCheckpoint(ctx, live, c, m)
+		return liveset.MarkCheckpoint(ctx, live, c, m, exempt)
 	})
 }
 

@@ -185,7 +185,7 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 				return fx.Folders.WaitReady(ctx)
 			}
 			collector := New(Options{
-				Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Log: discard,
+				Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Marker: marker, Checkpoints: marker.checkpoints, Log: discard,
 			})
 			_, _, err := collector.collect(t.Context(), api.GCRequest{})
 			if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(api.ErrorText(err), c.wantErr)) {

@@ -82,7 +82,7 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		return job, err
 	}
 	var now time.Time
-	now, job.res.Notice = p.clock.safeNow(time.Now())
+	now, job.res.Notice = p.clock.safeNow(p.clock.now())
 	job.plan, err = job.policy.Plan(now, h, func(x retention.Verdict) error {
 		job.count(x)
 		if each == nil {

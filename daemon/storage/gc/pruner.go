@@ -149,12 +149,19 @@ type seenPolicy struct {
 	Since  time.Time `json:"since"`
 }
 
-// pruneDue applies the due policies of the folders that this node is responsible for.
+// pruneDue applies the due policies of the folders that this node is responsible for, unless
+// it has pruned something within the last day.
 func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 	due, err := p.duePolicies(now)
 	if err != nil {
 		return err
 	}
+	var last time.Time
+	_, _ = p.local.ReadNote(lastPruneKey, &last) // Without it, pruning only comes sooner.
+	if since := now.Sub(last); since >= 0 && since < prunePause {
+		return nil
+	}
+	pruned := false
 	for _, f := range due {
 		if !p.responsibleFor(f.ID) {
 			continue
@@ -169,9 +176,17 @@ func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 		}
 		if res.Pruned > 0 {
 			p.log.Info("pruned old revisions", "folder", f.Name, "policy", res.Policy, "pruned", res.Pruned, "retained", res.Kept)
+			pruned = true
 		}
 	}
-	return nil
+	if !pruned {
+		return nil
+	}
+	note, err := json.Marshal(now)
+	if err != nil {
+		return err
+	}
+	return p.local.SetNote(lastPruneKey, note, false)
 }
 
 // duePolicies returns the folders whose policy is past its grace period, and those without a

@@ -17,11 +17,15 @@ import (
 )
 
 const (
-	policiesKey = "retain" // local note: map[id.Folder]seenPolicy
+	policiesKey  = "retain"    // local note: map[id.Folder]seenPolicy
+	lastPruneKey = "pruned-at" // local note: when routine pruning last pruned something
 	// pruneDelay gives peers time to connect after startup. pruneInterval is long because
 	// planning reads the header of every revision.
 	pruneDelay    = 5 * time.Minute
 	pruneInterval = 6 * time.Hour
+	// prunePause makes routine pruning daily, because each prune costs every keeper a checkpoint. It
+	// is a little under a day, so that it ends before the fourth pass.
+	prunePause = 23 * time.Hour
 	// clockCheckInterval replaces pruneInterval while the clock is untrusted. Each pass saves
 	// the uptime, so even a machine that is powered off abruptly every hour eventually trusts
 	// its clock.
@@ -38,18 +42,20 @@ const (
 	thinGrowth   = 256 << 20
 )
 
-// Run applies retention policies, evicts and compacts thin folders in the background until
+// Run applies retention policies, expires checkpoints, evicts and compacts thin folders until
 // ctx is canceled. Failures are logged and retried on the next pass.
 func (c *Collector) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.pruneLoop(ctx) })
 	g.Go(func() error { return c.thinLoop(ctx) })
 	g.Go(func() error { return c.evictLoop(ctx) })
+	g.Go(func() error { return c.expiryLoop(ctx) })
 	return g.Wait()
 }
 
 // pruneLoop periodically applies retention policies and collects the resulting garbage.
 func (c *Collector) pruneLoop(ctx context.Context) error {
+	clock := c.pruner.clock
 	next := time.NewTimer(pruneDelay)
 	defer next.Stop()
 	var collections sync.WaitGroup
@@ -59,11 +65,11 @@ func (c *Collector) pruneLoop(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			c.pruner.clock.checkpoint(time.Now())
+			clock.record(clock.now())
 			return nil
 		case <-next.C:
 		}
-		if err := c.pruner.pruneDue(ctx, time.Now()); err != nil && ctx.Err() == nil {
+		if err := c.pruner.pruneDue(ctx, clock.now()); err != nil && ctx.Err() == nil {
 			c.log.Warn("could not apply retention policies", "error", err)
 		}
 		if collecting.CompareAndSwap(false, true) {
@@ -75,7 +81,7 @@ func (c *Collector) pruneLoop(ctx context.Context) error {
 			})
 		}
 		next.Reset(pruneInterval)
-		notice := c.pruner.clock.checkpoint(time.Now())
+		notice := clock.record(clock.now())
 		if notice != "" {
 			next.Reset(clockCheckInterval)
 			if !warned {

@@ -10,9 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// MarkCheckpoint marks the content that a checkpoint holds. m is its state.
-func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.Machine) error {
-	return eachNeeded(ctx, m, c.Node, func(f chunks.File) error { return ignoreMissing(live.File(ctx, f)) })
+// MarkCheckpoint marks the content that a checkpoint holds. m is its state. Of the exemptions, only
+// Removed applies.
+func MarkCheckpoint(ctx context.Context, live *chunks.Marker, c checkpoint.Checkpoint, m *meta.Machine, exempt Exemptions) error {
+	return eachNeeded(ctx, m, c.Node, exempt, func(f chunks.File) error { return ignoreMissing(live.File(ctx, f)) })
 }
 
 // HeldBack returns, by name, the bytes in the packs that each checkpoint holds and that neither the
@@ -25,12 +26,12 @@ func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.
 	}
 	tally := store.NewTally()
 	count := func(f chunks.File) error { return tally.Add(ctx, f) }
-	if err := eachNeeded(ctx, current, self, count); err != nil {
+	if err := eachNeeded(ctx, current, self, nil, count); err != nil {
 		return nil, err
 	}
 	err := checkpoints.EachRoot(func(c checkpoint.Checkpoint, m *meta.Machine) error {
 		before := tally.Stored
-		err := eachNeeded(ctx, m, c.Node, count)
+		err := eachNeeded(ctx, m, c.Node, nil, count)
 		sizes[c.Name] = tally.Stored - before
 		return err
 	})
@@ -39,7 +40,7 @@ func HeldBack(ctx context.Context, checkpoints *checkpoint.Store, store *chunks.
 
 // eachNeeded calls fn for the content of each version in m that node self may not evict. If self is
 // zero, that is every version.
-func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, fn func(chunks.File) error) error {
+func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, exempt Exemptions, fn func(chunks.File) error) error {
 	v := m.View()
 	defer v.Close()
 	all, err := v.Folders()
@@ -47,6 +48,9 @@ func eachNeeded(ctx context.Context, m *meta.Machine, self id.Node, fn func(chun
 		return err
 	}
 	for _, f := range all {
+		if exempt[f.ID].Removed {
+			continue
+		}
 		var coverage workspace.Coverage
 		if !self.IsZero() {
 			coverage = workspace.CoverageOf(v, f.ID, self)

@@ -2,6 +2,7 @@
 //
 // A chunk is live if anything durable on the node references it: a queued
 // proposal, a local file record, or a version in the history of any folder.
+// So is a version in a checkpoint, unless the node could have evicted it then.
 // When in doubt, a chunk is marked. Content that is queued after marking starts
 // is protected by the chunk store's leases and pins. This package cannot tell
 // whether the local history is complete; package gc checks that first.

@@ -25,11 +25,13 @@ const (
 
 var errArchived = errors.New("an archived history still holds the content")
 
-// follow calls step with all folders: at once, when they change, and after the delay that it returned,
-// unless that is zero.
+// follow calls step with all folders: at once, when they or the checkpoints change, and after the delay
+// that it returned, unless that is zero.
 func (s *Service) follow(ctx context.Context, step func(context.Context, []meta.Folder) time.Duration) error {
 	changed, stop := s.opts.Machine.WatchRecords()
 	defer stop()
+	checkpointsChanged, stopCheckpoints := s.opts.Checkpoints.Watch()
+	defer stopCheckpoints()
 	for {
 		all, err := s.folders()
 		if err != nil {
@@ -43,6 +45,7 @@ func (s *Service) follow(ctx context.Context, step func(context.Context, []meta.
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-checkpointsChanged:
 		case <-due:
 		}
 	}
@@ -80,6 +83,8 @@ type eraser struct {
 	partial bool
 	// archives has the directory that was last found to hold purged content of a folder.
 	archives map[id.Folder]string
+	// cleared has holds.clear as of the last erasure.
+	cleared map[id.Folder]uint64
 }
 
 func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
@@ -101,20 +106,28 @@ func (e *eraser) step(ctx context.Context, all []meta.Folder) time.Duration {
 func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 	done := e.erased()
 	goal := map[id.Folder]uint64{}
+	cleared := maps.Clone(e.cleared)
 	progress := false
 	for _, f := range all {
 		goal[f.ID] = f.Purges
 		if f.Purges == done[f.ID] {
 			continue
 		}
-		err := e.release(ctx, f)
+		h, err := e.holdsOn(ctx, f, done[f.ID])
+		if err == nil && h.longest.Held() && h.clear <= max(done[f.ID], cleared[f.ID]) {
+			continue // Nothing more can be erased until a checkpoint goes.
+		}
+		if err == nil {
+			err = e.release(ctx, f)
+		}
 		if err == nil {
 			err = e.checkArchives(ctx, f)
 		}
 		if err != nil {
 			waiting = fmt.Errorf("folder %q: %w", f.Name, err)
 		} else {
-			done[f.ID] = f.Purges
+			done[f.ID] = h.clearUpTo
+			cleared[f.ID] = h.clear
 			progress = true
 		}
 	}
@@ -132,6 +145,7 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 		return err
 	}
 	e.partial = true
+	e.cleared = cleared
 	if err := e.saveNote(erasedNote, done); err != nil {
 		return err
 	}
@@ -161,7 +175,7 @@ func (e *eraser) checkArchives(ctx context.Context, f meta.Folder) (err error) {
 	return err
 }
 
-// GC collects garbage. With r.Ended it first destroys the removed folders, so that no node frees
+// GC collects garbage. With r.DestroyRemoved it first destroys the removed folders, so that no node frees
 // content that the cluster still counts on.
 func (s *Service) GC(ctx context.Context, r api.GCRequest) (api.GCResult, error) {
 	return s.opts.Collector.GC(ctx, r, func() error {

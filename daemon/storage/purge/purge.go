@@ -3,7 +3,7 @@
 //
 // The decision is a command in the log, which raises meta.Folder.Purges. Each node compares that
 // counter with the last one for which it has erased its own data, so a node that was offline or
-// crashed catches up by itself.
+// crashed catches up by itself. A purge stays unfinished while a checkpoint holds its content.
 package purge
 
 import (
@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
@@ -33,16 +34,17 @@ import (
 
 // Options holds the dependencies of a Service.
 type Options struct {
-	Machine   *meta.Machine
-	Local     *local.DB
-	Members   *cluster.Members
-	Quorum    *cluster.Quorum
-	Proposer  *propose.Proposer
-	Folders   *manager.Manager
-	Collector *gc.Collector
-	Keepers   *keeper.Service
-	Clock     *gc.Clock
-	Log       *slog.Logger
+	Machine     *meta.Machine
+	Local       *local.DB
+	Members     *cluster.Members
+	Quorum      *cluster.Quorum
+	Proposer    *propose.Proposer
+	Folders     *manager.Manager
+	Collector   *gc.Collector
+	Keepers     *keeper.Service
+	Clock       *gc.Clock
+	Checkpoints *checkpoint.Store
+	Log         *slog.Logger
 }
 
 // Service handles the operations that destroy history. It is safe for concurrent use.
@@ -60,7 +62,9 @@ func (s *Service) Run(ctx context.Context) error {
 		return nil // shutting down
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.follow(ctx, (&eraser{Service: s, archives: map[id.Folder]string{}}).step) })
+	g.Go(func() error {
+		return s.follow(ctx, (&eraser{Service: s, archives: map[id.Folder]string{}, cleared: map[id.Folder]uint64{}}).step)
+	})
 	g.Go(func() error { return s.follow(ctx, s.expire) })
 	return g.Wait()
 }
@@ -107,15 +111,14 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
 		return res, err
 	}
-	if len(plan.Versions) == 0 { // The packs may still hold pruned versions.
-		return res, s.commit(ctx, "purge", meta.PurgeCmd{Folder: f.ID, Path: p})
-	}
+	var commands []meta.Command
 	for part := range slices.Chunk(plan.Versions, meta.MaxPurge) {
-		if err := s.commit(ctx, "purge", meta.PurgeCmd{Folder: f.ID, Path: p, Versions: part}); err != nil {
-			return res, err
-		}
+		commands = append(commands, meta.PurgeCmd{Folder: f.ID, Path: p, Versions: part})
 	}
-	return res, nil
+	if len(commands) == 0 { // The packs and checkpoints may still hold pruned versions.
+		commands = append(commands, meta.PurgeCmd{Folder: f.ID, Path: p})
+	}
+	return res, s.commitAndRelease(ctx, "purge", meta.Erasure{Folder: f.ID, Path: p}, commands...)
 }
 
 func purgePath(folder string, p id.Path, versions int) api.PurgePath {

@@ -106,12 +106,27 @@ func (s *Service) FolderDestroy(ctx context.Context, r api.RemovedFolderRequest)
 	return res, s.destroy(ctx, f)
 }
 
+func destroyCommand(f meta.Folder) meta.Command {
+	return meta.FolderCmd{Op: meta.FolderDestroy, ID: f.ID, RemovedAt: f.RemovedAt}
+}
+
+// destroy destroys f at the request of this node's user.
 func (s *Service) destroy(ctx context.Context, f meta.Folder) error {
 	const action = "destroy folder"
 	if err := s.catchUp(ctx, action, nil); err != nil { // Do not leave the command queued without a quorum.
 		return err
 	}
-	return s.commit(ctx, action, meta.FolderCmd{Op: meta.FolderDestroy, ID: f.ID, RemovedAt: f.RemovedAt})
+	return s.commitAndRelease(ctx, action, meta.Erasure{Folder: f.ID}, destroyCommand(f))
+}
+
+// destroyExpired is like destroy, but leaves the content in the checkpoints, since another node may
+// have removed the folder.
+func (s *Service) destroyExpired(ctx context.Context, f meta.Folder) error {
+	const action = "destroy folder"
+	if err := s.catchUp(ctx, action, nil); err != nil {
+		return err
+	}
+	return s.commit(ctx, action, destroyCommand(f))
 }
 
 // removal has the time of a removal in the log, and the time at which this node learned of it. The
@@ -158,7 +173,7 @@ func (s *Service) expire(ctx context.Context, all []meta.Folder) time.Duration {
 	}
 	for _, f := range expired {
 		s.opts.Log.Info("destroying a removed folder after its grace period", "folder", f.Name, "removed", f.RemovedAt)
-		err = errors.Join(err, s.destroy(ctx, f)) // One failure does not hold up the other folders.
+		err = errors.Join(err, s.destroyExpired(ctx, f)) // One failure does not hold up the other folders.
 	}
 	if err != nil && ctx.Err() == nil {
 		s.opts.Log.Warn("could not expire removed folders", "error", err)

@@ -1,0 +1,178 @@
+package gc
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
+	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// Checkpoints are examined at least every maxExpiryWait, because timers stop while the machine
+	// sleeps. clockRetry applies while only an untrusted clock says that one has expired.
+	maxExpiryWait = time.Hour
+	clockRetry    = time.Minute
+	// collectRetry is the delay after a collection of released content has failed.
+	collectRetry = 10 * time.Minute
+	// readerWait is how long a request waits for the readers of dropped checkpoints.
+	readerWait = 5 * time.Second
+)
+
+// expiryLoop drops the checkpoints that have expired, and frees what checkpoints no longer hold.
+func (c *Collector) expiryLoop(ctx context.Context) error {
+	changed, stop := c.checkpoints.Watch()
+	defer stop()
+	if c.folders.WaitReplayed(ctx) != nil {
+		return nil // shutting down
+	}
+	c.reviewPermanent()
+	for {
+		wait, err := c.expire()
+		if err == nil {
+			err = c.collectReleased(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
+			c.log.Warn("could not free the space of old checkpoints", "error", err)
+			wait = collectRetry
+		}
+		var due <-chan time.Time
+		if wait > 0 {
+			due = time.After(wait)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-due:
+		}
+	}
+}
+
+func (c *Collector) reviewPermanent() {
+	v := c.machine.View()
+	defer v.Close()
+	if err := c.checkpoints.ReviewPermanent(v); err != nil {
+		c.log.Warn("cannot compare an abandoned history with the current one", "error", err)
+	}
+}
+
+// expire drops the checkpoints that have expired. It returns when to call it again, or 0 if no other
+// checkpoint will expire.
+func (c *Collector) expire() (wait time.Duration, err error) {
+	if len(c.checkpoints.List()) == 0 {
+		return 0, nil
+	}
+	earliest, latest := c.pruner.clock.Bounds()
+	next, err := c.checkpoints.Expire(earliest)
+	switch {
+	case err != nil || next.IsZero():
+		return 0, err
+	case next.After(latest):
+		return min(next.Sub(latest), maxExpiryWait), nil
+	}
+	return min(next.Sub(earliest), clockRetry), nil
+}
+
+// collectReleased collects garbage if checkpoints have released content since the last collection.
+func (c *Collector) collectReleased(ctx context.Context) error {
+	if !c.checkpoints.CollectionDue() {
+		return nil
+	}
+	if err := c.running.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer c.running.Release(1)
+	if !c.checkpoints.CollectionDue() { // Another collection ran meanwhile.
+		return nil
+	}
+	_, _, err := c.collect(ctx, api.GCRequest{})
+	return err
+}
+
+// dropPlan identifies a list of checkpoints and the actions that they cover.
+func dropPlan(all []checkpoint.Checkpoint) string {
+	var text []byte
+	for _, c := range all {
+		text = fmt.Appendln(text, c.Name, len(c.Actions), c.Unlisted, c.LastAction.UnixNano())
+	}
+	return id.Sum(text).String()
+}
+
+// checkDropPlan fails if r would drop a checkpoint that the user has not seen. It returns the current plan.
+func (c *Collector) checkDropPlan(r api.GCRequest) (string, error) {
+	if !r.Now {
+		return "", nil
+	}
+	plan := dropPlan(c.checkpoints.List())
+	if r.Plan != "" && r.Plan != plan {
+		return "", reason.Errorf(reason.CheckpointsChanged, "gc: this machine's checkpoints have changed since the preview")
+	}
+	return plan, nil
+}
+
+// dropCheckpoints drops the checkpoints that have expired and, with r.Now, all others. It returns the
+// names of the latter.
+func (c *Collector) dropCheckpoints(ctx context.Context, r api.GCRequest) (names []string, err error) {
+	if r.Now {
+		if err := c.marker.CheckReady(ctx); err != nil { // Dropping them would free nothing.
+			return nil, err
+		}
+		for _, x := range c.checkpoints.List() {
+			names = append(names, x.Name)
+		}
+	}
+	if r.DryRun {
+		return names, nil
+	}
+	if err := c.checkpoints.Drop(names...); err != nil {
+		return nil, err
+	}
+	if _, err := c.expire(); err != nil {
+		return names, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readerWait)
+	defer cancel()
+	c.checkpoints.WaitDropped(ctx) // expiryLoop frees what slower readers leave.
+	return names, nil
+}
+
+// heldBack describes the space that checkpoints keep a collection from freeing, or returns nil.
+func (c *Collector) heldBack(ctx context.Context) (*api.HeldBack, error) {
+	sizes, err := liveset.HeldBack(ctx, c.checkpoints, c.chunks, c.machine, c.self)
+	if err != nil {
+		return nil, err
+	}
+	var held api.HeldBack
+	permanent := false
+	for _, x := range c.checkpoints.List() {
+		if sizes[x.Name] == 0 {
+			continue
+		}
+		held.Checkpoints++
+		held.Bytes += sizes[x.Name]
+		permanent = permanent || x.Permanent
+		if x.Expires.After(held.Until) {
+			held.Until = x.Expires
+		}
+	}
+	if permanent {
+		held.Until = time.Time{}
+	}
+	if held.Checkpoints == 0 {
+		return nil, nil
+	}
+	return &held, nil
+}
+
+// wouldHold reports whether a checkpoint would hold what is pruned from f now.
+func (c *Collector) wouldHold(f id.Folder) bool {
+	v := c.machine.View()
+	defer v.Close()
+	r, err := v.Replication(f)
+	return err == nil && r.Keeper(c.self).Active && c.checkpoints.Delay() > 0
+}

@@ -1,0 +1,82 @@
+package purge
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// commitAndRelease commits the commands that carry out e, and then releases its content from this
+// node's checkpoints. Only the handlers of API requests may call it.
+func (s *Service) commitAndRelease(ctx context.Context, action string, e meta.Erasure, commands ...meta.Command) error {
+	var proposals []id.Digest
+	for _, cmd := range commands {
+		// A hostile leader could put another command's hash in the outcome.
+		body, err := meta.EncodeCommand(cmd)
+		if err != nil {
+			return fmt.Errorf("%s: %w", action, err)
+		}
+		if err := s.commit(ctx, action, cmd); err != nil {
+			return err
+		}
+		proposals = append(proposals, body.Hash)
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	if err := s.opts.Checkpoints.Release(v, e, proposals); err != nil {
+		return fmt.Errorf("%s: it is committed, but this machine's checkpoints may still hold the content: %w", action, err)
+	}
+	return nil
+}
+
+// holds describes which of a folder's unfinished purges this node's checkpoints hold back. The
+// destruction of the folder counts as its last purge.
+type holds struct {
+	// clearUpTo is the number of the last purge before the first one that is held.
+	clearUpTo uint64
+	// clear counts the purges that are not held, including the finished ones.
+	clear uint64
+	// longest is the hold that ends last. It is zero if no purge is held.
+	longest checkpoint.Hold
+}
+
+// holdsOn examines the purges of f after the first done.
+func (s *Service) holdsOn(ctx context.Context, f meta.Folder, done uint64) (holds, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	records, err := v.Purges(f.ID)
+	if err != nil {
+		return holds{}, err
+	}
+	var pending []meta.Erasure
+	for i, p := range records {
+		if number := uint64(i + 1); number > done && number <= f.Purges {
+			pending = append(pending, meta.Erasure{Folder: f.ID, Path: p.Path, Number: number})
+		}
+	}
+	if f.Destroyed() {
+		pending = append(pending, meta.Erasure{Folder: f.ID, Number: f.Purges})
+	}
+	h := holds{clearUpTo: f.Purges, clear: f.Purges}
+	for _, e := range pending {
+		if ctx.Err() != nil {
+			return holds{}, context.Cause(ctx)
+		}
+		hold, err := s.opts.Checkpoints.HoldOn(v, e)
+		if err != nil {
+			return holds{}, err
+		}
+		if !hold.Held() {
+			continue
+		}
+		h.clear--
+		h.clearUpTo = min(h.clearUpTo, e.Number-1)
+		if hold.Outlasts(h.longest) {
+			h.longest = hold
+		}
+	}
+	return h, nil
+}
