@@ -136,7 +136,7 @@ a numbered revision that you can inspect, restore or roll back.
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newRemoteCommand(a), newConfigCommand(a))
 	addGroup("maintenance", "Maintenance and recovery:",
-		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a))
+		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
 	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())

@@ -14,7 +14,7 @@ import (
 // recoverTimeout limits how long recover waits for the node to restart.
 const recoverTimeout = 30 * time.Second
 
-type recoverOptions struct{ confirmed, dryRun bool }
+type recoverOptions struct{ confirmed, removeOthers, dryRun bool }
 
 func newRecoverCommand(a *app) *cobra.Command {
 	var o recoverOptions
@@ -27,12 +27,17 @@ online. Run it on one node only: the one that was online most recently. It is
 refused while a majority is online.
 
 If an excluded node comes back, it rejoins automatically and keeps its files.
-Its changes are committed, as conflicts if both sides changed a file. Use
-"lockstep node rm NAME" to keep it out.`,
+If it has a quorum or newer history, both sides report a split instead, and you
+run "lockstep rejoin" on the side that should give way.
+
+After a theft, add --remove-others. Every other machine then needs a new invite,
+and the command works even if a majority is online. This is implied on a machine
+that was removed.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
 	cmd.Flags().BoolVar(&o.confirmed, "i-know-the-others-are-gone", false, "confirm that the other voters are lost")
+	cmd.Flags().BoolVar(&o.removeOthers, "remove-others", false, "keep all other machines out until they get new invites")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the nodes that would be excluded")
 	return cmd
 }
@@ -45,12 +50,13 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if err != nil {
 		return err
 	}
-	res, err := api.OpRecover.Call(ctx, svc, api.RecoverRequest{DryRun: o.dryRun})
+	began := time.Now()
+	res, err := api.OpRecover.Call(ctx, svc, api.RecoverRequest{RemoveOthers: o.removeOthers, DryRun: o.dryRun})
 	if err != nil {
 		return err
 	}
 	if !o.dryRun {
-		if err := waitForRecovery(ctx, svc); err != nil {
+		if err := waitForRecovery(ctx, svc, began); err != nil {
 			return err
 		}
 	}
@@ -69,19 +75,25 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		format = "this node would become the only member; excluded nodes: %s\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, others)
-	if err == nil && !o.dryRun && len(res.Others) > 0 {
-		_, err = fmt.Fprintln(a.out.stdout, "an excluded node rejoins automatically if it comes back; use `lockstep node rm NAME` to prevent that")
+	if err != nil || o.dryRun || len(res.Others) == 0 {
+		return err
 	}
+	advice := "an excluded node can rejoin if it comes back; use `lockstep node rm NAME` to prevent that"
+	if res.OthersRemoved {
+		advice = "to bring back each machine that you trust, run `lockstep invite` here and `lockstep join TOKEN` there"
+	}
+	_, err = fmt.Fprintln(a.out.stdout, advice)
 	return err
 }
 
-// waitForRecovery waits until the node has restarted as a single-node cluster with a quorum.
-func waitForRecovery(ctx context.Context, svc api.Service) error {
+// waitForRecovery waits until the node has restarted since began as a single-node cluster with a quorum.
+func waitForRecovery(ctx context.Context, svc api.Service, began time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	for {
 		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
-		if err == nil && st.Cluster.HasQuorum && len(st.Cluster.Nodes) == 1 {
+		restarted := st.Node.UptimeS <= time.Since(began).Seconds()
+		if err == nil && restarted && st.Cluster.HasQuorum && len(st.Cluster.Nodes) == 1 {
 			return nil
 		}
 		select {

@@ -561,7 +561,7 @@ func (u *upReport) waitForSync(ctx context.Context, svc api.Service) error {
 			case f.Name != u.Name:
 			case f.State == api.StateHalted:
 				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
-			case st.Cluster.Superseded != "":
+			case st.Cluster.Superseded != "", verdict.Is(reason.FolderSplit):
 				return u.printLine("%s: %s", f.Name, printable(st.Cluster.Notice))
 			case f.State == api.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))

@@ -175,9 +175,10 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 
 // removeNode removes a member, or the record of a member lost in a recovery.
 func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
-	if _, lost, err := t.Get(nodeKey(keyLost, n)); err != nil {
+	if r, lost, err := t.lostNode(n); err != nil {
 		return Outcome{}, err
 	} else if lost {
+		t.recordRemoval(r, e.env.Node)
 		t.delete(nodeKey(keyLost, n)) // the node can no longer rejoin
 		return acceptedOutcome, nil
 	}
@@ -190,6 +191,11 @@ func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
 	if err := t.announce(e, Action{Kind: ActionNodeRemove, Node: n}); err != nil {
 		return Outcome{}, err
 	}
+	r, _, err := reader{t}.node(n)
+	if err != nil {
+		return Outcome{}, err
+	}
+	t.recordRemoval(r, e.env.Node)
 	return acceptedOutcome, t.deleteMember(n)
 }
 

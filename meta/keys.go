@@ -30,6 +30,7 @@ const (
 	keyInvite    = 'i' // hash -> rowInvite
 	keyFormerIDs = 'w' // node -> rowFormerIDs
 	keyLost      = 'L' // node -> wireNode of a member removed by a recovery
+	keyRemoval   = 'g' // node -> rowRemoval
 )
 
 // isRecord reports whether writing key should wake WatchRecords watchers.

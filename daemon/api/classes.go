@@ -31,6 +31,7 @@ var classes = map[reason.Code]Code{
 	reason.BackupIncomplete: CodeProblems,
 	reason.BackupCorrupt:    CodeProblems,
 
+	reason.RejoinNoQuorum:    CodeNoQuorum,
 	reason.JoinUnavailable:   CodeNoQuorum,
 	reason.JoinUndecided:     CodeNoQuorum,
 	reason.CommitNotProposed: CodeNoQuorum,

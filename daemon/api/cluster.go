@@ -79,11 +79,16 @@ type Invite struct {
 
 // RecoverRequest makes the node the only member of its cluster.
 type RecoverRequest struct {
-	DryRun bool `json:"dry_run,omitempty"`
+	// RemoveOthers keeps every other machine out until it gets a new invite. It works even with a
+	// quorum, and is implied on a machine that has been removed.
+	RemoveOthers bool `json:"remove_others,omitempty"`
+	DryRun       bool `json:"dry_run,omitempty"`
 }
 
 // RecoverResult names the members that recovery excludes from the cluster.
 type RecoverResult struct {
 	Others []string `json:"others"`
-	DryRun bool     `json:"dry_run"`
+	// OthersRemoved is true if they need new invites to return.
+	OthersRemoved bool `json:"others_removed"`
+	DryRun        bool `json:"dry_run"`
 }

@@ -284,6 +284,11 @@ var (
 		Name: "join", Timeout: joinTimeout,
 		Summary: "Apply a join token to this node",
 	})
+	// OpRejoin returns before the node restarts to rejoin.
+	OpRejoin = unary[RejoinRequest, RejoinResult](Operation{
+		Name: "rejoin", Timeout: joinTimeout, Web: true,
+		Summary: "Bring this machine back into its cluster",
+	})
 	// OpNodeRemove first transfers the node's vote.
 	OpNodeRemove = unary[NodeRemoveRequest, NodeRemoveResult](Operation{
 		Name: "node/rm", Timeout: storeTimeout, Web: true,

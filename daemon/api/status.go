@@ -78,6 +78,10 @@ type ClusterStatus struct {
 	Tolerance *reason.Reason `json:"tolerance,omitempty"`
 	// Removed is true if this node believes that it was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
+	// RemovedBy names the machine that removed it, if that is known.
+	RemovedBy string `json:"removed_by,omitempty"`
+	// Split is set if machines continue separately after a recovery. Its nodes are on the other side.
+	Split *reason.Reason `json:"split,omitempty"`
 	// Superseded names the remote from which a newer cluster was recovered without this node.
 	Superseded string `json:"superseded,omitempty"`
 	// Halted is true if the node has stopped syncing. Reasons says why.

@@ -212,6 +212,7 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	}
 	if st.Member {
 		st.Applied = a.opts.Machine.AppliedIndex()
+		st.Leader = !a.opts.Quorum.Leader().IsZero()
 		return st, nil
 	}
 	former, err := v.FormerNodes()
@@ -227,7 +228,16 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 		if r.ID == from {
 			st.Lost = true
 			st.Applied = a.opts.Machine.AppliedIndex()
+			st.Leader = !a.opts.Quorum.Leader().IsZero()
 		}
+	}
+	removal, wasRemoved, err := v.Removal(from)
+	if err != nil {
+		return st, err
+	}
+	if wasRemoved && !st.Lost {
+		st.Former = true
+		st.RemovedBy = a.opts.Members.NameInHistory(removal.By)
 	}
 	all, err := v.Nodes()
 	for _, r := range all {

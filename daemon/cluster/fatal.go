@@ -33,6 +33,8 @@ type FatalError struct {
 	Remedy Remedy
 	Reason string
 	Err    error // may be nil
+	// RemoveOthers makes Recover remove the other members, so that they cannot return without an invite.
+	RemoveOthers bool
 }
 
 func (c *FatalError) Error() string {
@@ -65,6 +67,8 @@ type RejoinRecord struct {
 	At    time.Time `json:"at"`
 	Why   string    `json:"why"`
 	Alone bool      `json:"alone,omitempty"` // true for a recovery
+	// Fork is the last log index before a recovery.
+	Fork uint64 `json:"fork,omitempty"`
 }
 
 // SaveRejoinRecord durably stores r under RejoinNote.

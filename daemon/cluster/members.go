@@ -76,7 +76,22 @@ func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeR
 	return ms, nil
 }
 
-// IsMember implements transport.Members. It includes provisional members.
+// Trusted implements transport.Members. A node that has applied its own removal trusts nobody, so
+// whoever removed it can no longer change or read its files.
+type Trusted struct{ Members *Members }
+
+// IsMember reports whether n may connect.
+func (t Trusted) IsMember(n id.Node) bool { return !t.Members.SelfRemoved() && t.Members.IsMember(n) }
+
+// Nodes returns the nodes to connect to.
+func (t Trusted) Nodes() []id.Node {
+	if t.Members.SelfRemoved() {
+		return nil
+	}
+	return t.Members.Nodes()
+}
+
+// IsMember reports whether n is a member, which includes provisional members.
 func (m *Members) IsMember(n id.Node) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -117,6 +132,17 @@ func (m *Members) Name(n id.Node) string {
 		return r.Name
 	}
 	return cmp.Or(m.names[n], n.Short())
+}
+
+// NameInHistory is like Name, but also knows the names of removed members.
+func (m *Members) NameInHistory(n id.Node) string {
+	if name := m.Name(n); name != n.Short() {
+		return name
+	}
+	v := m.machine.View()
+	defer v.Close()
+	removal, _, _ := v.Removal(n) // failures of the store are reported elsewhere
+	return cmp.Or(removal.Name, n.Short())
 }
 
 // Records returns all members, including this node, in no particular order.

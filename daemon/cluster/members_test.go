@@ -71,6 +71,9 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	if !ms.SelfRemoved() {
 		t.Error("SelfRemoved() = false after removal")
 	}
+	if trusted := (Trusted{ms}); trusted.IsMember(other) || len(trusted.Nodes()) > 0 {
+		t.Error("a removed node still trusts the member that removed it")
+	}
 	if err := l.SetMembers(saved); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
-	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -253,8 +252,8 @@ func (q *Quorum) Removed() bool {
 // NoteRemoval records whether a peer that refuses connections says that this node was removed.
 func (q *Quorum) NoteRemoval(peer id.Node, removed bool) { q.removedOn.Store(peer, removed) }
 
-// rejectedByAll reports whether every reachable peer refuses this node's connections, and one
-// of them knows it as a former member. A peer that was offline when this node joined refuses it too.
+// rejectedByAll reports whether no peer is online, and one that refused this node's connections
+// knew it as a former member. A peer that was offline when this node joined refuses it too.
 func (q *Quorum) rejectedByAll() bool {
 	if !q.opts.Raft.Leader().IsZero() {
 		return false
@@ -264,7 +263,7 @@ func (q *Quorum) rejectedByAll() bool {
 		if q.opts.Peers.Online(m) {
 			return false
 		}
-		if removed, _ := q.removedOn.Load(m); removed == true && errors.Is(q.opts.Peers.LastError(m), transport.ErrRefused) {
+		if removed, _ := q.removedOn.Load(m); removed == true {
 			refused = true
 		}
 	}

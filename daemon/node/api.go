@@ -23,7 +23,7 @@ func (n *node) api() api.Handlers {
 		Keepers: n.keepers,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
-	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.failed.send)
+	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.standings, n.failed.send)
 
 	h := api.Handlers{}
 	api.OpStatus.Handle(h, n.reporter.Status)
@@ -74,6 +74,7 @@ func (n *node) api() api.Handlers {
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
 	api.OpInvite.Handle(h, n.admission.Invite)
 	api.OpJoin.Handle(h, joiner.Join)
+	api.OpRejoin.Handle(h, joiner.Rejoin)
 	api.OpNodeRemove.Handle(h, memberAdmin.NodeRemove)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)

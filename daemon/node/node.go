@@ -91,6 +91,7 @@ type node struct {
 	proposer   *propose.Proposer
 	quorum     *cluster.Quorum
 	admission  *cluster.Admission
+	standings  *cluster.Standings
 	introducer *cluster.Introducer
 
 	// Folders.
@@ -193,6 +194,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 
 	joinServer := join.NewServer(join.ServerOptions{
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
+		Compare: n.standings.Answer,
 	})
 	trimmer := &memory.Trimmer{
 		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.remotes.ReleaseMemory, Log: n.log,
@@ -255,6 +257,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.proposer.Run,
 		n.detector.Run,
 		n.admission.Run,
+		n.standings.Run,
 		n.keepers.Run,
 		n.remotes.Run,
 		n.introducer.Run,

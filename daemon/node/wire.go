@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -40,7 +41,7 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
 		return err
 	}
-	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Addresses: n.addresses, Log: n.log})
+	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Addresses: n.addresses, Log: n.log})
 	n.discovery, err = discovery.New(discovery.Options{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listener.Addr().(*net.TCPAddr).AddrPort(),
 		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS,
@@ -73,10 +74,14 @@ func (n *node) membersChanged() {
 	n.transport.MembersChanged()
 }
 
-// forgetMember disconnects from a removed member and deletes its addresses.
+// forgetMember disconnects from a removed member and deletes its addresses. Those of a member that
+// a recovery dropped are needed to find out whether it is really gone.
 func (n *node) forgetMember(member id.Node) {
 	n.transport.MembersChanged()
-	if member == n.self {
+	v := n.machine.View()
+	defer v.Close()
+	lost, _ := v.LostNodes() // failures of the store are reported elsewhere
+	if member == n.self || slices.ContainsFunc(lost, func(r meta.NodeRecord) bool { return r.ID == member }) {
 		return
 	}
 	if err := n.addresses.Forget(member); err != nil {
@@ -151,7 +156,11 @@ func (n *node) wireCluster() error {
 	n.introducer = &cluster.Introducer{
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Peers: n.peers, Addresses: n.addresses, Log: n.log,
 	}
-	return nil
+	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
+		Cluster: n.cfg.Cluster, Identity: n.ident, Admission: n.admission, Members: n.members, Quorum: n.quorum, Machine: n.machine,
+		Local: n.local, Peers: n.peers, Proposer: n.proposer, Addresses: n.addresses, Log: n.log, Changed: func() { n.changes.Notify() },
+	})
+	return err
 }
 
 // wireFolders creates the folder manager and its engines.
@@ -267,7 +276,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
-		Keepers: n.keepers, Superseded: n.remotes.Superseded,
+		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings,
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List,

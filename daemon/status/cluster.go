@@ -30,6 +30,7 @@ type ClusterReporter struct {
 	Transport *transport.Transport
 	Addresses *addrbook.Book
 	Keepers   Keepers
+	Standings *cluster.Standings
 	// Interruptions is informed of each observed loss or return of the leader.
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
@@ -49,6 +50,11 @@ func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	st := api.ClusterStatus{
 		ID: c.ID.String(), Leader: c.Members.Name(raft.Leader), Term: raft.Term,
 		HasQuorum: raft.HasQuorum, Removed: c.Quorum.Removed(), Superseded: c.Superseded(),
+	}
+	if st.Removed {
+		st.RemovedBy = c.Standings.RemovedBy()
+	} else {
+		st.Split = c.Standings.Split()
 	}
 	isVoter := make(map[id.Node]bool)
 	for _, s := range raft.Servers {
@@ -100,7 +106,10 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 	case st.Superseded != "":
 		st.Reasons = []*reason.Reason{summary.Superseded(st.Superseded)}
 	case st.Removed:
-		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
+		removal := summary.Removal(st)
+		st.Reasons = []*reason.Reason{removal, {Code: reason.RemovalUnwanted, Nodes: removal.Nodes}}
+	case st.Split != nil:
+		st.Reasons = []*reason.Reason{st.Split}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
 		if upgrade := summary.UpgradeNeeded(st); upgrade != nil {

@@ -74,7 +74,7 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 		return res, err
 	}
 	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
-		return res, api.NewError(reason.New(reason.NodeRemoved))
+		return res, api.NewError(summary.Removal(c))
 	}
 	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
 		return res, err
@@ -110,6 +110,9 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 func (w *Waiter) checkCutOff(req api.WaitRequest) error {
 	if remote := w.cluster.Superseded(); remote != "" {
 		return api.NewError(summary.Superseded(remote))
+	}
+	if split := w.cluster.Standings.Split(); req.All && split.Is(reason.SplitRecoveredHere) {
+		return api.NewError(split)
 	}
 	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && req.All {
 		return api.NewError(upgrade)

@@ -103,6 +103,9 @@ type Options struct {
 	// Committed is the highest index that the node knew to be committed before it stopped, or
 	// 0. Open applies the log up to this index without waiting for a leader.
 	Committed uint64
+	// BeforeRecover, if set, is called by Recover once the log is applied. What it writes to the store
+	// becomes part of the recovered state.
+	BeforeRecover func() error
 	// Applied, if set, returns the applied index that a member last reported. A member then
 	// becomes a voter only when it has nearly caught up.
 	Applied func(id.Node) uint64

@@ -90,6 +90,11 @@ func (n *Node) recover() error {
 	if applied == 0 {
 		return errors.New("this node has no cluster state to recover from")
 	}
+	if n.opts.BeforeRecover != nil {
+		if err := n.opts.BeforeRecover(); err != nil {
+			return err
+		}
+	}
 	term, err := n.nextTerm(last)
 	if err != nil {
 		return err

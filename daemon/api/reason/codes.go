@@ -109,7 +109,7 @@ const (
 	StartSomeVoters Code = "start_some_voters" // Nodes, Count
 	HeadUnknown     Code = "head_unknown"      // Cause
 	NoLeader        Code = "no_leader"
-	NodeRemoved     Code = "node_removed"
+	NodeRemoved     Code = "node_removed" // Nodes (the one that removed it; optional)
 	NodeHalted      Code = "node_halted"
 )
 
@@ -316,6 +316,16 @@ const (
 	ClusterSuperseded Code = "cluster_superseded" // Detail (the remote's name)
 	FolderSuperseded  Code = "folder_superseded"
 )
+
+// A recovery has split the cluster in two. Nodes are on the other side. The first two fail "status --check".
+const (
+	SplitRecoveredHere  Code = "split_recovered_here"  // Nodes
+	SplitRecoveredThere Code = "split_recovered_there" // Nodes
+	FolderSplit         Code = "folder_split"          // Nodes
+)
+
+// RemovalUnwanted follows NodeRemoved among the notices about the cluster.
+const RemovalUnwanted Code = "removal_unwanted" // Nodes (as for NodeRemoved)
 
 // Causes of a command that could not commit. Detail names the attempted action.
 const (

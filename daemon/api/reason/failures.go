@@ -162,6 +162,10 @@ const (
 	LeadNotTransferred Code = "lead_not_transferred"
 	RecoveryNotNeeded  Code = "recovery_not_needed"
 	NothingToRecover   Code = "nothing_to_recover"
+	NothingToRejoin    Code = "nothing_to_rejoin"
+	RejoinUnreachable  Code = "rejoin_unreachable"  // Nodes
+	RejoinNoQuorum     Code = "rejoin_no_quorum"    // Nodes
+	RejoinNeedsInvite  Code = "rejoin_needs_invite" // Nodes
 	RemoveSelf         Code = "remove_self"
 	NodeHasOnlyCopy    Code = "node_has_only_copy"
 	NodeHasOnlyHistory Code = "node_has_only_history" // Nodes

@@ -10,6 +10,18 @@ var clusterMessages = table{
 	},
 	reason.FolderSuperseded: {text: "not syncing with the recovered cluster"},
 
+	reason.SplitRecoveredHere: {
+		text: "the cluster has split: it was recovered on this machine, but {nodes} have carried on without it",
+		one:  "the cluster has split: it was recovered on this machine, but {nodes} has carried on without it",
+		hint: "to go back and keep your edits, run `lockstep rejoin` here; to continue with this machine's history instead, run it on {nodes:all}",
+	},
+	reason.SplitRecoveredThere: {
+		text: "the cluster has split: it was recovered on {nodes}, and changes made there no longer reach this machine",
+		hint: "run `lockstep rejoin` on {nodes:all}, or `lockstep node rm NAME --force` here if it was stolen; " +
+			"to continue with its history instead, run `lockstep rejoin` here",
+	},
+	reason.FolderSplit: {text: "not syncing with {nodes}, because the cluster has split"},
+
 	reason.NodesOffline: {
 		text: "{nodes} are offline",
 		one:  "{nodes} is offline",
@@ -85,7 +97,13 @@ var clusterMessages = table{
 	reason.NoLeader:        {text: "this node cannot reach a leader"},
 	reason.NodeRemoved: {
 		text: "this node was removed from the cluster",
+		one:  "this node was removed from the cluster by {nodes}",
 		hint: "its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite",
+	},
+	reason.RemovalUnwanted: {
+		text: "if a stolen machine removed it, you can carry on without that machine",
+		one:  "if {nodes} was stolen, you can carry on without it",
+		hint: "run `lockstep recover --i-know-the-others-are-gone --remove-others` on one of your machines, and invite the others from there",
 	},
 	reason.NodeHalted: {text: "this node is halted"},
 
@@ -113,7 +131,7 @@ var clusterMessages = table{
 	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
 	reason.RecoveredWithout: {
 		text: "the cluster was recovered without these nodes: {nodes:plain}",
-		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`; " +
+		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
 			"after a recovery from a bucket, they must join as new nodes instead",
 	},
 	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},

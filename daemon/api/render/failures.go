@@ -183,7 +183,11 @@ var clusterFailures = table{
 	reason.AmbiguousNode:      {hint: "use a longer prefix or the node's name"},
 	reason.NotLeader:          {hint: "run this command on the leader, {nodes:plain}"},
 	reason.LeadNotTransferred: {hint: "see `lockstep node ls`, and try again"},
-	reason.RecoveryNotNeeded:  {hint: "to remove a lost machine, run `lockstep node rm NAME`"},
+	reason.RecoveryNotNeeded:  {hint: "to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others"},
+	reason.NothingToRejoin:    {hint: "see `lockstep status`; a machine that was removed needs `lockstep join TOKEN` with a new invite"},
+	reason.RejoinUnreachable:  {hint: "try again when this machine can connect to {nodes:or}"},
+	reason.RejoinNoQuorum:     {hint: "switch more of them on; or, to continue with this machine's history, run `lockstep rejoin` on {nodes:all}"},
+	reason.RejoinNeedsInvite:  {hint: "run `lockstep invite` on {nodes:or} and `lockstep join TOKEN` here, which keeps your files and edits"},
 	reason.NothingToRecover:   {hint: "run it on another machine"},
 	reason.RemoveSelf:         {hint: "run this command on another node"},
 	reason.NodeHasOnlyCopy: {

@@ -103,6 +103,8 @@ func HeadUnknown(c api.ClusterStatus) *reason.Reason {
 	switch {
 	case c.Superseded != "":
 		return Superseded(c.Superseded)
+	case c.Split.Is(reason.SplitRecoveredHere):
+		return c.Split
 	case !c.HasQuorum || c.Removed:
 		return &reason.Reason{Code: reason.HeadUnknown, Cause: QuorumCause(c)}
 	case c.Stale:

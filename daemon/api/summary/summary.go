@@ -86,6 +86,8 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 		out.addCount(reason.Uncommitted, f.Name, changes)
 	case c.Superseded != "":
 		out.add(reason.Reason{Code: reason.FolderSuperseded})
+	case c.Split.Is(reason.SplitRecoveredHere):
+		out.add(reason.Reason{Code: reason.FolderSplit, Nodes: c.Split.Nodes})
 	case upgrade != nil && f.State == api.StateOffline && !c.Removed:
 		out.add(*upgrade)
 		out.addCount(reason.Uncommitted, f.Name, changes)
@@ -240,13 +242,16 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 	if remote := st.Cluster.Superseded; remote != "" {
 		out = append(out, Superseded(remote))
 	}
+	if st.Cluster.Split != nil {
+		out = append(out, st.Cluster.Split)
+	}
 	if upgrade := UpgradeNeeded(st.Cluster); upgrade != nil {
 		out = append(out, upgrade)
 	}
 	switch c := st.Cluster; {
 	case c.HasQuorum:
 	case c.Removed:
-		out.add(reason.Reason{Code: reason.NodeRemoved})
+		out = append(out, Removal(c))
 	case c.Halted && len(c.Reasons) > 0:
 		out.add(reason.Reason{Code: reason.Halted, Cause: c.Reasons[0]})
 	default:
@@ -388,4 +393,12 @@ func RemoteProblem(r api.Remote) *reason.Reason {
 // Superseded returns the reason for a cluster that was replaced by a recovery from the named remote.
 func Superseded(remote string) *reason.Reason {
 	return &reason.Reason{Code: reason.ClusterSuperseded, Detail: remote}
+}
+
+// Removal returns the reason for a node that was removed, which names who did it if that is known.
+func Removal(c api.ClusterStatus) *reason.Reason {
+	if c.RemovedBy == "" {
+		return reason.New(reason.NodeRemoved)
+	}
+	return &reason.Reason{Code: reason.NodeRemoved, Nodes: []string{c.RemovedBy}}
 }

@@ -30,6 +30,7 @@
 // proofs are hex. The caller is identified by its TLS key. The requests are:
 //
 //	join          cluster, secret, name, advertise, index
+//	compare       cluster, ask (true), standing
 //	confirm       cluster, confirm (true)
 //	replace key   cluster, old, proof, advertise
 //	query status  cluster, ask (true), index

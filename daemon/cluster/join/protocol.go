@@ -162,6 +162,8 @@ type wireRequest struct {
 
 	Confirm bool   `json:"confirm,omitempty"`
 	Index   uint64 `json:"index,omitempty"` // the member must have applied this log index
+
+	Standing MemberStatus `json:"standing,omitzero"` // see Compare
 }
 
 type wireResponse struct {

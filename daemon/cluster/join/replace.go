@@ -33,6 +33,16 @@ type MemberStatus struct {
 	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
 	Applied    uint64 `json:"applied,omitempty"`
+	// Leader is true if the member knows a leader. It is only told to members and lost nodes.
+	Leader bool `json:"leader,omitempty"`
+	// RemovedBy names the member that removed the caller, if that is known.
+	RemovedBy string `json:"removed_by,omitempty"`
+
+	// Only Compare sets the remaining fields. Fork is the last log index before the member recovered
+	// the cluster without the caller, or 0 if that is not known.
+	Fork uint64 `json:"fork,omitempty"`
+	// Split is true if the member continues separately from the caller until the user decides.
+	Split bool `json:"split,omitempty"`
 }
 
 // QueryStatus asks m for the membership status of identity. It changes nothing.

@@ -62,6 +62,8 @@ type ServerOptions struct {
 	Log      *slog.Logger // nil disables logging
 	// Applied, if set, returns the last applied log index. A newer token gets ErrBehind.
 	Applied func() uint64
+	// Compare, if set, is told how a caller regards this node, and returns how this node regards it.
+	Compare func(from id.Node, theirs MemberStatus) (MemberStatus, error)
 }
 
 // Server answers join requests.
@@ -169,6 +171,9 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireR
 	}
 	if w.Cluster != s.opts.Cluster {
 		return wireResponse{}, ErrWrongCluster
+	}
+	if w.Standing != (MemberStatus{}) && s.opts.Compare != nil {
+		return s.compare(node, w.Standing)
 	}
 	if s.opts.Applied != nil && s.opts.Applied() < w.Index {
 		return wireResponse{}, ErrBehind

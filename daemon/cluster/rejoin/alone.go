@@ -1,16 +1,19 @@
 package rejoin
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -21,13 +24,13 @@ import (
 func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
 	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
 	n.releaseStores()
-	if err := BeginRecover(n.home, c.Reason); err != nil {
+	if err := beginRecover(n.home, c); err != nil {
 		return err
 	}
 	if err := endRejoin(n.home); err != nil {
 		return err
 	}
-	err := n.recoverStores(c.Reason)
+	err := n.recoverStores(c)
 	if err == nil {
 		return endRecover(n.home)
 	}
@@ -40,7 +43,7 @@ func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
 
 // recoverStores removes the other members from the Raft state and the stores. It returns a
 // *quarantine.CorruptError if a store is too corrupt to open.
-func (n *stoppedNode) recoverStores(why string) (err error) {
+func (n *stoppedNode) recoverStores(c *cluster.FatalError) (err error) {
 	metaStore, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
 		return quarantine.Wrap(quarantine.PartMeta, err)
@@ -59,13 +62,14 @@ func (n *stoppedNode) recoverStores(why string) (err error) {
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 
-	if err := n.recoverRaft(metaStore, machine); err != nil {
+	if err := n.recoverRaft(metaStore, machine, c.RemoveOthers); err != nil {
 		return err
 	}
 	if err := db.SetNote(peerRunsNote, nil, false); err != nil {
 		return err
 	}
-	if err := cluster.SaveRejoinRecord(db, cluster.RejoinRecord{At: time.Now(), Why: why, Alone: true}); err != nil {
+	record := cluster.RejoinRecord{At: time.Now(), Why: c.Reason, Alone: true, Fork: machine.AppliedIndex()}
+	if err := cluster.SaveRejoinRecord(db, record); err != nil {
 		return err
 	}
 	// The saved commit index may refer to entries that only other members had.
@@ -87,10 +91,11 @@ func (n *stoppedNode) protect(machine *meta.Machine, metaStore *store.Store) err
 }
 
 // recoverRaft makes this node the only server in the Raft configuration.
-func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine) error {
+func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine, removeOthers bool) error {
 	o := raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: machine, Store: metaStore,
 		Online: func(id.Node) bool { return false }, Log: n.log,
+		BeforeRecover: func() error { return n.prepareMembers(machine, removeOthers) },
 	}
 	if err := raftnode.Recover(o); !errors.Is(err, raftnode.ErrLogCorrupt) {
 		return err
@@ -100,4 +105,25 @@ func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine)
 		return err
 	}
 	return raftnode.Recover(o)
+}
+
+// prepareMembers removes the other members if the user asked for that, or if they have removed this
+// node: whoever did so must not be able to follow it.
+func (n *stoppedNode) prepareMembers(machine *meta.Machine, removeOthers bool) error {
+	v := machine.View()
+	self, member, err := v.Node(n.self)
+	if err := errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	if member && !removeOthers {
+		return nil
+	}
+	ident, err := transport.LoadIdentity(n.home.IdentityDir())
+	if err != nil {
+		return err
+	}
+	return machine.RemoveOthers(meta.NodeRecord{
+		ID: n.self, Name: cmp.Or(self.Name, n.cfg.Name), Address: n.cfg.Advertise,
+		AdmittedBy: n.self, Signature: join.SignAdmission(ident, n.cfg.Cluster, n.self),
+	})
 }

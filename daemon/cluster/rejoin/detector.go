@@ -3,7 +3,6 @@ package rejoin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
@@ -32,8 +30,6 @@ const (
 	saveInterval = time.Second
 	// greetTimeout limits how long GreetPeers delays a sole voter's first commit.
 	greetTimeout = time.Second
-	// standingInterval is how often a member that refuses connections is asked for the reason.
-	standingInterval = 5 * time.Second
 )
 
 // DetectorOptions holds the dependencies of a Detector.
@@ -300,11 +296,10 @@ func (d *Detector) GreetPeers(ctx context.Context) {
 	wg.Wait()
 }
 
-// Run saves the peers' log positions and investigates refused connections until ctx is done.
+// Run saves the peers' log positions until ctx is done.
 func (d *Detector) Run(ctx context.Context) error {
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
-	asked := make(map[id.Node]time.Time)
 	for {
 		select {
 		case <-ctx.Done():
@@ -313,15 +308,6 @@ func (d *Detector) Run(ctx context.Context) error {
 		}
 		if err := d.save(); err != nil {
 			return err
-		}
-		for _, m := range d.opts.Members.Nodes() {
-			if !errors.Is(d.opts.Peers.LastError(m), transport.ErrRefused) || time.Since(asked[m]) < standingInterval {
-				continue
-			}
-			asked[m] = time.Now()
-			if err := d.checkStanding(ctx, m); err != nil {
-				return err
-			}
 		}
 	}
 }
@@ -352,28 +338,4 @@ func (d *Detector) graceExpired() bool {
 		d.supersededAt = time.Now()
 	}
 	return time.Since(d.supersededAt) >= supersededGrace
-}
-
-// checkStanding asks a member about this node's membership. It returns an error if this node
-// was replaced, or dropped by a recovery.
-func (d *Detector) checkStanding(ctx context.Context, m id.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, standingInterval)
-	defer cancel()
-	st, err := join.QueryStatus(ctx, d.opts.Identity, d.opts.Cluster, join.Member{ID: m, Addresses: d.opts.Addresses.Lookup(m)})
-	if err != nil {
-		return nil // retried later
-	}
-	d.quorum.NoteRemoval(m, st.Former)
-	v := d.opts.Machine.View()
-	defer v.Close()
-	c, err := v.Cluster()
-	switch {
-	case err != nil:
-		return err
-	case st.Replaced:
-		return d.proposer.FenceCause(ctx)
-	case st.Lost && st.Recoveries > c.Recoveries:
-		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this node", d.opts.Members.Name(m))}
-	}
-	return nil
 }

@@ -35,6 +35,8 @@ type Joiner struct {
 	addresses *addrbook.Book
 	state     func() (clusterState, error)
 	restart   func(*cluster.FatalError)
+	// otherSide is cluster.Standings.Contacts. It is nil if the node is not running.
+	otherSide func(context.Context) ([]join.Member, []string, error)
 
 	mu       sync.Mutex // serializes requests and guards switched
 	switched bool       // a new node is waiting to replace this one
@@ -46,6 +48,7 @@ type clusterState struct {
 	folderNames map[id.Folder]string
 	invites     []meta.Invite
 	former      map[id.Node]bool
+	recoveries  uint64
 }
 
 // read fills in everything but nodes, which the local store has earlier than the state machine.
@@ -63,13 +66,19 @@ func (s *clusterState) read(m *meta.Machine) error {
 	if s.invites, err = v.Invites(); err != nil {
 		return err
 	}
+	info, err := v.Cluster()
+	if err != nil {
+		return err
+	}
+	s.recoveries = info.Recoveries
 	s.former, err = v.FormerNodes()
 	return err
 }
 
-// spent reports whether token is known to be no longer valid.
+// spent reports whether token is known to be no longer valid. That includes all invites that a
+// member had created when it was removed.
 func (s *clusterState) spent(token join.Token) bool {
-	return s.former[token.Inviter] || slices.ContainsFunc(s.invites, func(inv meta.Invite) bool {
+	return slices.ContainsFunc(s.invites, func(inv meta.Invite) bool {
 		closed := inv.Revoked || !inv.UsedBy.IsZero()
 		return closed && inv.Hash == token.Secret.Hash()
 	})
@@ -87,9 +96,9 @@ func (s *clusterState) peerNames(self id.Node) (out []string) {
 }
 
 // NewJoiner returns the Joiner of a running node, which fail stops.
-func NewJoiner(h home.Dir, book *addrbook.Book, members *cluster.Members, m *meta.Machine, fail func(error)) *Joiner {
+func NewJoiner(h home.Dir, book *addrbook.Book, members *cluster.Members, m *meta.Machine, standings *cluster.Standings, fail func(error)) *Joiner {
 	return &Joiner{
-		home: h, addresses: book,
+		home: h, addresses: book, otherSide: standings.Contacts,
 		restart: func(c *cluster.FatalError) { fail(c) },
 		state: func() (clusterState, error) {
 			s := clusterState{nodes: members.Records()}
@@ -177,7 +186,9 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	case err != nil:
 		return none, cluster.JoinError(string(j.home), err)
 	case st.Lost, st.Member && rejoining:
-		return j.rejoinThrough(a.token)
+		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this node")
+	case st.Former && !st.Replaced && st.Recoveries > a.recoveries:
+		return j.returnAfterRecovery(ctx, a)
 	case !st.Member:
 		return j.joinAsNew(ctx, a, r)
 	}
@@ -191,16 +202,16 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	return api.JoinResult{Outcome: api.JoinReconnected, ID: self.String()}, cluster.ConfirmAdmission(ctx, a.ident, resp)
 }
 
-// rejoinThrough starts or continues a rejoin that asks the token's members.
-func (j *Joiner) rejoinThrough(token join.Token) (none api.JoinResult, _ error) {
-	next, err := Begin(j.home, "the cluster was recovered without this node")
+// rejoinThrough starts or continues a rejoin that asks only the given members.
+func (j *Joiner) rejoinThrough(contacts []join.Member, why string) (none api.JoinResult, _ error) {
+	next, err := Begin(j.home, why)
 	if err != nil {
 		return none, err
 	}
-	if err := home.WriteJSON(contactsFile(j.home), token.Members()); err != nil {
+	if err := home.WriteJSON(contactsFile(j.home), contacts); err != nil {
 		return none, err
 	}
-	j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it is rejoining with an invite"})
+	j.restart(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it is rejoining"})
 	return api.JoinResult{Outcome: api.JoinReconnected, ID: next.ID().String()}, nil
 }
 

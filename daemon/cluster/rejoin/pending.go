@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -70,6 +71,17 @@ func endRejoin(h home.Dir) error {
 // BeginRecover durably records that a recovery is in progress.
 func BeginRecover(h home.Dir, reason string) error {
 	return atomicfile.Write(h.Path(home.RecoveringFile), []byte(reason+"\n"), 0o600)
+}
+
+// removeOthersLine ends the record of a recovery that removes the other members.
+const removeOthersLine = "\nremove the others"
+
+// beginRecover is like BeginRecover, but also records c.RemoveOthers.
+func beginRecover(h home.Dir, c *cluster.FatalError) error {
+	if c.RemoveOthers {
+		return BeginRecover(h, c.Reason+removeOthersLine)
+	}
+	return BeginRecover(h, c.Reason)
 }
 
 // endRecover removes the record written by BeginRecover.

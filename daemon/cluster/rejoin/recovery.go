@@ -48,7 +48,9 @@ func Pending(h home.Dir) *cluster.FatalError {
 		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(detail, "an earlier rejoin was interrupted")}
 	}
 	if detail, ok := pendingRecover(h); ok {
-		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(detail, api.Message(reason.New(reason.RecoverRequested)))}
+		detail, removeOthers := strings.CutSuffix(detail, removeOthersLine)
+		detail = cmp.Or(detail, api.Message(reason.New(reason.RecoverRequested)))
+		return &cluster.FatalError{Remedy: cluster.Recover, Reason: detail, RemoveOthers: removeOthers}
 	}
 	return nil
 }
@@ -281,10 +283,11 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 		return api.RecoverResult{}, n.Why()
 	}
 	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
+	res.OthersRemoved = r.RemoveOthers || n.notice().Is(reason.StoppedRemoved)
 	if r.DryRun {
 		return res, nil
 	}
-	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested))})
+	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested)), RemoveOthers: res.OthersRemoved})
 	return res, nil
 }
 

@@ -98,6 +98,10 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	if len(answers) == 0 {
 		return r, fmt.Errorf("%w: %w", errNoAnswer, errors.Join(failed...))
 	}
+	// A node that has recovered on its own must not draw this one away from a working cluster.
+	if slices.ContainsFunc(answers, func(a answer) bool { return a.MemberStatus.Member && a.Leader }) {
+		answers = slices.DeleteFunc(answers, func(a answer) bool { return a.Lost })
+	}
 	slices.SortFunc(answers, func(a, b answer) int {
 		return cmp.Or(cmp.Compare(b.Recoveries, a.Recoveries), cmp.Compare(b.Applied, a.Applied))
 	})

@@ -170,19 +170,19 @@ func (s *Service) chooseLeader(action, to string) (target id.Node, err error) {
 // Recover restarts this node as the only member of a cluster that has lost its quorum.
 func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
 	const action = "recover"
-	res := api.RecoverResult{DryRun: r.DryRun}
+	res := api.RecoverResult{DryRun: r.DryRun, OthersRemoved: r.RemoveOthers || s.opts.Quorum.Removed()}
 	for _, m := range s.opts.Members.Nodes() {
 		res.Others = append(res.Others, s.opts.Members.Name(m))
 	}
 	slices.Sort(res.Others)
 	switch {
-	case s.opts.Raft.Status().HasQuorum:
+	case s.opts.Raft.Status().HasQuorum && !r.RemoveOthers: // a hostile member may be the leader
 		return res, reason.Errorf(reason.RecoveryNotNeeded, "%s: the cluster has a quorum and does not need recovery", action)
 	case s.opts.Quorum.LogEmpty():
 		return res, reason.Errorf(reason.NothingToRecover, "%s: this node has not received any cluster data yet", action)
 	}
 	if !r.DryRun {
-		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested))})
+		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested)), RemoveOthers: res.OthersRemoved})
 	}
 	return res, nil
 }

@@ -70,6 +70,17 @@ function LocateDialog({ name }) {
   <//>`;
 }
 
+function RejoinDialog({ explanation }) {
+  const rejoin = () => call("rejoin", {}).then(() => notify("This machine is rejoining"));
+  return html`<${Dialog} title="Rejoin the other machines?" submit="Rejoin" action=${rejoin}>
+    <p>${explanation}</p>
+    <p>It keeps its files and sends its edits. A file that both sides changed becomes a conflict.</p>
+  <//>`;
+}
+
+const rejoinButton = (explanation) =>
+  html`<button onClick=${() => openDialog(RejoinDialog, { explanation })}>Rejoin</button>`;
+
 // remedy returns {actions, hint, paths} for a problem. A hint replaces the daemon's, which is
 // written for the command line.
 function remedy(problem, status) {
@@ -113,6 +124,24 @@ function remedy(problem, status) {
       return {
         hint: "Free some space, or keep less history",
         actions: status.folders.map(({ name }) => link(folderURL(name, "space"), `Space used by ${name}`)),
+      };
+    case "split_recovered_here":
+    case "split_recovered_there": {
+      const others = cause.nodes.join(", ");
+      return {
+        hint:
+          cause.code === "split_recovered_here"
+            ? `Rejoin to go back and keep your edits. To continue with this machine's history instead, rejoin on ${others}`
+            : `Rejoin on ${others}, or remove it if it was stolen. Rejoin here only to continue with its history instead`,
+        actions: rejoinButton(`This machine will continue with the history, tags and settings of ${others}.`),
+      };
+    }
+    case "node_removed":
+      return {
+        hint:
+          "Its files remain, but are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite. " +
+          "If a stolen machine removed it, run `lockstep recover --i-know-the-others-are-gone --remove-others` " +
+          "on one of your machines, and invite the others from there",
       };
     case "no_quorum":
       return {

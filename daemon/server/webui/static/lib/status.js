@@ -61,7 +61,7 @@ export function folderState(folder) {
   if (live.value.error) return { label: "Unknown", tone: "neutral" };
   if (folder.state === "halted") return { label: "Stopped", tone: "bad" };
   if (folder.state === "paused") return { label: "Paused", tone: "neutral" };
-  if (folder.reasons[0].code === "folder_superseded") return { label: "Out of sync", tone: "bad" };
+  if (["folder_superseded", "folder_split"].includes(folder.reasons[0].code)) return { label: "Out of sync", tone: "bad" };
   if (["upgrade_this_node", "upgrade_other_nodes"].includes(folder.reasons[0].code)) return { label: "Upgrade needed", tone: "bad" };
   if (folder.state === "offline") return { label: "Offline", tone: "warn" };
   if (folder.reasons[0].code === "all_committed") return { label: "All changes sent", tone: "good" };

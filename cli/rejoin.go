@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+)
+
+func newRejoinCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rejoin",
+		Short: "Bring this machine back into its cluster",
+		Long: `Run this when "lockstep status" suggests it. It needs no invite.
+
+If "lockstep recover" was run while the other machines were still in use, there
+are two clusters. This command makes this machine leave its own for the other.
+
+The machine keeps its files, and its edits are sent to the others. A file that
+both sides changed becomes a conflict.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runRejoin(cmd.Context(), a) },
+	}
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+func runRejoin(ctx context.Context, a *app) error {
+	home, err := a.env.home()
+	if err != nil {
+		return err
+	}
+	svc := a.daemon.serviceAt(home)
+	if err := confirmRejoin(ctx, a, svc); err != nil {
+		return err
+	}
+	bar := a.out.progress("rejoining")
+	res, err := api.OpRejoin.Call(ctx, svc, api.RejoinRequest{})
+	bar.stop()
+	if err != nil {
+		return err
+	}
+	if err := waitForJoin(ctx, a, home, api.JoinResult{ID: res.ID}); err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	_, err = fmt.Fprintln(a.out.stdout, "this machine has rejoined the cluster and is sending its edits; see `lockstep status`")
+	return err
+}
+
+// confirmRejoin asks before the machine leaves its side of a split.
+func confirmRejoin(ctx context.Context, a *app, svc api.Service) error {
+	if !a.prompt.shouldAsk() {
+		return nil
+	}
+	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	if err != nil || st.Cluster.Split == nil {
+		return err
+	}
+	fmt.Fprintf(a.out.stderr, "This machine will continue with the history, tags and settings of %s.\nIt keeps its files and edits.\n",
+		printable(render.Nodes(st.Cluster.Split.Nodes)))
+	return a.prompt.confirm(ctx, "Rejoin?", errors.New("rejoin: nothing was changed"))
+}

@@ -1,0 +1,51 @@
+package rejoin
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+)
+
+// Rejoin handles api.OpRejoin on a running node, which then leaves its side of a split for the other.
+func (j *Joiner) Rejoin(ctx context.Context, _ api.RejoinRequest) (none api.RejoinResult, _ error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.switched {
+		return none, reason.Errorf(reason.AlreadyJoining, "rejoin: this node is already joining a cluster")
+	}
+	contacts, names, err := j.otherSide(ctx)
+	if err != nil {
+		return none, err
+	}
+	res, err := j.rejoinThrough(contacts, "you chose to continue with "+strings.Join(names, ", "))
+	return api.RejoinResult{ID: res.ID}, err
+}
+
+// returnAfterRecovery spends an invite to a cluster that has removed this node and has been recovered.
+// The node may hold history that the cluster has no other copy of, so it keeps its stores: the invite
+// admits its old key, which it then replaces like any node whose log is unusable.
+func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none api.JoinResult, _ error) {
+	const why = "the cluster was recovered without this node"
+	_, wasPending := pendingRejoin(j.home)
+	// Once the old key is a member again, the node must not start with its old log.
+	if _, err := Begin(j.home, why); err != nil {
+		return none, err
+	}
+	if err := home.WriteJSON(contactsFile(j.home), a.token.Members()); err != nil {
+		return none, err
+	}
+	_, err := join.Request(ctx, a.ident, a.token, a.cfg.Name, a.cfg.Advertise)
+	if join.HadNoEffect(err) && !wasPending {
+		err = errors.Join(err, endRejoin(j.home))
+	}
+	if err != nil {
+		return none, cluster.JoinError(string(j.home), err)
+	}
+	return j.rejoinThrough(a.token.Members(), why)
+}

@@ -1,0 +1,104 @@
+package meta
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Admission says who invited a machine. Both are identified by the last ID that they had, however
+// often their keys were replaced.
+type Admission struct {
+	Node, By id.Node
+	Time     time.Time // when the invite was created
+}
+
+// sponsorPrefix is the start of a node ID.
+type sponsorPrefix [16]byte
+
+// InviteOnBehalf returns the hash for an invite that counts as sponsor's, whoever commits it. Its
+// second half comes from random. No secret has this hash, so there is no token for the invite.
+func InviteOnBehalf(sponsor id.Node, random id.Digest) id.Digest {
+	copy(random[:], sponsor[:len(sponsorPrefix{})])
+	return random
+}
+
+// Admissions returns the last admission of each current or former member that used an invite,
+// oldest first. A hostile member can falsify them.
+func (v *View) Admissions() ([]Admission, error) {
+	invites, err := v.Invites()
+	if err != nil {
+		return nil, err
+	}
+	latest, err := v.latestIDs(invites)
+	if err != nil {
+		return nil, err
+	}
+	sponsors := make(map[sponsorPrefix]id.Node)
+	for n := range latest {
+		sponsors[sponsorPrefix(n[:])] = n
+	}
+	slices.SortStableFunc(invites, func(a, b Invite) int { return b.Added.Compare(a.Added) })
+	var out []Admission
+	seen := make(map[id.Node]bool)
+	for _, inv := range invites {
+		node := latest[inv.UsedBy]
+		if node.IsZero() || seen[node] {
+			continue
+		}
+		seen[node] = true
+		by, onBehalf := sponsors[sponsorPrefix(inv.Hash[:])]
+		if !onBehalf {
+			by = inv.AddedBy
+		}
+		out = append(out, Admission{Node: node, By: latest[by], Time: inv.Added})
+	}
+	slices.Reverse(out)
+	return out, nil
+}
+
+// latestIDs maps each ID that a member is known to have had to its last one.
+func (v *View) latestIDs(invites []Invite) (map[id.Node]id.Node, error) {
+	latest := make(map[id.Node]id.Node)
+	for _, inv := range invites {
+		latest[inv.AddedBy] = inv.AddedBy
+		latest[inv.UsedBy] = inv.UsedBy
+	}
+	members, err := v.Nodes()
+	if err != nil {
+		return nil, err
+	}
+	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
+		n, err := getFixed[id.Node](key[1:])
+		if err != nil {
+			return err
+		}
+		former, err := v.d.formerIDs(n)
+		for _, old := range append(former, n) {
+			latest[old] = n
+		}
+		return err
+	})
+	for _, r := range members {
+		latest[r.ID] = r.ID
+	}
+	delete(latest, id.Node{})
+	return latest, err
+}
+
+// AdmittedThrough returns the admissions that go back to node n, directly or through other
+// machines, except by way of trusted. Each comes after that of its inviter.
+func AdmittedThrough(all []Admission, n, trusted id.Node) (out []Admission) {
+	seen := map[id.Node]bool{n: true, trusted: true}
+	for queue := []id.Node{n}; len(queue) > 0; queue = queue[1:] {
+		for _, a := range all {
+			if a.By == queue[0] && !seen[a.Node] {
+				seen[a.Node] = true
+				queue = append(queue, a.Node)
+				out = append(out, a)
+			}
+		}
+	}
+	return out
+}

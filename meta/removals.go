@@ -1,0 +1,79 @@
+package meta
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Removal says who removed a node. It is only shown to users, and no rule reads it.
+type Removal struct {
+	Name string // of the removed node
+	By   id.Node
+}
+
+type rowRemoval struct {
+	Name string `codec:"n"`
+	By   []byte `codec:"b"`
+}
+
+// Removal returns the last removal of node n, which may have been admitted again since. Versions
+// up to 0.3.0 did not record removals.
+func (v *View) Removal(n id.Node) (Removal, bool, error) {
+	row := new(rowRemoval)
+	found, err := v.d.row(nodeKey(keyRemoval, n), row)
+	if err != nil || !found {
+		return Removal{}, false, err
+	}
+	by, err := getFixed[id.Node](row.By)
+	return Removal{Name: row.Name, By: by}, err == nil, err
+}
+
+func (t *txn) recordRemoval(r NodeRecord, by id.Node) {
+	t.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: putFixed(by)}))
+}
+
+// RemoveOthers makes self the only member, even if it had been removed. Unlike after a RecoverCmd,
+// no other node can return without a new invite: it also removes the lost nodes and revokes all
+// unused invites. It bypasses the log, so the next entry must be self's RecoverCmd, after a
+// snapshot. It is idempotent, and must not run concurrently with Apply.
+func (m *Machine) RemoveOthers(self NodeRecord) error {
+	if reason := self.check(); reason != "" {
+		return fmt.Errorf("remove the other members: %s", reason)
+	}
+	v := m.View()
+	members, membersErr := v.Nodes()
+	lost, lostErr := v.LostNodes()
+	invites, invitesErr := v.Invites()
+	if err := errors.Join(membersErr, lostErr, invitesErr, v.Close()); err != nil {
+		return err
+	}
+
+	db, release := m.dbs.Acquire()
+	defer release()
+	t := newTxn(db, m.limit)
+	defer func() { t.batch.Discard() }()
+	self.Added = time.Now()
+	for _, r := range append(members, lost...) {
+		t.delete(nodeKey(keyLost, r.ID))
+		if r.ID == self.ID {
+			self.Added = r.Added
+			continue
+		}
+		if err := t.deleteMember(r.ID); err != nil {
+			return err
+		}
+		t.recordRemoval(r, self.ID)
+	}
+	for _, inv := range invites {
+		if inv.UsedBy.IsZero() {
+			inv.Revoked = true
+			t.set(inviteKey(inv.Hash), packRow(inv.row()))
+		}
+	}
+	t.putNode(self)
+	t.endEntry(m.AppliedIndex())
+	return t.flush()
+}
