@@ -18,7 +18,8 @@ import (
 func newRemoteRecoverCommand(a *app) *cobra.Command {
 	var o node.RecoverOptions
 	var n nodeOptions
-	var keyFile string
+	var keyFile, before string
+	var list bool
 	cmd := &cobra.Command{
 		Use:   "recover s3://BUCKET/PREFIX",
 		Short: "Get all folders and their history back from a bucket",
@@ -36,11 +37,26 @@ recovered, the lost versions are listed and the exit code is 5.
 If a former member returns, run "lockstep invite" on the new node and
 "lockstep join TOKEN" on that member. It keeps its files and edits.
 
+The bucket keeps earlier snapshots for the writer's erase_delay, which is seven
+days by default. To get back what was purged or destroyed, use --list to see
+their times and --before to choose one.
+
 To test a recovery while the cluster still exists, use --read-only.`,
-		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync`,
+		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync
+  lockstep remote recover s3://backups/lockstep --list
+  lockstep remote recover s3://backups/lockstep --to ~/Sync --before 2d`,
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Remote.URL = args[0]
+			if o.Before, err = a.env.parseTimeFlag("before", before); err != nil {
+				return err
+			}
+			if list && before != "" {
+				return badUsage("remote recover: use either --list or --before")
+			}
+			if list {
+				return runSnapshotList(cmd.Context(), a, o.Remote, keyFile)
+			}
 			o.Name = n.name
 			o.Listen = n.listen
 			o.Advertise = n.advertise
@@ -55,7 +71,35 @@ To test a recovery while the cluster still exists, use --read-only.`,
 	f.StringVar(&keyFile, "key-file", "", "read the recovery key from `FILE`")
 	f.StringVar(&o.To, "to", "", "put each folder in `DIR`/NAME (default: its former path)")
 	f.BoolVar(&o.ReadOnly, "read-only", false, "do not change the bucket or become its writer")
+	f.StringVar(&before, "before", "", "use the newest snapshot that is older than `TIME`")
+	f.BoolVar(&list, "list", false, "only list the times of the bucket's snapshots")
 	return cmd
+}
+
+func runSnapshotList(ctx context.Context, a *app, r api.RemoteAddRequest, keyFile string) (err error) {
+	readAWSEnvironment(a.env, &r)
+	if r.Key, err = recoveryKey(ctx, a, keyFile); err != nil {
+		return err
+	}
+	times, err := node.SnapshotTimes(ctx, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		type snapshot struct {
+			Time time.Time `json:"time"`
+		}
+		var list []snapshot
+		for _, t := range times {
+			list = append(list, snapshot{Time: t})
+		}
+		return printArray(a.out.stdout, list)
+	}
+	table := newTable("SAVED")
+	for _, t := range times {
+		table.add(t.Local().Format(time.RFC3339))
+	}
+	return table.print(a.out.stdout)
 }
 
 func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFile string) (err error) {

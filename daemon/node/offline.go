@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -22,6 +23,11 @@ type (
 // Restore creates a node from a backup. See [backup.Restore].
 func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	return backup.Restore(ctx, o)
+}
+
+// SnapshotTimes lists the snapshots in a bucket. See [backup.SnapshotTimes].
+func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
+	return backup.SnapshotTimes(ctx, r)
 }
 
 // Recover creates a node from a bucket. See [backup.Recover].

@@ -95,6 +95,7 @@ const (
 	RecoverNoBucket        Code = "recover_no_bucket"
 	RecoverBucketChanged   Code = "recover_bucket_changed"
 	RecoverNotFound        Code = "recover_not_found"
+	RecoverTooEarly        Code = "recover_too_early"
 	RecoverNoDirectory     Code = "recover_no_directory"
 	RecoverClusterExists   Code = "recover_cluster_exists"
 	BucketOfOtherCluster   Code = "bucket_of_other_cluster"

@@ -97,6 +97,7 @@ var storageFailures = table{
 	reason.RecoverNoBucket:        {hint: "check the URL and --endpoint"},
 	reason.RecoverBucketChanged:   {hint: "its cluster wrote it during the download; join that cluster, or add --read-only"},
 	reason.RecoverNotFound:        {hint: "check the prefix"},
+	reason.RecoverTooEarly:        {hint: "give --before a later time; --list shows all snapshots"},
 	reason.RecoverNoDirectory:     {hint: "choose a directory for the folders with --to"},
 	reason.RecoverClusterExists:   {hint: "join it with a token from `lockstep invite`, or add --read-only to test the recovery"},
 	reason.BucketOfOtherCluster:   {hint: "choose another prefix, or recover that cluster with `lockstep remote recover`"},

@@ -45,6 +45,8 @@ type Heartbeat struct {
 	Folders      []FolderState `json:"folders"`
 	// Remotes lists the buckets that the sender writes.
 	Remotes remoteStates `json:"remotes,omitempty"`
+	// Erasure describes the sender's own disks.
+	Erasure Erasure `json:"erasure,omitzero"`
 	// Supersession is the newest such record that the sender has seen.
 	Supersession Supersession `json:"supersession,omitzero"`
 	// Raft lets the two nodes omit Raft's own heartbeats.

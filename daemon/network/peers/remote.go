@@ -29,6 +29,7 @@ type RemoteState struct {
 	Saved      time.Time `json:"saved,omitzero"`
 	Records    id.Digest `json:"records"`
 	Collecting bool      `json:"collecting,omitempty"`
+	Erasure    Erasure   `json:"erasure,omitzero"`
 	// Problem is empty while the bucket works.
 	Problem reason.Code `json:"problem,omitempty"`
 }

@@ -46,6 +46,8 @@ type RecoverOptions struct {
 	To string
 	// ReadOnly leaves the bucket to its present writer. The new node then has no remote.
 	ReadOnly bool
+	// Before, unless it is zero, selects the newest snapshot that is older.
+	Before time.Time
 	// Progress receives the bytes downloaded and their approximate total. Calls do not overlap.
 	Progress func(done, total int64)
 	// WriteFiles is called once the node exists. It must run the node until its folders are on disk.
@@ -113,7 +115,32 @@ func Recover(ctx context.Context, o RecoverOptions) (RestoreResult, error) {
 	return RestoreResult(note.Result), atomicfile.Remove(h.Path(home.BucketRecoveryFile))
 }
 
+// SnapshotTimes returns the times of the states that Recover can bring back from a bucket, oldest first.
+func SnapshotTimes(ctx context.Context, r api.RemoteAddRequest) ([]time.Time, error) {
+	times, err := bucket.SnapshotTimes(ctx, remote.NewConfig(r).Access())
+	if err != nil {
+		return nil, recoverError(r.URL, err)
+	}
+	return times, nil
+}
+
+// listTimes formats the first few of times, and the last one.
+func listTimes(times []time.Time) string {
+	const limit = 8
+	var texts []string
+	for _, t := range times {
+		texts = append(texts, t.Local().Format(time.RFC3339))
+	}
+	if len(texts) <= limit {
+		return strings.Join(texts, ", ")
+	}
+	return fmt.Sprintf("%s and %d more, up to %s", strings.Join(texts[:limit], ", "), len(texts)-limit, texts[len(texts)-1])
+}
+
 func recoverError(url string, err error) error {
+	if early, ok := errors.AsType[*bucket.TooEarlyError](err); ok {
+		return reason.Errorf(reason.RecoverTooEarly, "recover from %s: %w; its snapshots are from %s", url, err, listTimes(early.Times))
+	}
 	for cause, code := range map[error]reason.Code{
 		bucket.ErrWrongKey:    reason.RecoverWrongKey,
 		bucket.ErrUnreachable: reason.RecoverUnreachable,
@@ -134,7 +161,7 @@ type bucketSource struct {
 	job     *restoreJob
 	opts    RecoverOptions
 	folders []mappings.Pending
-	skipped []string // snapshot objects that could not be loaded
+	newest  uint64 // the number of the bucket's newest snapshot before the download
 }
 
 func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
@@ -197,13 +224,13 @@ func (b *bucketSource) stage(ctx context.Context, s *staging) (err error) {
 	return home.WriteJSON(r.home.Path(home.BucketRecoveryFile), recoveryNote{config.URL, storedResult(r.result)})
 }
 
-// loadMetadata loads the newest snapshot and returns the writer's folder paths. The bucket has no
+// loadMetadata loads a snapshot and returns the writer's folder paths. The bucket has no
 // member's private key, so the new node is added as a member under ident.
 func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository, st *store.Store, ident *transport.Identity) (map[string]string, error) {
 	r := b.job
 	db, release := st.Acquire()
 	defer release()
-	snapshot, skipped, err := repo.LoadSnapshot(ctx, db)
+	snapshot, err := repo.LoadSnapshot(ctx, db, b.opts.Before)
 	if err != nil {
 		return nil, err
 	}
@@ -211,8 +238,8 @@ func (b *bucketSource) loadMetadata(ctx context.Context, repo *bucket.Repository
 	r.result.Created = snapshot.Created
 	r.result.Node = snapshot.Node
 	r.result.SoleMember = true
-	b.skipped = skipped
-	r.result.Corruption = append(r.result.Corruption, skipped...)
+	b.newest = snapshot.Newest
+	r.result.Corruption = append(r.result.Corruption, snapshot.Skipped[:min(len(snapshot.Skipped), maxLostNamed)]...)
 	c, err := r.config()
 	if err != nil {
 		return nil, err
@@ -287,13 +314,15 @@ func (b *bucketSource) checkTakeOver(ctx context.Context, v *meta.View, access b
 	return err
 }
 
-// takeOver makes the new node the bucket's writer, unless the bucket now has history that v lacks.
+// takeOver makes the new node the bucket's writer, unless a snapshot that was written during the
+// download has history that v lacks. The earlier snapshots stay until they expire.
 func (b *bucketSource) takeOver(ctx context.Context, v *meta.View, config remote.Config, owner bucket.Owner, self id.Node) error {
 	access := config.Access()
 	access.CheckHeads = func(_ context.Context, h bucket.Heads) error { return h.Check(v) }
 	owner.Writer = rand.Text()
 	owner.Node = self
-	owner.Skipped = b.skipped
+	owner.RecoveredAt = b.newest
+	owner.Skipped = nil
 	if _, err := bucket.Claim(ctx, access, owner); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/pack"
@@ -24,6 +25,15 @@ type packUse struct {
 	live  []bool // by record number
 	count uint32 // of live records
 	bytes int64  // that they occupy
+}
+
+// keep marks the record at l as live.
+func (u *packUse) keep(l location) {
+	if !u.live[l.Number] {
+		u.live[l.Number] = true
+		u.count++
+		u.bytes += int64(l.Length) + entryLen
+	}
 }
 
 // obsolete chooses the packs to delete after their live records have been copied.
@@ -49,14 +59,53 @@ func obsolete(packs map[packID]*packUse, exhaustive bool) (chosen []packID) {
 	return chosen
 }
 
-// Collect deletes unneeded content, replaces corrupt packs and those of which a third is unneeded, and
-// merges small ones. It returns the number of bytes freed. If exhaustive is set, it leaves no
-// unneeded object at all, and no snapshot but the newest.
+// CollectOptions says how much a collection may delete.
+type CollectOptions struct {
+	// Cutoff makes the snapshots expire that had a successor by then. The others keep what they need.
+	Cutoff time.Time
+	// ExpireAll makes every snapshot but the newest expire.
+	ExpireAll bool
+	// Exhaustive leaves no unneeded object and no expired snapshot at all, however little that frees.
+	Exhaustive bool
+}
+
+// Collected is the result of a collection.
+type Collected struct {
+	// Freed is in bytes.
+	Freed int64
+	// Snapshot is the number of the newest snapshot.
+	Snapshot uint64
+
+	kept      catalog // the snapshots that have not expired
+	notedFrom uint64
+	firstHeld uint64
+}
+
+// Holds reports whether old snapshots still keep content that was unused in the collection whose Snapshot
+// is given, which may be an earlier one. If so, they expire once CollectOptions.Cutoff reaches the result.
+func (c Collected) Holds(snapshot uint64) (cutoff time.Time, held bool) {
+	snapshot = max(snapshot, c.notedFrom)
+	if c.firstHeld == 0 || c.firstHeld > snapshot {
+		return time.Time{}, false
+	}
+	for _, s := range c.kept {
+		if s.created.After(cutoff) {
+			cutoff = s.created
+		}
+		if s.number >= snapshot {
+			break
+		}
+	}
+	return cutoff, true
+}
+
+// Collect deletes expired snapshots and the content that no other snapshot needs. It replaces corrupt
+// packs and those of which a third is unneeded, and merges small ones.
 //
 // mark must call keep for every file to retain, from one goroutine. That includes the files in the
-// newest snapshot, and those for which the caller relies on an earlier Has or Put. keep returns
+// newest snapshot, and those for which the caller relies on an earlier Reuse or Put. keep returns
 // chunks.ErrMissing for an unreadable manifest. If mark returns an error, no pack is deleted.
-func (r *Repository) Collect(ctx context.Context, exhaustive bool, mark func(keep func(chunks.File) error) error) (freed int64, err error) {
+func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(keep func(chunks.File) error) error) (res Collected, err error) {
 	err = r.write(ctx, func() error {
 		if err := r.client.checkOwner(ctx); err != nil {
 			return err
@@ -65,23 +114,35 @@ func (r *Repository) Collect(ctx context.Context, exhaustive bool, mark func(kee
 		if err != nil {
 			return err
 		}
+		res.Snapshot = snapshots.newest()
+		if res.notedFrom, err = r.index.follow(res.Snapshot, res.Snapshot); err != nil {
+			return err
+		}
 		if _, err := r.refresh(ctx); err != nil {
 			return err
 		}
-		defer func(before int64) { freed = max(0, before-r.Bytes()) }(r.Bytes())
+		defer func(before int64) { res.Freed = max(0, before-r.Bytes()) }(r.Bytes())
 		c := collection{r: r, packs: make(map[packID]*packUse)}
 		for p, row := range r.index.list() {
 			c.packs[p] = &packUse{packRow: row, live: make([]bool, row.Records)}
 		}
-		if err := c.markSnapshots(ctx, snapshots, exhaustive); err != nil {
+		if res.kept, err = c.expireSnapshots(ctx, snapshots, o); err != nil {
 			return err
 		}
 		if err := mark(func(f chunks.File) error { return r.Walk(ctx, f, c.mark) }); err != nil {
 			return err
 		}
-		return c.replace(ctx, obsolete(c.packs, exhaustive))
+		if err := c.forgetUsed(); err != nil {
+			return err
+		}
+		if len(res.kept) > 0 {
+			if res.firstHeld, err = c.holdUnused(res.kept[0].number, res.Snapshot); err != nil {
+				return err
+			}
+		}
+		return c.replace(ctx, obsolete(c.packs, o.Exhaustive))
 	})
-	return freed, err
+	return res, err
 }
 
 // collection is the state of one Collect call.
@@ -93,34 +154,52 @@ type collection struct {
 
 func (c *collection) mark(o Object, _ int) error {
 	l, ok, err := c.r.index.find(o)
-	if u := c.packs[l.Pack]; ok && !u.live[l.Number] {
-		u.live[l.Number] = true
-		u.count++
-		u.bytes += int64(l.Length) + entryLen
+	if ok {
+		c.packs[l.Pack].keep(l)
 	}
 	return err
 }
 
-// markSnapshots keeps the newest two snapshots in names, or only one, and deletes the older ones.
-func (c *collection) markSnapshots(ctx context.Context, names []string, onlyNewest bool) error {
-	for i, name := range names {
-		d, err := c.r.client.readDocument(ctx, name)
+// expireSnapshots deletes the snapshots that are no longer needed, and returns those that have not expired.
+func (c *collection) expireSnapshots(ctx context.Context, all catalog, o CollectOptions) (catalog, error) {
+	all, surplus := all.thin(c.r.owner.RecoveredAt)
+	expired := all.expired(o.Cutoff)
+	if o.ExpireAll {
+		expired = max(0, len(all)-1)
+	}
+	readable := alwaysKept
+	if o.Exhaustive {
+		readable = 1
+	}
+	firstMarked, err := c.markNewest(ctx, all, readable)
+	if err != nil {
+		return nil, err
+	}
+	return all[expired:], c.r.client.removeSnapshots(ctx, slices.Concat(surplus, all[:min(expired, firstMarked)]))
+}
+
+// markNewest marks the metadata of the newest n readable snapshots, and returns the index of the oldest
+// of them. If there are fewer, it returns 0.
+func (c *collection) markNewest(ctx context.Context, all catalog, n int) (int, error) {
+	for i, s := range slices.Backward(all) {
+		d, err := c.r.client.readSnapshot(ctx, s)
 		if errors.Is(err, ErrCorrupt) {
 			continue
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
 		for _, chunk := range d.Snapshot.Chunks {
 			if err := errors.Join(c.mark(Object{metaPrimary, chunk}, 0), c.mark(Object{metaSpare, chunk}, 0)); err != nil {
-				return err
+				return 0, err
 			}
 		}
-		if onlyNewest || i >= len(copySuffixes) {
-			return c.r.client.removeOlder(ctx, names[i:])
+		n--
+		if n == 0 {
+			return i, nil
 		}
 	}
-	return nil
+	return 0, nil
 }
 
 // replace copies the live records out of packs and deletes the packs.

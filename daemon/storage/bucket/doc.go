@@ -8,6 +8,9 @@
 // the packs that it needs, and a replacement before the object that it replaces is deleted. The
 // local index is a cache that [Open] brings up to date from the packs' tables of contents.
 //
+// A snapshot that has been replaced stays, with the content that it needs, until the caller of
+// [Repository.Collect] lets it expire. That does not depend on what later snapshots contain.
+//
 // One node writes a repository. It checks the owner object before each upload and deletion, so
 // after a takeover only the requests that it has already begun can complete.
 package bucket

@@ -34,21 +34,25 @@ func (h Heads) Check(v *meta.View) error {
 	return nil
 }
 
-// checkHeads calls Options.CheckHeads for the newest readable snapshot. It returns the result of snapshotNames.
-func (c *client) checkHeads(ctx context.Context, owner Owner) ([]string, error) {
-	names, err := c.snapshotNames(ctx)
+// checkHeads calls Options.CheckHeads for the newest readable snapshot since the owner's recovery.
+// It returns all snapshots.
+func (c *client) checkHeads(ctx context.Context, owner Owner) (catalog, error) {
+	all, err := c.catalog(ctx)
 	if err != nil || c.accept == nil {
-		return names, err
+		return all, err
 	}
-	for _, name := range names {
-		d, err := c.readDocument(ctx, name)
-		if errors.Is(err, ErrCorrupt) || slices.Contains(owner.Skipped, name) {
+	for _, s := range slices.Backward(all) {
+		if s.number <= owner.RecoveredAt {
+			break
+		}
+		d, err := c.readSnapshot(ctx, s)
+		if errors.Is(err, ErrCorrupt) || slices.Contains(owner.Skipped, d.Object) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		return names, c.accept(ctx, d.Snapshot.Heads)
+		return all, c.accept(ctx, d.Snapshot.Heads)
 	}
-	return names, nil
+	return all, nil
 }

@@ -17,6 +17,9 @@ const (
 	keySnapshot   = "s" // -> name of the last snapshot that this node completed
 	keyPack       = "p" // pack ID -> packRow
 	keyObject     = "o" // kind, ID -> location
+	keyUnused     = "u" // kind, ID -> number of the first snapshot that is known not to need the object
+	keyKnown      = "k" // -> number of the last snapshot that this node has seen or begun
+	keyNotedFrom  = "n" // -> number of the newest snapshot when the keyUnused rows were last deleted
 )
 
 // packRow describes a pack.
@@ -214,21 +217,11 @@ func (x *index) markCorrupt(p packID, intact []entry) (affected bool, err error)
 
 // sweep deletes void locations. It must not run concurrently with add.
 func (x *index) sweep() error {
-	b := x.db.NewBatch()
-	err := x.each(keyObject, func(k, v []byte) error {
+	return x.rewrite(keyObject, func(b *kv.Batch, k, v []byte) error {
 		_, ok, err := x.resolve(v)
-		if err != nil {
-			return err
-		}
-		if !ok {
+		if err == nil && !ok {
 			b.Delete(k)
 		}
-		if b.Len() <= 1<<20 {
-			return nil
-		}
-		full := b
-		b = x.db.NewBatch()
-		return full.Commit(false)
+		return err
 	})
-	return errors.Join(err, b.Commit(false))
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -25,7 +26,10 @@ type Owner struct {
 	ID      id.Node    `json:"id"`   // the bucket's ID as a keeper
 	Name    string     `json:"name"` // the remote's name
 	Cluster id.Cluster `json:"cluster"`
-	// Skipped names the snapshot objects that the writer could not load when it was recovered.
+	// RecoveredAt is the number of the newest snapshot when the writer was recovered from the bucket. Its
+	// history need not continue the snapshots up to that one, since it may have loaded an older one.
+	RecoveredAt uint64 `json:"recovered_at,omitempty"`
+	// Skipped names further snapshot objects of that kind. Only earlier versions write it.
 	Skipped []string `json:"skipped,omitempty"`
 	// Writer is a random token that the writing node stores.
 	Writer string `json:"writer"`
@@ -93,12 +97,12 @@ func (c *client) readOwner(ctx context.Context) (o Owner, intact bool, err error
 	if !errors.Is(cause, ErrCorrupt) {
 		return d.Owner, true, cause
 	}
-	names, err := c.snapshotNames(ctx)
+	all, err := c.catalog(ctx)
 	if err != nil {
 		return o, false, err
 	}
-	for _, name := range names {
-		if d, cause = c.readDocument(ctx, name); !errors.Is(cause, ErrCorrupt) {
+	for _, s := range slices.Backward(all) {
+		if d, cause = c.readSnapshot(ctx, s); !errors.Is(cause, ErrCorrupt) {
 			return d.Owner, false, cause
 		}
 	}

@@ -40,6 +40,8 @@ type Options struct {
 	Local *chunks.Store
 	// Throttle, if set, is called concurrently before n bytes are uploaded, and may block.
 	Throttle func(ctx context.Context, n int) error
+	// Now, if set, replaces time.Now as the source of the snapshots' times.
+	Now func() time.Time
 	// Log and Fatal receive the errors of the index; see kv.Options.
 	Log   *slog.Logger
 	Fatal func(error)
@@ -54,6 +56,7 @@ type Repository struct {
 	index  *index
 	local  *chunks.Store
 	owner  Owner
+	now    func() time.Time
 	cancel context.CancelFunc
 
 	writing  *semaphore.Weighted // guards uploader
@@ -79,7 +82,10 @@ func open(ctx context.Context, o Options) (*Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Repository{client: c, local: o.Local, writing: semaphore.NewWeighted(1)}
+	r := &Repository{client: c, local: o.Local, now: o.Now, writing: semaphore.NewWeighted(1)}
+	if r.now == nil {
+		r.now = time.Now
+	}
 	if r.owner, _, err = c.readOwner(ctx); err == nil && o.CheckOwner != nil {
 		err = o.CheckOwner(ctx, r.owner)
 	}
@@ -146,6 +152,15 @@ func (r *Repository) Has(o Object) (bool, error) {
 		return true, nil
 	}
 	return r.uploader.has(o)
+}
+
+// Reuse is like Has, for a caller that relies on the answer instead of calling Put. If o was waiting
+// to be deleted, it then stays for as long as a new object would.
+func (r *Repository) Reuse(o Object) (bool, error) {
+	if err := r.index.use(o); err != nil {
+		return false, err
+	}
+	return r.Has(o)
 }
 
 // isFullZeroChunk reports whether d identifies a chunk of zeros that has one of the maximum lengths.

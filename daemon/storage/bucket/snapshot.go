@@ -3,13 +3,10 @@ package bucket
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -17,15 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-)
-
-const snapshotDir = "snapshots/"
-
-var (
-	// snapshotName captures the name of a snapshot and its sequence number.
-	snapshotName = regexp.MustCompile(`^(snapshots/(\d{16})-\w+)\.[ab]$`)
-	// copySuffixes distinguish the two objects of a snapshot.
-	copySuffixes = []string{".a", ".b"}
 )
 
 // Info describes the node that wrote a snapshot, and its history.
@@ -45,37 +33,12 @@ type Snapshot struct {
 // Metadata is a consistent view of the metadata store, such as a *meta.View.
 type Metadata interface{ Rows() kv.Reader }
 
-// snapshotNames lists the snapshot objects, newest first.
-func (c *client) snapshotNames(ctx context.Context) (names []string, err error) {
-	all, err := c.list(ctx, snapshotDir)
-	for name := range all {
-		if snapshotName.MatchString(name) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	slices.Reverse(names)
-	return names, err
-}
-
-// removeOlder deletes all objects in names except those of the first snapshot.
-func (c *client) removeOlder(ctx context.Context, names []string) error {
-	for _, name := range names {
-		if snapshotName.FindStringSubmatch(name)[1] != snapshotName.FindStringSubmatch(names[0])[1] {
-			if err := c.remove(ctx, name); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // Snapshot flushes the buffered objects and then stores v. It reads all of v but uploads only the
-// parts that have changed. It keeps the previous snapshot and tries to delete older ones. A recovery
+// parts that have changed. Older snapshots stay until Collect, unless their hour has too many. A recovery
 // brings back those versions in v whose content has been flushed, before or after this call.
 func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error {
 	return r.write(ctx, func() (err error) {
-		s := Snapshot{Info: info, Created: time.Now().UTC()}
+		s := Snapshot{Info: info, Created: r.now().UTC()}
 		if s.Chunks, err = r.putRows(ctx, v.Rows()); err != nil {
 			return err
 		}
@@ -86,11 +49,11 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		if err != nil {
 			return err
 		}
-		var last uint64
-		if len(older) > 0 {
-			last, _ = strconv.ParseUint(snapshotName.FindStringSubmatch(older[0])[2], 10, 64)
+		number := older.newest() + 1
+		if _, err := r.index.follow(older.newest(), number); err != nil {
+			return err
 		}
-		name := fmt.Sprintf("%s%016d-%s", snapshotDir, last+1, rand.Text())
+		name := newSnapshotName(number, s.Created)
 		for _, suffix := range copySuffixes {
 			if err := errors.Join(failpoint.Hit("bucket/snapshot"), r.client.checkOwner(ctx)); err != nil {
 				return err
@@ -102,7 +65,8 @@ func (r *Repository) Snapshot(ctx context.Context, v Metadata, info Info) error 
 		if err := r.index.set(keySnapshot, name, false); err != nil {
 			return err
 		}
-		_ = r.client.removeOlder(ctx, older) // Collect tries again and reports a failure.
+		_, surplus := append(older, listedSnapshot{number: number, created: s.Created}).thin(r.owner.RecoveredAt)
+		_ = r.client.removeSnapshots(ctx, surplus) // Collect tries again and reports a failure.
 		return nil
 	})
 }
@@ -179,32 +143,65 @@ func (r *Repository) checkSnapshot(ctx context.Context) (lost []string, err erro
 	return lost, err
 }
 
-// LoadSnapshot writes the rows of the newest readable snapshot to the empty database db. It also
-// returns the names of the snapshot objects that it had to skip. If it skipped all of them, the
-// error wraps ErrCorrupt; if there are none, ErrNotFound.
-func (r *Repository) LoadSnapshot(ctx context.Context, db *kv.DB) (s Snapshot, skipped []string, err error) {
-	names, err := r.client.snapshotNames(ctx)
+// Loaded is the result of LoadSnapshot.
+type Loaded struct {
+	Snapshot
+	// Skipped names the unreadable snapshot objects that would have been preferred.
+	Skipped []string
+	// Newest is the number of the bucket's newest snapshot; see Owner.RecoveredAt.
+	Newest uint64
+}
+
+// TooEarlyError means that no snapshot is as old as requested.
+type TooEarlyError struct {
+	// Times are those of the snapshots that exist, oldest first.
+	Times []time.Time
+}
+
+func (e *TooEarlyError) Error() string { return "the bucket has no snapshot from before that time" }
+
+// LoadSnapshot writes the rows of the newest readable snapshot to the empty database db. Unless before
+// is zero, it considers only older snapshots, and returns a *TooEarlyError if there are none. If none is
+// readable, the error wraps ErrCorrupt; if the bucket has no snapshot at all, ErrNotFound.
+func (r *Repository) LoadSnapshot(ctx context.Context, db *kv.DB, before time.Time) (Loaded, error) {
+	all, err := r.client.catalog(ctx)
 	if err != nil {
-		return s, nil, err
+		return Loaded{}, err
+	}
+	if len(all) == 0 {
+		return Loaded{}, fmt.Errorf("%w: the first upload did not finish", ErrNotFound)
+	}
+	var names []string
+	var tooNew []time.Time
+	for _, s := range all {
+		if before.IsZero() || s.created.Before(before) {
+			names = append(names, s.objects...)
+		} else {
+			tooNew = append(tooNew, s.created)
+		}
 	}
 	if len(names) == 0 {
-		return s, nil, fmt.Errorf("%w: the first upload did not finish", ErrNotFound)
+		return Loaded{}, &TooEarlyError{Times: tooNew}
 	}
+	slices.Reverse(names)
 	for i, name := range names {
 		d, err := r.client.readDocument(ctx, name)
 		if err == nil {
-			s, err = *d.Snapshot, r.loadRows(ctx, d.Snapshot.Chunks, db)
+			err = r.loadRows(ctx, d.Snapshot.Chunks, db)
+		}
+		if err == nil {
+			return Loaded{Snapshot: *d.Snapshot, Skipped: names[:i], Newest: all.newest()}, nil
 		}
 		if !errors.Is(err, ErrCorrupt) {
-			return s, names[:i], err
+			return Loaded{}, err
 		}
 		b := db.NewBatch()
 		b.DeleteRange([]byte{0}, []byte{0xff})
 		if err := b.Commit(false); err != nil {
-			return s, nil, err
+			return Loaded{}, err
 		}
 	}
-	return Snapshot{}, names, fmt.Errorf("no copy of the metadata is readable: %w", ErrCorrupt)
+	return Loaded{}, fmt.Errorf("no copy of the metadata is readable: %w", ErrCorrupt)
 }
 
 func (r *Repository) loadRows(ctx context.Context, ids []id.Digest, db *kv.DB) error {

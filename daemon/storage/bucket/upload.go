@@ -46,6 +46,9 @@ func (u *uploader) has(o Object) (bool, error) {
 
 // put verifies an object and adds it unless it is already stored.
 func (u *uploader) put(ctx context.Context, o Object, payload []byte, zstd bool) error {
+	if err := u.index.use(o); err != nil {
+		return err
+	}
 	if ok, err := u.has(o); ok || err != nil {
 		return err
 	}

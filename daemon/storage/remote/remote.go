@@ -26,6 +26,8 @@ const (
 	// minRetry and maxRetry bound the delay after a failure.
 	minRetry = time.Second
 	maxRetry = time.Minute
+	// minErasureWait limits how often an erasure that is due is attempted, for example without a quorum.
+	minErasureWait = 15 * time.Second
 	// openWait is how long after startup reads wait for a bucket to open.
 	openWait = 5 * time.Second
 )
@@ -42,12 +44,19 @@ type progress struct {
 	Saved    time.Time
 	// Checked is the time of the last collection or check, and Requested that of the last gc command.
 	Checked, Requested time.Time
-	// Purges is the summary.Purges of the last collection.
-	Purges uint64
+	// DropAt, unless it is zero, asks the next collection to drop all old snapshots. It is the summary.Records
+	// at the time of the request, which lapses if they change: it must not cover a purge that came later.
+	DropAt id.Digest
+	// Holding is true if the last collection left content that only old snapshots need.
+	Holding bool
+	Erasure erasure
 }
 
+// hasNewPurges reports whether the last snapshot has purges that no collection has seen.
+func (p progress) hasNewPurges() bool { return p.Erasure.known().total() != p.Snapshot.Purges }
+
 // collectNow reports whether the user is waiting for content to be deleted.
-func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.Purges != p.Snapshot.Purges }
+func (p progress) collectNow() bool { return !p.Requested.IsZero() || p.hasNewPurges() }
 
 // remote is a bucket that this node writes.
 type remote struct {
@@ -74,6 +83,19 @@ func newRemote(s *Service, c Config) *remote {
 		r.progress = progress{Checked: time.Now()}
 	}
 	return r
+}
+
+// untilErasure returns the time until old snapshots release purged content, if they hold any.
+func (r *remote) untilErasure() (time.Duration, bool) {
+	p, _ := r.state()
+	due, held := p.Erasure.nextDue(r.opts.EraseDelay)
+	return due.Sub(r.opts.Now()), held
+}
+
+// erasureDue reports whether the erase delay of a purge is over.
+func (r *remote) erasureDue() bool {
+	remaining, held := r.untilErasure()
+	return held && remaining <= 0
 }
 
 func (r *remote) note() string { return "remote/" + r.Writer }
@@ -316,9 +338,14 @@ func (x *session) catchUp() {
 
 func (x *session) runMaintenance() {
 	force := true // A daemon may never run for as long as saveInterval.
+	alarm := time.AfterFunc(checkInterval, func() { signal(x.wakeMaintain) })
+	defer alarm.Stop()
 	x.loop(x.wakeMaintain, func(ctx context.Context) error {
 		err := x.maintain(ctx, force)
 		force = err != nil
+		if remaining, held := x.remote.untilErasure(); held {
+			alarm.Reset(max(remaining, minErasureWait))
+		}
 		return err
 	})
 }
@@ -331,7 +358,7 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 	if err != nil {
 		return err
 	}
-	due := p.collectNow() || time.Since(p.Checked).Abs() >= checkInterval
+	due := p.collectNow() || x.remote.erasureDue() || time.Since(p.Checked).Abs() >= checkInterval
 	if !force && !due && failure == nil && now.Records == p.Snapshot.Records {
 		return nil
 	}
@@ -348,9 +375,9 @@ func (x *session) maintain(ctx context.Context, force bool) error {
 	}
 	x.catchUp()
 	p, _ = x.remote.state()
-	savedSinceCheck := p.Saved.After(p.Checked)
+	mayHaveGarbage := p.Saved.After(p.Checked) || p.Holding
 	switch {
-	case p.collectNow(), due && savedSinceCheck:
+	case p.collectNow(), x.remote.erasureDue(), due && mayHaveGarbage:
 		err = x.target.collect(ctx)
 	case due:
 		err = x.checkListing(ctx)

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -42,9 +43,13 @@ type Options struct {
 	Proposer *propose.Proposer
 	Folders  *manager.Manager
 	Keepers  *keeper.Service
-	Changed  func()      // called when the status has changed
-	Fatal    func(error) // see kv.Options
-	Log      *slog.Logger
+	// EraseDelay is how long a bucket keeps a snapshot that has been replaced.
+	EraseDelay time.Duration
+	// Now is the clock by which snapshots expire. No other member may be able to influence it.
+	Now     func() time.Time
+	Changed func()      // called when the status has changed
+	Fatal   func(error) // see kv.Options
+	Log     *slog.Logger
 }
 
 // Service runs the remotes that this node writes. It is safe for concurrent use.
@@ -169,6 +174,7 @@ func (s *Service) bucketOptions(c Config) bucket.Options {
 	o.CheckHeads = s.checkHeads
 	o.Local = s.opts.Chunks
 	o.Throttle = s.opts.Peers.WaitUpload
+	o.Now = s.opts.Now
 	o.Log = s.opts.Log
 	o.Fatal = s.opts.Fatal
 	return o

@@ -44,6 +44,7 @@ func (s *Service) States() (out []peers.RemoteState) {
 		p, failure := r.state()
 		out = append(out, peers.RemoteState{
 			ID: r.ID, Name: r.Name, Bytes: sizes[r], Saved: p.Saved, Records: p.Snapshot.Records, Collecting: p.collectNow(), Problem: codeOf(failure),
+			Erasure: p.Erasure.report(s.opts.EraseDelay),
 		})
 	}
 	return out

@@ -235,8 +235,9 @@ func (t *target) snapshot(ctx context.Context, v *meta.View, recheck bool) (miss
 	return missing, nil
 }
 
-// collect deletes what no retained version needs. After a purge, it leaves nothing of that behind.
-// Without a quorum it does nothing, because the bucket may hold history that this node has yet to see.
+// collect deletes what neither a retained version nor an old snapshot needs. Once the snapshots from before
+// a purge have expired, it leaves nothing of that behind. Without a quorum it does nothing, because the
+// bucket may hold history that this node has yet to see.
 func (t *target) collect(ctx context.Context) error {
 	r := t.remote
 	if _, err := t.opts.Quorum.Freshness(ctx, true); err != nil {
@@ -244,25 +245,58 @@ func (t *target) collect(ctx context.Context) error {
 	}
 	before, _ := r.state()
 	return t.exclusive(ctx, func(v *meta.View) error {
-		if _, err := t.snapshot(ctx, v, false); err != nil {
+		if err := t.renewSnapshot(ctx, v); err != nil {
 			return err
 		}
-		p, _ := r.state()
-		freed, err := t.repo.Collect(ctx, p.Purges != p.Snapshot.Purges, func(keep func(chunks.File) error) error {
-			return mark(ctx, v, keep)
-		})
+		purges, err := countPurges(v)
+		if err != nil {
+			return err
+		}
+		o := t.planCollection(before.DropAt)
+		res, err := t.repo.Collect(ctx, o, func(keep func(chunks.File) error) error { return mark(ctx, v, keep) })
 		if err != nil {
 			return fmt.Errorf("collect garbage: %w", err)
 		}
-		t.opts.Log.Info("collected the garbage in a remote", "remote", r.Name, "freed", freed)
+		t.opts.Log.Info("collected the garbage in a remote", "remote", r.Name, "freed", res.Freed)
 		return r.update(func(p *progress) {
 			p.Checked = time.Now()
-			p.Purges = p.Snapshot.Purges
+			_, p.Holding = res.Holds(res.Snapshot)
+			if o.Exhaustive {
+				p.Erasure = p.Erasure.after(res, purges)
+			}
 			if p.Requested.Equal(before.Requested) {
 				p.Requested = time.Time{}
+				p.DropAt = id.Digest{}
 			}
 		})
 	})
+}
+
+// renewSnapshot makes the newest snapshot a recent copy of v, so that the erase delay for whatever v lacks
+// starts now. The summary does not prove that, since a hostile leader can replace the metadata behind it.
+func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
+	err := t.remote.update(func(p *progress) {
+		if time.Since(p.Saved).Abs() >= saveInterval {
+			p.Snapshot.Heads = id.Digest{}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	_, err = t.snapshot(ctx, v, false)
+	return err
+}
+
+// planCollection decides what the collection after a snapshot may delete. dropAt is as in progress.
+func (t *target) planCollection(dropAt id.Digest) bucket.CollectOptions {
+	r := t.remote
+	p, _ := r.state()
+	o := bucket.CollectOptions{Cutoff: t.opts.Now().Add(-t.opts.EraseDelay), ExpireAll: dropAt == p.Snapshot.Records}
+	o.Exhaustive = o.ExpireAll || p.hasNewPurges() || r.erasureDue()
+	if !dropAt.IsZero() && !o.ExpireAll {
+		t.opts.Log.Warn("keeping a remote's old snapshots, because history has changed since the request to drop them", "remote", r.Name)
+	}
+	return o
 }
 
 // mark calls keep for every retained version.

@@ -74,7 +74,7 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 			return err
 		}
 	}
-	if has, err := u.repo.Has(o); has || err != nil {
+	if has, err := u.repo.Reuse(o); has || err != nil {
 		return err
 	}
 	if u.users[o] == nil {
