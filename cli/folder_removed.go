@@ -74,9 +74,10 @@ func newFolderDestroyCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "destroy NAME",
 		Short: "Erase the history of a removed folder now",
-		Long: `Erase the stored content of a folder on every node and bucket, without waiting
-for 30 days after "lockstep folder rm --everywhere". This cannot be undone. The
-files in its former directories are not deleted. NAME may also be an ID from
+		Long: `Erase the stored content of a folder as "lockstep purge" does, without waiting
+for 30 days after "lockstep folder rm --everywhere". The command says which
+machines and buckets still hold the content, and until when. The files in the
+folder's former directories are not deleted. NAME may also be an ID from
 "lockstep folder ls --removed".`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.complete.removedFolder,
@@ -104,12 +105,16 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	}
 	switch {
 	case err != nil:
+		return err
 	case a.out.json:
-		err = printJSON(a.out.stdout, res)
+		return printJSON(a.out.stdout, res)
 	case dryRun:
 		_, err = fmt.Fprintf(a.out.stdout, "would destroy %s: %s\n", res.Name, revisions)
 	default:
-		_, err = fmt.Fprintf(a.out.stdout, "destroyed %s: %s; nodes and buckets erase the data in the background\n", res.Name, revisions)
+		_, err = fmt.Fprintf(a.out.stdout, "destroyed %s: %s\n", res.Name, revisions)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return printRemaining(a.out.stdout, res.Remaining, dryRun)
 }

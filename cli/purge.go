@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,16 +19,18 @@ func newPurgeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge PATH",
 		Short: "Erase a file's content from all history",
-		Long: `Erase the content of a file or directory from history, on every node and bucket.
-This cannot be undone. It covers every file that has been at or below PATH,
+		Long: `Erase the content of a file or directory from history, on every machine and bucket.
+It covers every file that has been at or below PATH,
 including versions under other names, conflict copies and tagged revisions.
 
 Purge never deletes a current file. Delete it or move it out of the folder
 first, or use --keep-current. Names, sizes and hashes stay in history, and
 existing backups keep the content.
 
-Nodes erase their data in the background, or when they are next online.
-"lockstep purge --list [FOLDER]" shows past purges and this node's progress.`,
+This machine erases the content in the background. Other machines and buckets
+first keep it for their erase_delay, which is seven days by default. To end that
+wait, run "lockstep gc --now" on each machine. The command says who still holds
+the content and until when, and so does "lockstep purge --list [FOLDER]".`,
 		Example: `  rm secrets.env && lockstep purge secrets.env
   lockstep purge docs:config.yml --keep-current --dry-run`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +70,7 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 		if err := printPurge(a, a.out.stderr, res); err != nil {
 			return err
 		}
-		if err := a.prompt.confirmDestruction(ctx, "purge", "Erase this content on every node and bucket?"); err != nil {
+		if err := a.prompt.confirmDestruction(ctx, "purge", "Erase this content from history?"); err != nil {
 			return err
 		}
 	}
@@ -90,7 +94,7 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 	name, versions := purgeName(res.PurgePath), plural(res.Versions, "version", "versions")
 	switch {
 	case res.Versions == 0 && !res.DryRun:
-		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; nodes and buckets erase any data of pruned versions in the background\n", name)
+		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; any data of pruned versions will be erased\n", name)
 	case res.Versions == 0:
 		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; would erase any data of pruned versions\n", name)
 	case res.DryRun:
@@ -106,7 +110,10 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 			_, err = fmt.Fprintf(w, "would purge %s: %s, %s\n", name, versions, size(res.Bytes))
 		}
 	default:
-		_, err = fmt.Fprintf(w, "purged %s: %s, %s; nodes and buckets erase the data in the background\n", name, versions, size(res.Bytes))
+		_, err = fmt.Fprintf(w, "purged %s: %s, %s\n", name, versions, size(res.Bytes))
+	}
+	if err == nil {
+		err = printRemaining(w, res.Remaining, res.DryRun)
 	}
 	for _, p := range res.Identical {
 		fmt.Fprintf(a.out.stderr, "warning: identical content remains in %s; purge that path too\n", purgeName(p))
@@ -115,6 +122,43 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 		fmt.Fprintf(a.out.stderr, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
 	}
 	return err
+}
+
+// printRemaining says which machines and buckets hold content that was purged or, in a dry run, would be.
+func printRemaining(w io.Writer, r api.Remaining, dryRun bool) error {
+	var b strings.Builder
+	if dryRun {
+		b.WriteString("the content would not be erased everywhere at once:\n")
+	} else {
+		b.WriteString("the content is not erased everywhere yet; follow that with `lockstep purge --list`:\n")
+	}
+	for _, h := range r.Holders {
+		fmt.Fprintf(&b, "  %s\n", printable(h.Summary))
+	}
+	if r.Advice != "" && !dryRun {
+		fmt.Fprintln(&b, r.Advice)
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// holderList is the short form of holders, for a table.
+func holderList(holders []api.Holder) string {
+	var items []string
+	for _, h := range holders {
+		name := printable(h.Name)
+		if h.Bucket {
+			name = "bucket " + name
+		}
+		note := string(h.State)
+		if h.State == api.HolderHolding && !h.Until.IsZero() {
+			note = "until " + h.Until.Local().Format("2006-01-02 15:04")
+		} else if h.State == api.HolderHolding {
+			note = "no expiry"
+		}
+		items = append(items, fmt.Sprintf("%s (%s)", name, note))
+	}
+	return cmp.Or(strings.Join(items, ", "), "nobody")
 }
 
 func runPurgeList(ctx context.Context, a *app, folder string) error {
@@ -129,14 +173,26 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 	if a.out.json {
 		return printArray(a.out.stdout, list)
 	}
-	t := newTable("TIME", "NODE", "VERSIONS", "ON THIS NODE", "PATH")
+	t := newTable("TIME", "NODE", "VERSIONS", "ON THIS NODE", "PATH", "STILL HELD BY")
+	var advice []string
 	t.right = map[int]bool{2: true}
 	for _, p := range list {
 		state := "pending"
 		if p.Erased {
 			state = "erased"
 		}
-		t.add(formatTime(p.Time), p.Node, count(p.Versions), state, purgeName(p.PurgePath))
+		versions := count(p.Versions)
+		if p.Destroyed {
+			versions = "all"
+		}
+		t.add(formatTime(p.Time), p.Node, versions, state, purgeName(p.PurgePath), holderList(p.Holders))
+		if p.Advice != "" && !slices.Contains(advice, p.Advice) {
+			advice = append(advice, p.Advice)
+		}
 	}
-	return t.print(a.out.stdout)
+	if err := t.print(a.out.stdout); err != nil || len(advice) == 0 {
+		return err
+	}
+	_, err = fmt.Fprintln(a.out.stdout, strings.Join(advice, "\n"))
+	return err
 }

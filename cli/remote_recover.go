@@ -45,7 +45,7 @@ To test a recovery while the cluster still exists, use --read-only.`,
 		Example: `  lockstep remote recover s3://backups/lockstep --to ~/Sync
   lockstep remote recover s3://backups/lockstep --list
   lockstep remote recover s3://backups/lockstep --to ~/Sync --before 2d`,
-		Args:    cobra.ExactArgs(1),
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Remote.URL = args[0]
 			if o.Before, err = a.env.parseTimeFlag("before", before); err != nil {

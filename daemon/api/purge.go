@@ -31,6 +31,8 @@ type PurgeResult struct {
 	Identical []PurgePath `json:"identical"`
 	// OutsidePath lists conflict copies and moved entries that exist outside the path and are not purged.
 	OutsidePath []PurgePath `json:"outside_path"`
+	// Remaining is a forecast in a dry run.
+	Remaining
 }
 
 // PurgePath is a path and the number of its versions that are concerned.
@@ -46,7 +48,7 @@ type PurgesRequest struct {
 	Folder string `json:"folder,omitempty"` // empty for all folders
 }
 
-// Purge is the record of a purge.
+// Purge is the record of a purge, or of the destruction of a folder.
 type Purge struct {
 	PurgePath
 	Time time.Time `json:"time"`
@@ -55,6 +57,11 @@ type Purge struct {
 	Revision uint64 `json:"revision"`
 	// Erased is true once this node has erased the data from its own disks.
 	Erased bool `json:"erased"`
+	// ErasedEverywhere is true once all of the cluster's machines and buckets have confirmed that.
+	ErasedEverywhere bool `json:"erased_everywhere"`
+	Remaining
+	// Destroyed is true for a whole folder. Time and Node then describe its removal.
+	Destroyed bool `json:"destroyed,omitempty"`
 }
 
 // RemovedFolderRequest restores or destroys a removed folder.
@@ -78,4 +85,37 @@ type RemovedFolder struct {
 	// Expires is the earliest time at which the folder is destroyed automatically.
 	Expires time.Time `json:"expires"`
 	DryRun  bool      `json:"dry_run,omitempty"`
+	// Remaining is set only when the folder is destroyed, and is a forecast in a dry run.
+	Remaining
+}
+
+// Remaining says where purged or destroyed content is not erased yet.
+type Remaining struct {
+	// Holders lists the cluster's machines and buckets that have not confirmed the erasure.
+	Holders []Holder `json:"holders,omitzero"`
+	// Advice says how to erase the content sooner. It is empty if nobody delays that.
+	Advice string `json:"advice,omitempty"`
+}
+
+// HolderState says why a machine or bucket may still have purged content.
+type HolderState string
+
+// Holder states.
+const (
+	HolderErasing HolderState = "erasing" // it erases the content as soon as it can
+	HolderHolding HolderState = "holding" // checkpoints or old snapshots keep the content
+	HolderOffline HolderState = "offline" // it cannot be reached
+)
+
+// Holder is a machine or bucket that may still have purged content.
+type Holder struct {
+	Name   string `json:"name"`
+	Bucket bool   `json:"bucket"`
+	// Machine is where a command can erase the content: the holder itself, or the bucket's writer.
+	Machine string      `json:"machine"`
+	State   HolderState `json:"state"`
+	// Until is when the holder expects to erase the content, by its own clock. It is zero if that is unknown.
+	Until time.Time `json:"until,omitzero"`
+	// Summary says all this in a sentence.
+	Summary string `json:"summary"`
 }

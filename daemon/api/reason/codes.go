@@ -254,6 +254,18 @@ const (
 	FolderPendingFailed Code = "folder_pending_failed" // Folder, Detail
 )
 
+// Where purged content remains. Detail names the machine or bucket.
+const (
+	ContentRemains         Code = "content_remains"           // Nodes
+	HolderErasing          Code = "holder_erasing"            // Detail
+	HolderHolds            Code = "holder_holds"              // Detail, Time
+	HolderWillHold         Code = "holder_will_hold"          // Detail, Time
+	HolderHoldsForever     Code = "holder_holds_forever"      // Detail
+	HolderOffline          Code = "holder_offline"            // Detail
+	HolderOfflineUntil     Code = "holder_offline_until"      // Detail, Time
+	HolderOfflineThenHolds Code = "holder_offline_then_holds" // Detail, Seconds
+)
+
 // The state of a node that has stopped syncing. Detail says why it stopped.
 const (
 	StoppedPreparing         Code = "stopped_preparing"          // Detail

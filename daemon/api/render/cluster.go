@@ -146,6 +146,18 @@ var clusterMessages = table{
 	reason.PurgePending:  {text: "this node has not erased all purged data yet, and keeps trying: {detail:plain}"},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
 
+	reason.ContentRemains: {
+		text: "the content is not erased everywhere yet",
+		hint: "to erase it without the delay, run `lockstep gc --now` on {nodes:all}",
+	},
+	reason.HolderErasing:          {text: "{detail} erases it in the background"},
+	reason.HolderHolds:            {text: "{detail} keeps it until {time:date}"},
+	reason.HolderWillHold:         {text: "{detail} keeps it until about {time:date}"},
+	reason.HolderHoldsForever:     {text: "{detail} keeps it in a checkpoint that does not expire"},
+	reason.HolderOffline:          {text: "{detail} is offline, and has not confirmed that it is erased"},
+	reason.HolderOfflineUntil:     {text: "{detail} is offline, and keeps it at least until {time:date}"},
+	reason.HolderOfflineThenHolds: {text: "{detail} is offline, and keeps it for {seconds} after it returns"},
+
 	reason.StoppedPreparing:         {text: "this node stopped: {detail:plain}. It is preparing to repair its state"},
 	reason.StoppedRecovering:        {text: "this node stopped: {detail:plain}. It is recovering the cluster from its own data"},
 	reason.StoppedRejoining:         {text: "this node stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},

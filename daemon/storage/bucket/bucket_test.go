@@ -32,6 +32,7 @@ type fixture struct {
 	server *s3test.Server
 	opts   Options
 	r      *Repository
+	now    time.Time // the writer's clock
 }
 
 // The cases share a server. They are sequential because failpoints are global.
@@ -41,13 +42,15 @@ func TestRepository(t *testing.T) {
 		"round trip": testRoundTrip, "access": testAccess, "takeover": testTakeover, "failed upload": testFailedUpload,
 		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect,
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
+		"expiry": testExpiry, "used again": testUsedAgain, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
+		"flood": testFlood, "recovered from old": testRecoveredFromOld, "name without time": testNameWithoutTime,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := &fixture{T: t, ctx: t.Context(), server: server}
+			f := &fixture{T: t, ctx: t.Context(), server: server, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 			f.opts = Options{
 				Location:    Location{URL: server.URL(t.Name()), Endpoint: server.Endpoint},
 				Credentials: Credentials{AccessKey: server.AccessKey, SecretKey: server.SecretKey},
-				Key:         f.newKey(), Writer: "first", Dir: t.TempDir(),
+				Key:         f.newKey(), Writer: "first", Dir: t.TempDir(), Now: func() time.Time { return f.now },
 			}
 			f.must(Create(f.ctx, f.opts, Owner{ID: id.Node{1}, Writer: "first"}))
 			f.reopen()
@@ -125,14 +128,19 @@ func (f *fixture) read(all [][]byte, least, most int) {
 	}
 }
 
+// collect runs a collection without a delay.
 func (f *fixture) collect(exhaustive bool, live ...[]byte) error {
-	_, err := f.r.Collect(f.ctx, exhaustive, func(keep func(chunks.File) error) error {
+	_, err := f.collectWith(CollectOptions{Cutoff: f.now, Exhaustive: exhaustive}, live...)
+	return err
+}
+
+func (f *fixture) collectWith(o CollectOptions, live ...[]byte) (Collected, error) {
+	return f.r.Collect(f.ctx, o, func(keep func(chunks.File) error) error {
 		for _, b := range live {
 			f.must(keep(chunks.File{Size: int64(len(b)), Content: id.Sum(b)}))
 		}
 		return nil
 	})
-	return err
 }
 
 // objects returns the bytes that the server has below dir, by key.
@@ -187,7 +195,7 @@ func (f *fixture) checkSnapshot(want [][]byte) {
 	f.Helper()
 	f.rebuild()
 	db := f.table()
-	_, _, err := f.r.LoadSnapshot(f.ctx, db.DB)
+	_, err := f.r.LoadSnapshot(f.ctx, db.DB, time.Time{})
 	f.must(err)
 	for i, v := range append(slices.Clone(want), nil) {
 		if got, _, _ := db.Get(fmt.Appendf(nil, "row %03d", i)); !bytes.Equal(got, v) {
@@ -288,9 +296,9 @@ func testOutdatedWriter(f *fixture) {
 	f.is(f.collect(true), ErrAhead)
 	_, err := Claim(f.ctx, f.opts, Owner{})
 	f.is(err, ErrAhead)
-	names, err := f.r.client.snapshotNames(f.ctx)
+	all, err := f.r.client.catalog(f.ctx)
 	f.must(err)
-	_, err = Claim(f.ctx, f.opts, Owner{Skipped: names})
+	_, err = Claim(f.ctx, f.opts, Owner{Skipped: all[0].objects})
 	f.must(err)
 	f.reopen()
 }

@@ -289,6 +289,7 @@ func TestBrowserPurge(t *testing.T) {
 	u.save(u.desktop, "key.txt", "redacted")
 	u.click(folderName, "Files", "key.txt", "Purge")
 	u.see("The current content is kept")
+	u.see("erases it in the background")
 	u.audit("purge")
 	u.click("Purge")
 	u.see("· purged")

@@ -3,12 +3,20 @@ import { call } from "../lib/api.js";
 import { bytes, count, dateTime, number } from "../lib/format.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
-import { html, useState } from "../lib/view.js";
+import { html, useEffect, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
-import { Badge, Card, Field, Loaded, Notice } from "./basic.js";
+import { Badge, Card, Field, Loaded, Notice, Sentence } from "./basic.js";
 
 /** erasures counts this page's purges and destructions, which create no revision. */
 export const erasures = new Store(0);
+
+/** Remaining says which machines and buckets hold purged content, and how to erase it there. */
+function Remaining({ of }) {
+  return html`<ul class="changes" aria-label="Where the content remains">
+      ${of.holders.map((holder) => html`<li>${holder.summary}</li>`)}
+    </ul>
+    ${of.advice && html`<p class="muted"><${Sentence} text=${of.advice} /></p>`}`;
+}
 
 export function PurgeDialog({ folder, path }) {
   const request = { target: target(folder, path), keep_current: true };
@@ -16,7 +24,7 @@ export function PurgeDialog({ folder, path }) {
   async function purge() {
     try {
       const result = await call("purge", { ...request, plan: preview.data.plan });
-      notify(`Purged ${count(result.versions, "version")}`);
+      notify(`Purged ${count(result.versions, "version")}. The content is not erased everywhere yet.`);
       erasures.set(erasures.value + 1);
     } catch (error) {
       preview.reload();
@@ -26,9 +34,10 @@ export function PurgeDialog({ folder, path }) {
   const names = (list) => list.map((item) => `${item.folder}:${display(pathOf(item))}`).join(", ");
   const describe = (plan) =>
     html`<p>
-        This erases ${count(plan.versions, "version")} (${bytes(plan.bytes)}) on every machine and bucket. You cannot
-        undo it. Names and existing backups remain.
+        This erases ${count(plan.versions, "version")} (${bytes(plan.bytes)}) from history. Names and existing
+        backups remain. The content does not disappear everywhere at once:
       </p>
+      <${Remaining} of=${plan} />
       <ul class="changes scroll" tabindex="0" aria-label="Files" hidden=${plan.paths === 0}>
         ${plan.list.map((item) => html`<li>${display(pathOf(item))}</li>`)}
         ${plan.paths > plan.list.length && html`<li class="muted">and ${number(plan.paths - plan.list.length)} more</li>`}
@@ -47,19 +56,43 @@ export function PurgeDialog({ folder, path }) {
   <//>`;
 }
 
+/** usePurges loads the purges of a folder, or of all folders. It reloads them until they are erased everywhere. */
+function usePurges(folder) {
+  const { data, reload } = useLoad((signal) => call("purges", { folder }, signal), folder, useStore(erasures));
+  const purges = data?.items ?? [];
+  const pending = purges.some((purge) => !purge.erased_everywhere);
+  useEffect(() => {
+    if (!pending) return;
+    const timer = setInterval(reload, 5000);
+    return () => clearInterval(timer);
+  }, [pending, folder]);
+  return purges;
+}
+
+function purgeRow(purge) {
+  const what = purge.destroyed ? "All versions" : count(purge.versions, "version");
+  return html`<li>
+    <div class="grow">
+      <span class="title">${purge.destroyed ? purge.folder : display(pathOf(purge))}</span>
+      <p class="muted">${what} · ${dateTime(purge.time)} · ${purge.node}</p>
+      ${!purge.erased_everywhere && html`<${Remaining} of=${purge} />`}
+    </div>
+    ${purge.erased && html`<${Badge} label=${purge.erased_everywhere ? "Erased everywhere" : "Erased on this machine"} />`}
+  </li>`;
+}
+
 /** Purges lists a folder's past purges, if it has any. */
 export function Purges({ folder }) {
-  const { data } = useLoad((signal) => call("purges", { folder }, signal), folder, useStore(erasures));
-  if (!data?.items.length) return null;
-  const row = (purge) =>
-    html`<li>
-      <div class="grow">
-        <span class="title">${display(pathOf(purge))}</span>
-        <p class="muted">${count(purge.versions, "version")} · ${dateTime(purge.time)} · ${purge.node}</p>
-      </div>
-      ${purge.erased && html`<${Badge} label="Erased on this machine" />`}
-    </li>`;
-  return html`<${Card} title="Purged from history"><ul class="rows">${data.items.map(row)}</ul><//>`;
+  const purges = usePurges(folder);
+  if (!purges.length) return null;
+  return html`<${Card} title="Purged from history"><ul class="rows">${purges.map(purgeRow)}</ul><//>`;
+}
+
+/** DestroyedFolders lists the destroyed folders whose content is not erased everywhere yet. */
+export function DestroyedFolders() {
+  const held = usePurges("").filter((purge) => purge.destroyed && !purge.erased_everywhere);
+  if (!held.length) return null;
+  return html`<${Card} title="Destroyed, but not erased everywhere"><ul class="rows">${held.map(purgeRow)}</ul><//>`;
 }
 
 /** RemovedFolders lists the folders that can be restored. It reloads when the number of folders changes. */
@@ -93,12 +126,14 @@ function RestoreDialog({ folder }) {
 }
 
 function DestroyDialog({ folder }) {
+  const preview = useLoad((signal) => call("folder/destroy", { name: folder.id, dry_run: true }, signal));
   async function destroy() {
     await call("folder/destroy", { name: folder.id });
     notify(`Destroyed ${folder.name}`);
     erasures.set(erasures.value + 1);
   }
   return html`<${Dialog} title="Destroy ${folder.name}?" submit="Destroy" danger action=${destroy}>
-    <p>Its history is erased on every machine and bucket. You cannot undo this. No current files are deleted.</p>
+    <p>This erases its history, and you cannot undo it. No current files are deleted. The content does not disappear everywhere at once:</p>
+    <${Loaded} from=${preview}>${(plan) => html`<${Remaining} of=${plan} />`}<//>
   <//>`;
 }

@@ -4,7 +4,7 @@ import { Alerts } from "../components/alerts.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { ThroughputChart } from "../components/charts.js";
 import { PauseButton, Problems } from "../components/problems.js";
-import { RemovedFolders } from "../components/purge.js";
+import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { folderState } from "../lib/status.js";
@@ -34,6 +34,7 @@ export function Overview({ status }) {
       </ul>
     <//>
     <${RemovedFolders} folders=${folders.length + unsubscribed.length} />
+    <${DestroyedFolders} />
     <div class="columns">
       <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
         <ul class="rows">

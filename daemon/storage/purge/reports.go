@@ -1,0 +1,149 @@
+package purge
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// report is what a member says about its own disks and its buckets. The last one is kept in a local
+// note, so that a member that has erased something does not seem to hold it again when it is offline.
+type report struct {
+	Own     peers.Erasure  `json:"own"`
+	Buckets []bucketReport `json:"buckets,omitempty"`
+}
+
+type bucketReport struct {
+	ID      id.Node       `json:"id"`
+	Name    string        `json:"name"`
+	Problem reason.Code   `json:"problem,omitempty"`
+	Erasure peers.Erasure `json:"erasure"`
+}
+
+func newReport(own peers.Erasure, buckets []peers.RemoteState) report {
+	r := report{Own: own}
+	for _, b := range buckets {
+		if id.CheckName(b.Name) == nil {
+			r.Buckets = append(r.Buckets, bucketReport{ID: b.ID, Name: b.Name, Problem: b.Problem, Erasure: b.Erasure})
+		}
+	}
+	return r
+}
+
+func reportNote(member id.Node) string { return "erasure/" + member.String() }
+
+// Erasure returns this node's progress, for its heartbeat. The caller must not modify it.
+func (s *Service) Erasure() peers.Erasure {
+	return peers.Erasure{Delay: s.opts.EraseDelay, Folders: *s.progress.Load()}
+}
+
+// publish replaces the progress that Erasure returns.
+func (s *Service) publish(folders map[id.Folder]peers.FolderErasure) {
+	if old := s.progress.Swap(&folders); old != nil && !maps.Equal(*old, folders) {
+		s.opts.Peers.Kick()
+	}
+}
+
+// ObserveErasure remembers what a member's heartbeat says about purged content.
+func (s *Service) ObserveErasure(from id.Node, h peers.Heartbeat) {
+	note, err := json.Marshal(newReport(h.Erasure, h.Remotes))
+	if err == nil {
+		sum := id.Sum(note)
+		if old, _ := s.noted.Swap(from, sum); old == sum {
+			return
+		}
+		err = s.opts.Local.SetNote(reportNote(from), note, false)
+	}
+	if err != nil {
+		s.opts.Log.Debug("cannot store what a peer has erased", "node", from, "error", err)
+	}
+}
+
+// reportOf returns the last report of a member, which is empty if there has been none.
+func (s *Service) reportOf(member id.Node) (r report) {
+	if member == s.opts.Members.Self() {
+		return newReport(s.Erasure(), s.opts.Buckets())
+	}
+	if h, ok := s.opts.Peers.Last(member); ok {
+		return newReport(h.Erasure, h.Remotes)
+	}
+	if _, err := s.opts.Local.ReadNote(reportNote(member), &r); err != nil {
+		return report{}
+	}
+	return r
+}
+
+// stores lists the cluster's machines and then its buckets, by name.
+func (s *Service) stores(v *meta.View) ([]store, error) {
+	var all []store
+	written := map[id.Node]bool{}
+	unwritten, err := s.recordedBuckets(v)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range s.opts.Members.Records() {
+		r := s.reportOf(m.ID)
+		self := m.ID == s.opts.Members.Self()
+		online := self || s.opts.Peers.Online(m.ID)
+		all = append(all, store{machine: m.Name, self: self, reachable: online, report: r.Own})
+		for _, b := range r.Buckets {
+			bucket := store{machine: m.Name, bucket: b.Name, reachable: online && b.Problem == "", report: b.Erasure}
+			if b.Problem == reason.RemoteTakenOver {
+				unwritten[b.ID] = bucket
+				continue
+			}
+			written[b.ID] = true
+			all = append(all, bucket)
+		}
+	}
+	for bucketID, bucket := range unwritten {
+		if !written[bucketID] {
+			all = append(all, bucket)
+		}
+	}
+	slices.SortFunc(all, func(a, b store) int {
+		return cmp.Or(cmp.Compare(a.bucket, b.bucket), cmp.Compare(a.machine, b.machine))
+	})
+	return all, nil
+}
+
+// recordedBuckets returns the buckets that have keeper records, without a report.
+func (s *Service) recordedBuckets(v *meta.View) (map[id.Node]store, error) {
+	folders, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	buckets := map[id.Node]store{}
+	for _, f := range folders {
+		keepers, err := v.Keepers(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, k := range keepers {
+			if k.IsBucket() {
+				buckets[k.ID] = store{machine: s.opts.Members.Name(k.Writer), bucket: k.Name}
+			}
+		}
+	}
+	return buckets, nil
+}
+
+// forecast says who would keep the content of a purge of f, or of its destruction, that is committed now.
+func (s *Service) forecast(f id.Folder) (api.Remaining, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	stores, err := s.stores(v)
+	if err != nil {
+		return api.Remaining{}, err
+	}
+	return remaining(stores, f, math.MaxUint64, time.Now()), nil // Nobody knows of that purge.
+}
