@@ -106,7 +106,7 @@ type GCRequest struct {
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// DestroyRemoved first destroys all removed folders, on every node.
 	DestroyRemoved bool `json:"destroy_removed,omitempty"`
-	// Now drops this node's checkpoints, so that what they hold is freed too.
+	// Now drops this node's checkpoints, and the old snapshots in its buckets, so that what they hold is freed too.
 	Now bool `json:"now,omitempty"`
 	// Plan, if set, is from a dry run with Now. The request fails if the checkpoints have changed since.
 	Plan string `json:"plan,omitempty"`
@@ -118,6 +118,8 @@ type GCResult struct {
 	// Retention lists the folders that were pruned before collection. The totals below include
 	// the effect of pruning.
 	Retention []RetentionResult `json:"retention"`
+	// Remotes names the buckets that give up their old snapshots, in the background, because of GCRequest.Now.
+	Remotes []string `json:"remotes,omitempty"`
 	// NotApplied lists the retention policies that could not be applied, for example for lack
 	// of a quorum.
 	NotApplied []NotApplied `json:"not_applied"`

@@ -186,6 +186,7 @@ func (n *node) wireStorage() (err error) {
 	n.remotes, err = remote.New(remote.Options{
 		Cluster: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Keepers: n.keepers, Changed: n.changes.Notify, Fatal: n.fatal, Log: n.log,
+		EraseDelay: n.settings.EraseDelay, Clock: n.clock, Now: n.now,
 	})
 	if err != nil {
 		return err
@@ -218,6 +219,7 @@ func (n *node) wireStorage() (err error) {
 	n.purger = purge.New(purge.Options{
 		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,
 		Folders: n.folders, Collector: n.collector, Keepers: n.keepers, Clock: n.clock, Checkpoints: n.checkpoints, Log: n.log,
+		Peers: n.peers, Buckets: n.remotes.States,
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
@@ -292,7 +294,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
-		Folders: n.folders, Detector: n.detector, Remotes: n.remotes,
+		Folders: n.folders, Detector: n.detector, Remotes: n.remotes, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
 	}
 }

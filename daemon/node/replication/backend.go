@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
@@ -33,6 +34,7 @@ type Backend struct {
 	Folders  *manager.Manager
 	Detector *rejoin.Detector
 	Remotes  *remote.Service
+	Purger   *purge.Service
 
 	// Requests about keepers, leases and members go to the components that own that state.
 	peers.Keeper
@@ -80,6 +82,7 @@ func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, 
 func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Detector.Observe(from, h)
 	b.Remotes.ObserveSupersession(h.Supersession)
+	b.Purger.ObserveErasure(from, h)
 	out := b.State(from)
 	out.Lineage = b.Detector.Reply(from, h.Lineage)
 	return out
@@ -95,6 +98,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Raft:         b.Raft.View(),
 		Folders:      b.Folders.States(),
 		Remotes:      b.Remotes.States(),
+		Erasure:      b.Purger.Erasure(),
 		Supersession: b.Remotes.Supersession(),
 		Lineage:      b.Detector.Report(to),
 	}

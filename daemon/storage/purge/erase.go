@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -114,6 +115,9 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 			continue
 		}
 		h, err := e.holdsOn(ctx, f, done[f.ID])
+		e.publish(f.ID, peers.FolderErasure{
+			Known: f.Purges, Erased: min(done[f.ID], f.Purges), Held: h.longest.Held(), Until: h.longest.Until,
+		})
 		if err == nil && h.longest.Held() && h.clear <= max(done[f.ID], cleared[f.ID]) {
 			continue // Nothing more can be erased until a checkpoint goes.
 		}
@@ -148,6 +152,10 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 	e.cleared = cleared
 	if err := e.saveNote(erasedNote, done); err != nil {
 		return err
+	}
+	for f, p := range e.Erasure().Folders {
+		p.Erased = min(done[f], p.Known)
+		e.publish(f, p)
 	}
 	return waiting
 }

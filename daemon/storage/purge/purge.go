@@ -13,7 +13,9 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -26,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -44,17 +47,29 @@ type Options struct {
 	Keepers     *keeper.Service
 	Clock       *gc.Clock
 	Checkpoints *checkpoint.Store
-	Log         *slog.Logger
+	Peers       *peers.Peers
+	// Buckets describes the buckets that this node writes.
+	Buckets func() []peers.RemoteState
+	Log     *slog.Logger
 }
 
 // Service handles the operations that destroy history. It is safe for concurrent use.
 type Service struct {
 	opts   Options
 	notice atomic.Pointer[reason.Reason]
+	// progress is this node's own. The map is replaced, not modified.
+	progress atomic.Pointer[map[id.Folder]peers.FolderErasure]
+	// noted has the hash of the report that was last stored for each member.
+	noted sync.Map
 }
 
 // New returns a Service.
-func New(o Options) *Service { return &Service{opts: o} }
+func New(o Options) *Service {
+	s := &Service{opts: o}
+	progress := s.savedProgress()
+	s.progress.Store(&progress)
+	return s
+}
 
 // Run erases purged data and expires removed folders until ctx is done.
 func (s *Service) Run(ctx context.Context) error {
@@ -108,6 +123,9 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 		return res, reason.Errorf(reason.PurgePreviewStale, "purge: %q has changed since the preview", string(p))
 	}
 	res.DryRun = r.DryRun
+	if res.Remaining, err = s.forecast(f.ID); err != nil {
+		return res, err
+	}
 	if res.Identical, err = identical(ctx, v, f.ID, plan); err != nil || r.DryRun {
 		return res, err
 	}
@@ -207,7 +225,17 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 		return nil, err
 	}
 	out := []api.Purge{}
-	erased := s.erased()
+	stores, err := s.stores(v)
+	if err != nil {
+		return nil, err
+	}
+	own := s.Erasure()
+	add := func(f id.Folder, number uint64, p api.Purge) {
+		p.Erased = own.Folders[f].Erased >= number
+		p.Remaining = remaining(stores, f, number, time.Now())
+		p.ErasedEverywhere = p.Erased && len(p.Holders) == 0
+		out = append(out, p)
+	}
 	for _, f := range all {
 		named := f.Name == r.Folder && !f.Removed
 		if r.Folder != "" && !named {
@@ -218,9 +246,14 @@ func (s *Service) Purges(_ context.Context, r api.PurgesRequest) ([]api.Purge, e
 			return nil, err
 		}
 		for i, x := range records {
-			out = append(out, api.Purge{
+			add(f.ID, uint64(i+1), api.Purge{
 				PurgePath: purgePath(f.Name, x.Path, int(x.Versions)), Time: x.Time, Node: s.opts.Members.Name(x.Node),
-				Revision: uint64(x.Revision), Erased: uint64(i) < erased[f.ID],
+				Revision: uint64(x.Revision),
+			})
+		}
+		if f.Destroyed() && f.Purges > uint64(len(records)) {
+			add(f.ID, f.Purges, api.Purge{
+				PurgePath: api.PurgePath{Folder: f.Name}, Time: f.RemovedAt, Node: s.opts.Members.Name(f.RemovedBy), Destroyed: true,
 			})
 		}
 	}

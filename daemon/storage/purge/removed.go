@@ -100,7 +100,10 @@ func (s *Service) FolderRestore(ctx context.Context, r api.RemovedFolderRequest)
 // FolderDestroy handles api.OpFolderDestroy.
 func (s *Service) FolderDestroy(ctx context.Context, r api.RemovedFolderRequest) (api.RemovedFolder, error) {
 	f, res, err := s.findRemoved(ctx, "destroy folder", r)
-	if err != nil || r.DryRun {
+	if err != nil {
+		return res, err
+	}
+	if res.Remaining, err = s.forecast(f.ID); err != nil || r.DryRun {
 		return res, err
 	}
 	return res, s.destroy(ctx, f)

@@ -43,14 +43,28 @@ func reportNote(member id.Node) string { return "erasure/" + member.String() }
 
 // Erasure returns this node's progress, for its heartbeat. The caller must not modify it.
 func (s *Service) Erasure() peers.Erasure {
-	return peers.Erasure{Delay: s.opts.EraseDelay, Folders: *s.progress.Load()}
+	return peers.Erasure{Delay: s.opts.Checkpoints.Delay(), Folders: *s.progress.Load()}
 }
 
-// publish replaces the progress that Erasure returns.
-func (s *Service) publish(folders map[id.Folder]peers.FolderErasure) {
-	if old := s.progress.Swap(&folders); old != nil && !maps.Equal(*old, folders) {
-		s.opts.Peers.Kick()
+// savedProgress returns the progress that earlier runs have made.
+func (s *Service) savedProgress() map[id.Folder]peers.FolderErasure {
+	folders := map[id.Folder]peers.FolderErasure{}
+	for f, done := range s.erased() {
+		folders[f] = peers.FolderErasure{Known: done, Erased: done}
 	}
+	return folders
+}
+
+// publish changes what Erasure says about a folder. Only the eraser calls it.
+func (s *Service) publish(f id.Folder, p peers.FolderErasure) {
+	folders := *s.progress.Load()
+	if folders[f] == p {
+		return
+	}
+	folders = maps.Clone(folders)
+	folders[f] = p
+	s.progress.Store(&folders)
+	s.opts.Peers.Kick()
 }
 
 // ObserveErasure remembers what a member's heartbeat says about purged content.

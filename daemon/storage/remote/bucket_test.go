@@ -22,15 +22,18 @@ func TestWithBucket(t *testing.T) {
 	t.Parallel()
 	server := s3test.New(t)
 	for name, test := range map[string]func(*testing.T, *prefix){
-		"attach":     testAttach,
-		"upload":     testUpload,
-		"onlyCopy":   testOnlyCopy,
-		"takeover":   testTakeover,
-		"ahead":      testAhead,
-		"superseded": testSuperseded,
-		"collection": testCollection,
-		"corruption": testCorruption,
-		"emptied":    testEmptied,
+		"attach":         testAttach,
+		"upload":         testUpload,
+		"onlyCopy":       testOnlyCopy,
+		"takeover":       testTakeover,
+		"ahead":          testAhead,
+		"superseded":     testSuperseded,
+		"collection":     testCollection,
+		"corruption":     testCorruption,
+		"emptied":        testEmptied,
+		"purgedByOther":  testPurgedByOther,
+		"destroyExpires": testDestroyExpires,
+		"recoverOld":     testRecoverOld,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -219,6 +222,9 @@ func testSuperseded(t *testing.T, p *prefix) {
 
 func testCollection(t *testing.T, p *prefix) {
 	a := newCluster(t)
+	a.stop()
+	a.eraseDelay = "0s"
+	a.start()
 	a.save("file", 2048*kib)
 	tagged := a.save("file", 512*kib)
 	a.tag("keep")

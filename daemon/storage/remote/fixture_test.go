@@ -68,6 +68,8 @@ type machine struct {
 	root   string // of its folder
 	client *api.Client
 	stop   func()
+	// eraseDelay applies from the next start.
+	eraseDelay string
 }
 
 // newMachine returns a machine that has no node yet.
@@ -75,7 +77,7 @@ func newMachine(t *testing.T) *machine {
 	t.Helper()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	must(t, err)
-	m := &machine{t: t, home: filepath.Join(dir, "home"), root: filepath.Join(dir, folderName), stop: func() {}}
+	m := &machine{t: t, home: filepath.Join(dir, "home"), root: filepath.Join(dir, folderName), stop: func() {}, eraseDelay: "7d"}
 	m.client = api.NewClient(m.home)
 	t.Cleanup(func() { m.stop() })
 	return m
@@ -105,7 +107,8 @@ func (m *machine) invite() *machine {
 // start runs the node until stop is called. It has no cache, so that it evicts all that it may.
 func (m *machine) start() {
 	m.t.Helper()
-	must(m.t, os.WriteFile(filepath.Join(m.home, "config.toml"), []byte("mdns = false\ncache_size = 0\n"), 0o600))
+	settings := fmt.Sprintf("mdns = false\ncache_size = 0\nerase_delay = %q\n", m.eraseDelay)
+	must(m.t, os.WriteFile(filepath.Join(m.home, "config.toml"), []byte(settings), 0o600))
 	ctx, cancel := context.WithCancel(m.t.Context())
 	ready := make(chan struct{})
 	done := make(chan error, 1)
@@ -335,6 +338,12 @@ func (p *prefix) create(m *machine) {
 // Unless readOnly is set, it takes the bucket over.
 func (p *prefix) restore(readOnly bool) *machine {
 	p.t.Helper()
+	return p.restoreBefore(time.Time{}, readOnly)
+}
+
+// restoreBefore is like restore, for the newest snapshot before a time.
+func (p *prefix) restoreBefore(before time.Time, readOnly bool) *machine {
+	p.t.Helper()
 	m := newMachine(p.t)
 	res, err := backup.Recover(p.t.Context(), backup.RecoverOptions{
 		Home:     m.home,
@@ -342,6 +351,7 @@ func (p *prefix) restore(readOnly bool) *machine {
 		Listen:   loopback,
 		To:       filepath.Dir(m.root),
 		ReadOnly: readOnly,
+		Before:   before,
 		Progress: func(int64, int64) {},
 		WriteFiles: func(backup.RestoreResult) error {
 			m.start()

@@ -89,7 +89,11 @@ func newRemote(s *Service, c Config) *remote {
 func (r *remote) untilErasure() (time.Duration, bool) {
 	p, _ := r.state()
 	due, held := p.Erasure.nextDue(r.opts.EraseDelay)
-	return due.Sub(r.opts.Now()), held
+	if !held {
+		return 0, false
+	}
+	earliest, _ := r.opts.Clock.Bounds()
+	return due.Sub(earliest), true
 }
 
 // erasureDue reports whether the erase delay of a purge is over.

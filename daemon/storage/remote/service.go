@@ -30,6 +30,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
+// Clock resists jumps of the system clock.
+type Clock interface {
+	// Bounds returns the earliest and the latest plausible value of the current time.
+	Bounds() (earliest, latest time.Time)
+}
+
 // Options holds the dependencies of a Service.
 type Options struct {
 	Cluster  id.Cluster
@@ -45,7 +51,8 @@ type Options struct {
 	Keepers  *keeper.Service
 	// EraseDelay is how long a bucket keeps a snapshot that has been replaced.
 	EraseDelay time.Duration
-	// Now is the clock by which snapshots expire. No other member may be able to influence it.
+	// Clock says when snapshots have expired. Now dates them, so no other member may influence it.
+	Clock   Clock
 	Now     func() time.Time
 	Changed func()      // called when the status has changed
 	Fatal   func(error) // see kv.Options

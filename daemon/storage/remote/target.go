@@ -291,7 +291,8 @@ func (t *target) renewSnapshot(ctx context.Context, v *meta.View) error {
 func (t *target) planCollection(dropAt id.Digest) bucket.CollectOptions {
 	r := t.remote
 	p, _ := r.state()
-	o := bucket.CollectOptions{Cutoff: t.opts.Now().Add(-t.opts.EraseDelay), ExpireAll: dropAt == p.Snapshot.Records}
+	earliest, _ := t.opts.Clock.Bounds()
+	o := bucket.CollectOptions{Cutoff: earliest.Add(-t.opts.EraseDelay), ExpireAll: dropAt == p.Snapshot.Records}
 	o.Exhaustive = o.ExpireAll || p.hasNewPurges() || r.erasureDue()
 	if !dropAt.IsZero() && !o.ExpireAll {
 		t.opts.Log.Warn("keeping a remote's old snapshots, because history has changed since the request to drop them", "remote", r.Name)

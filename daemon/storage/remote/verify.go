@@ -27,15 +27,37 @@ type Storage struct {
 	Verifier  Verifier
 }
 
-// GC collects the node's garbage, and then that of the buckets in the background.
+// GC collects the node's garbage, and then that of the buckets in the background. With req.Now, the buckets
+// give up their old snapshots.
 func (s Storage) GC(ctx context.Context, req api.GCRequest) (api.GCResult, error) {
+	before, err := view(s.Remotes.opts.Machine, summarize)
+	if err != nil {
+		return api.GCResult{}, err
+	}
 	res, err := s.Collector.GC(ctx, req)
-	if err != nil || req.DryRun {
+	if err != nil {
 		return res, err
 	}
+	after, err := view(s.Remotes.opts.Machine, summarize)
+	if err != nil {
+		return res, err
+	}
+	purgedMeanwhile := after.Purges != before.Purges && !req.DestroyRemoved
+	drop := req.Now && !purgedMeanwhile
 	for _, r := range s.Remotes.all() {
+		if drop {
+			res.Remotes = append(res.Remotes, r.Name)
+		}
+		if req.DryRun {
+			continue
+		}
 		// The request takes effect even if it cannot be stored.
-		err = errors.Join(err, r.update(func(p *progress) { p.Requested = time.Now() }))
+		err = errors.Join(err, r.update(func(p *progress) {
+			p.Requested = time.Now()
+			if drop {
+				p.DropAt = after.Records
+			}
+		}))
 	}
 	s.Remotes.eachOpen(func(x *session) { signal(x.wakeMaintain) })
 	return res, err
