@@ -68,6 +68,9 @@ func (t *Transport) serveTCP(raw net.Conn) error {
 		linger(raw)
 		return err
 	}
+	if c.node == t.Self() && c.run != t.identity.run { // see FindOriginal
+		t.noteCopy(c, id.Node{})
+	}
 	if proto == ProtoJoin {
 		t.joins.add(c)
 		c.onClose(func() { t.joins.remove(c) })
@@ -93,7 +96,7 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 		t.links.noteRules(node, err)
 		return nil, "", err
 	}
-	c := &Conn{Conn: tc, raw: raw, node: node}
+	c := &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState())}
 	if proto == ProtoMember {
 		c.members = t.members
 	}
@@ -118,8 +121,12 @@ func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
 	if err != nil {
 		return err
 	}
-	if h.purpose == purposeSession {
+	switch h.purpose {
+	case purposeSession:
 		return t.acceptSession(c, via, arrived)
+	case purposeCopy:
+		t.links.noteRefusal(c.node)
+		return ErrCopy
 	}
 	s := t.links.session(c.node)
 	if s == nil {
@@ -139,6 +146,9 @@ func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
 // shows that the peer has given up on that one. If both nodes make an offer at once, the node with
 // the lower ID waits until its own is accepted, and then declines the other.
 func (t *Transport) acceptSession(c *Conn, via id.Node, arrived time.Time) error {
+	if err := t.refuseCopy(c, via); err != nil {
+		return err
+	}
 	if compareNodes(t.Self(), c.node) < 0 {
 		done, err := t.links.negotiate(t.ctx, c.node)
 		if err != nil {

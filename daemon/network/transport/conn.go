@@ -15,6 +15,7 @@ type Conn struct {
 	net.Conn
 	raw     io.Closer // closes Conn without sending a TLS close_notify
 	node    id.Node
+	run     runID   // of the remote node; zero for a stream
 	members Members // nil if the remote node need not be a member
 
 	mu      sync.Mutex // guards the fields below
@@ -90,6 +91,7 @@ const (
 	purposeRelayed
 	purposeCallMe
 	purposeCallback
+	purposeCopy
 )
 
 // header starts a stream or member connection.

@@ -48,7 +48,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
-	return &Conn{Conn: tc, raw: raw, node: want}, nil
+	return &Conn{Conn: tc, raw: raw, node: want, run: runOf(tc.ConnectionState())}, nil
 }
 
 // carrier is the kind of connection that carries an exchange with a member.
@@ -118,6 +118,9 @@ func improves(via id.Node, current *session) bool {
 
 // offerSession asks the peer to use c as their session. See acceptSession for the other side.
 func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) error {
+	if err := t.refuseCopy(c, via); err != nil {
+		return err
+	}
 	done, err := t.links.negotiate(ctx, c.node)
 	if err != nil {
 		return err
@@ -134,11 +137,16 @@ func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) erro
 		return err
 	}
 	frames := newFrameConn(c)
-	if _, err := frames.in.Peek(1); err != nil {
+	answer, err := frames.in.Peek(1)
+	if err != nil {
 		if ctx.Err() != nil { // which closed the connection
 			return ctx.Err()
 		}
 		return err
+	}
+	if purpose(answer[0]) == purposeCopy { // a yamux frame starts with 0
+		t.links.noteRefusal(c.node)
+		return ErrCopy
 	}
 	frames.lastRead.touch()
 	return t.startSession(c, frames, via, true)

@@ -28,6 +28,14 @@
 // ALPN selects the [Proto]. Only the join protocol is open to non-members, and it is never
 // relayed. Membership is checked during the handshake and again on every read.
 //
+// # Copies
+//
+// A copy of a machine has the key of its original. The certificate's serial number is random for
+// each run of a daemon, and tells the two apart. A session with a new run starts only once the
+// session with the previous run has failed to answer a ping. Otherwise the new run is told that it
+// is a copy; see [LinkStatus.RefusedFor]. Everything between members needs a session, so a copy can
+// exchange nothing with a node that is connected to its original.
+//
 // # Wire format
 //
 // Every stream and every member connection starts with one byte that gives its purpose:
@@ -40,6 +48,7 @@
 //	6  relayed    a member connection from a third node, starting with its TLS handshake
 //	7  call me    asks the receiver to dial a callback
 //	8  callback   the receiver takes over the connection and sends a purpose byte
+//	9  copy       another run of the receiver's key is connected; also the answer to a session
 //
 // # Limits
 //

@@ -12,6 +12,7 @@ import (
 	"io"
 	"io/fs"
 	"math/big"
+	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -40,11 +41,13 @@ var (
 	ErrKeyExposed = errors.New("the private key is accessible to other users")
 )
 
-// Identity is a node's key pair. The public key is the node's ID.
+// Identity is a node's key pair. The public key is the node's ID. Each Identity that is loaded from
+// one key is a separate run of that node.
 type Identity struct {
 	node  id.Node
 	key   ed25519.PrivateKey
 	rules int // see RulesError
+	run   runID
 	cert  tls.Certificate
 }
 
@@ -58,7 +61,7 @@ func NewIdentity() (*Identity, error) {
 }
 
 func newIdentity(key ed25519.PrivateKey) (*Identity, error) {
-	i := &Identity{key: key, rules: localRules()}
+	i := &Identity{key: key, rules: localRules(), run: runID(mathrand.Uint64())}
 	copy(i.node[:], key.Public().(ed25519.PublicKey))
 	cert, err := i.selfSign()
 	if err != nil {
@@ -72,7 +75,7 @@ func newIdentity(key ed25519.PrivateKey) (*Identity, error) {
 // The validity period is very wide so that a wrong clock cannot lock a node out.
 func (i *Identity) selfSign() (tls.Certificate, error) {
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
+		SerialNumber: new(big.Int).SetUint64(uint64(i.run)),
 		Subject: pkix.Name{
 			CommonName:         "lockstep " + i.node.Short(),
 			OrganizationalUnit: []string{rulesPrefix + strconv.Itoa(i.rules)},

@@ -20,7 +20,7 @@ const (
 	// relayDelay gives direct routes a head start.
 	relayDelay = 300 * time.Millisecond
 	// minSessionGap is the least time from the start of a session to the dial that replaces it.
-	// It slows down two daemons that share a key and displace each other.
+	// It slows down two daemons that share a key and a run, and so displace each other.
 	minSessionGap = time.Second
 	// drainTime lets requests finish on a relayed session that a direct one has replaced.
 	drainTime = 2 * time.Second
@@ -60,6 +60,8 @@ type LinkStatus struct {
 	// Err is the reason why there is no direct connection. It is nil if there is one, or if the
 	// first attempts are still running. It is a *RulesError if the member recently had other rules.
 	Err error
+	// RefusedFor is how long the member has kept refusing this node with ErrCopy, or zero.
+	RefusedFor time.Duration
 }
 
 // Responsive reports whether the member is connected and its keepalive is not overdue. It turns
@@ -91,6 +93,7 @@ type link struct {
 
 	otherRules     *RulesError // why the member was last refused; nil once it has connected
 	otherRulesSeen time.Time
+	refusals       refusals // since the last session started
 
 	attempts    map[candidate]*attempts
 	dialCtx     context.Context
@@ -117,6 +120,7 @@ type linkTable struct {
 
 	mu      sync.Mutex // guards the fields below and the links
 	links   map[id.Node]*link
+	copies  map[id.Node]Copy
 	changed chan struct{} // closed and replaced by update
 }
 
@@ -340,6 +344,7 @@ func (t *linkTable) add(s *session) {
 		}
 		l.session = s
 		l.otherRules = nil
+		l.refusals = refusals{}
 		l.forgetRulesErrors()
 		l.neighbors = nil
 		if s.direct() {
@@ -439,6 +444,7 @@ func (t *linkTable) status(node id.Node) (st LinkStatus) {
 	_, st.Err = t.dialResult(node)
 	s := l.session
 	if s == nil {
+		st.RefusedFor = l.refusals.span()
 		if l.previous != nil {
 			st.LastHeard = l.previous.frames.lastRead.load()
 			if st.Err == nil {

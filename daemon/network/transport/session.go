@@ -61,6 +61,9 @@ type session struct {
 	bulk      atomic.Int32  // open bulk connections
 	relays    *rate.Limiter // the peer's relay requests
 	announced atomic.Bool   // the peer has opened its announcement stream
+
+	checkMu sync.Mutex // serializes answers and guards checked
+	checked time.Time  // when answers last sent a ping that got a reply
 }
 
 // newSession starts multiplexing c, whose data is accessed through frames. The caller must call run.
@@ -128,8 +131,13 @@ func (s *session) openStream(h header) (*Conn, error) {
 	return c, c.writeHeader(h)
 }
 
-// attach makes the bulk connection c end with the session. It closes c if there are too many.
+// attach makes the bulk connection c end with the session. It closes c if there are too many, or
+// if c leads to another run.
 func (s *session) attach(c *Conn) error {
+	if c.run != s.conn.run {
+		_ = c.Close()
+		return errOtherRun
+	}
 	open := s.bulk.Add(1)
 	stop := context.AfterFunc(s.ctx, func() { _ = c.Close() })
 	c.onClose(func() {

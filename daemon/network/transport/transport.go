@@ -92,7 +92,7 @@ func New(o Options) *Transport {
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.links = &linkTable{
 		ctx: t.ctx, self: self, members: t.members, book: t.book,
-		links: make(map[id.Node]*link), changed: make(chan struct{}),
+		links: make(map[id.Node]*link), copies: make(map[id.Node]Copy), changed: make(chan struct{}),
 	}
 	return t
 }
