@@ -12,6 +12,7 @@ import (
 )
 
 func newRejoinCommand(a *app) *cobra.Command {
+	var request api.RejoinRequest
 	cmd := &cobra.Command{
 		Use:   "rejoin",
 		Short: "Bring this machine back into its cluster",
@@ -20,16 +21,22 @@ func newRejoinCommand(a *app) *cobra.Command {
 If "lockstep recover" was run while the other machines were still in use, there
 are two clusters. This command makes this machine leave its own for the other.
 
+A copy of a machine halts if it starts while its original is running. This
+command joins it as a new machine. With --take-over it replaces the original
+instead, which must be switched off and cannot return without an invite.
+
 The machine keeps its files, and its edits are sent to the others. A file that
 both sides changed becomes a conflict.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runRejoin(cmd.Context(), a) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runRejoin(cmd.Context(), a, request) },
 	}
 	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().StringVar(&request.Name, "name", "", "the `NAME` of a copy that joins as a new machine")
+	cmd.Flags().BoolVar(&request.TakeOver, "take-over", false, "make this copy the real machine, in place of its original")
 	return cmd
 }
 
-func runRejoin(ctx context.Context, a *app) error {
+func runRejoin(ctx context.Context, a *app, request api.RejoinRequest) error {
 	home, err := a.env.home()
 	if err != nil {
 		return err
@@ -39,7 +46,7 @@ func runRejoin(ctx context.Context, a *app) error {
 		return err
 	}
 	bar := a.out.progress("rejoining")
-	res, err := api.OpRejoin.Call(ctx, svc, api.RejoinRequest{})
+	res, err := api.OpRejoin.Call(ctx, svc, request)
 	bar.stop()
 	if err != nil {
 		return err
@@ -50,7 +57,11 @@ func runRejoin(ctx context.Context, a *app) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	_, err = fmt.Fprintln(a.out.stdout, "this machine has rejoined the cluster and is sending its edits; see `lockstep status`")
+	as := ""
+	if res.Name != "" {
+		as = " as " + printable(res.Name)
+	}
+	_, err = fmt.Fprintf(a.out.stdout, "this machine has rejoined the cluster%s and is sending its edits; see `lockstep status`\n", as)
 	return err
 }
 

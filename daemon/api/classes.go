@@ -33,6 +33,7 @@ var classes = map[reason.Code]Code{
 
 	reason.RejoinNoQuorum:    CodeNoQuorum,
 	reason.JoinUnavailable:   CodeNoQuorum,
+	reason.CopyNotAdmitted:   CodeNoQuorum,
 	reason.JoinUndecided:     CodeNoQuorum,
 	reason.CommitNotProposed: CodeNoQuorum,
 	reason.CommitUnconfirmed: CodeNoQuorum,

@@ -31,6 +31,8 @@ type AdmissionOptions struct {
 	Now      func() time.Time
 	// Addresses provides the addresses for tokens and responses.
 	Addresses *addrbook.Book
+	// Answers reports whether a member is running and reachable. It may take a few seconds.
+	Answers func(context.Context, id.Node) bool
 	// Fail stops the node with an error.
 	Fail func(error)
 }
@@ -87,6 +89,9 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 	if !r.Old.IsZero() {
 		return a.checkReplace(node, r.Old)
+	}
+	if !r.CopyOf.IsZero() {
+		return a.checkCopy(r.CopyOf)
 	}
 	secret := r.Secret.Hash()
 	v := a.opts.Machine.View()
@@ -154,7 +159,15 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 	if err := a.removeUnfinished(ctx, func(j unfinishedJoin) bool { return j.Name == rec.Name && j.ID != from }); err != nil {
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
 	}
-	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash()})
+	invite := r.Secret.Hash()
+	if !r.CopyOf.IsZero() {
+		rec.AdmittedBy = r.CopyOf
+		rec.Signature = r.Signature[:]
+		if invite, err = a.inviteCopy(ctx, r.CopyOf); err != nil {
+			return join.Response{}, err
+		}
+	}
+	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: invite})
 	if errors.Is(err, context.DeadlineExceeded) {
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)
 	}
@@ -273,6 +286,10 @@ func (a *Admission) checkReplace(next, old id.Node) error {
 // nothing can be committed, so this node recovers the cluster first. That is safe because the
 // voter itself has given up its state.
 func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitRequest) (join.Response, error) {
+	// A rejoining node has no session, so whatever answers under its old key is another machine.
+	if a.opts.Answers(ctx, r.Old) {
+		return join.Response{}, join.ErrOriginalRunning
+	}
 	wait, cancel := context.WithTimeout(ctx, CommitTimeout)
 	defer cancel()
 	if err := a.opts.Quorum.WaitLeader(wait); err != nil {

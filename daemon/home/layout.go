@@ -87,6 +87,8 @@ const (
 	NextIdentityDir = "identity.next"
 	// RecoveringFile exists while a recovery is in progress.
 	RecoveringFile = "recovering"
+	// CopyFile exists while the node is halted because it is a copy of another machine.
+	CopyFile = "copy.json"
 	// RemotesFile lists the buckets that this node writes.
 	RemotesFile = "remotes.json"
 	// RemotesDir holds the local indexes of the buckets, which are caches.

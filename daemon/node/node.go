@@ -93,6 +93,8 @@ type node struct {
 	admission  *cluster.Admission
 	standings  *cluster.Standings
 	introducer *cluster.Introducer
+	// previousAddresses are this node's own addresses at the end of its last run.
+	previousAddresses []string
 
 	// Folders.
 	share   *fetch.Share
@@ -204,6 +206,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
 		n.runCluster,
+		func(ctx context.Context) error { return n.detector.FindOriginal(ctx, n.previousAddresses) },
 		joinServer.Run,
 		n.folders.Run,
 		n.folderService().AddPending,

@@ -42,6 +42,7 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 		return err
 	}
 	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Addresses: n.addresses, Log: n.log})
+	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
 	n.discovery, err = discovery.New(discovery.Options{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listener.Addr().(*net.TCPAddr).AddrPort(),
 		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS,
@@ -123,7 +124,7 @@ func (n *node) wireCluster() error {
 	session := id.NewSession()
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members, Addresses: n.addresses,
-		Machine: n.machine, Local: n.local, Peers: n.peers, Log: n.log, Fail: n.failed.send,
+		Machine: n.machine, Local: n.local, Peers: n.peers, Transport: n.transport, Log: n.log, Fail: n.failed.send,
 	})
 	if err != nil {
 		return err
@@ -152,6 +153,7 @@ func (n *node) wireCluster() error {
 	n.admission = cluster.NewAdmission(cluster.AdmissionOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Quorum: n.quorum, Machine: n.machine,
 		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Addresses: n.addresses, Fail: n.failed.send,
+		Answers: n.transport.Answers,
 	})
 	n.introducer = &cluster.Introducer{
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Peers: n.peers, Addresses: n.addresses, Log: n.log,

@@ -118,7 +118,7 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 			st.Reasons = append(st.Reasons, advice)
 		}
 	default:
-		st.Reasons = c.Notice()
+		st.Reasons = append(c.Notice(), c.copyNotices()...)
 	}
 	return st
 }

@@ -278,6 +278,16 @@ const (
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )
 
+// Copies of a machine. The first two are notices on the other machines, and the rest say why a halted
+// copy cannot rejoin.
+const (
+	CopyRefused         Code = "copy_refused"          // Nodes, Time, Detail (its IP address)
+	CopyRefusedRelayed  Code = "copy_refused_relayed"  // Nodes, Time
+	CopyOriginalRunning Code = "copy_original_running" // Nodes
+	CopyNotMember       Code = "copy_not_member"
+	CopyNotAdmitted     Code = "copy_not_admitted"
+)
+
 // Notices about damage to this node's data. ChunksMissing may be the cause of
 // VersionsAffected, and either may be the cause of GCBlocked.
 const (

@@ -166,7 +166,28 @@ var clusterMessages = table{
 		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
 	reason.StoppedIncompatible: {text: "this node stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
 	reason.StoppedRemoved:      {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedDuplicate:    {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
+	reason.StoppedDuplicate:    {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`"},
+
+	reason.CopyRefused: {
+		text: "a copy of {nodes} at {detail:plain} was refused at {time:date}, and does not sync",
+		hint: "to sync it as a new machine, run `lockstep rejoin --name NAME` on the copy",
+	},
+	reason.CopyRefusedRelayed: {
+		text: "a copy of {nodes} was refused at {time:date}, and does not sync",
+		hint: "to sync it as a new machine, run `lockstep rejoin --name NAME` on the copy",
+	},
+	reason.CopyOriginalRunning: {
+		text: "this machine cannot take over, because the other {nodes} is still running",
+		hint: "switch that machine off first, or keep both with `lockstep rejoin --name NAME`",
+	},
+	reason.CopyNotMember: {
+		text: "this machine's key is no longer a member of the cluster",
+		hint: "run `lockstep invite` on another machine, and `lockstep join TOKEN` here; your files are kept",
+	},
+	reason.CopyNotAdmitted: {
+		text: "the other machines cannot be reached, or too few of them are online to admit this one",
+		hint: "switch them on and run the command again; your files are untouched",
+	},
 
 	reason.CommitNoQuorum: {text: "{detail:plain}: no quorum; {nodes:or} must be online to commit"},
 	reason.CommitTimedOut: {text: "{detail:plain}: the cluster did not commit in time"},

@@ -70,9 +70,9 @@ type noEffectError struct{ error }
 
 func (e noEffectError) Unwrap() error { return e.error }
 
-// isFinal reports whether err is a refusal that every member would repeat.
-func isFinal(err error) bool {
-	final := []error{ErrUnknownToken, ErrUsedToken, ErrExpiredToken, ErrBadRequest, ErrRemoved}
+// IsFinal reports whether err is a refusal that every member would repeat.
+func IsFinal(err error) bool {
+	final := []error{ErrUnknownToken, ErrUsedToken, ErrExpiredToken, ErrBadRequest, ErrRemoved, ErrOriginalRunning}
 	return slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) })
 }
 
@@ -117,7 +117,7 @@ func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest,
 			failed = errors.Join(failed, err)
 			uncertain = true
 		}
-		if isFinal(err) {
+		if IsFinal(err) {
 			break
 		}
 		temporary := errors.Is(err, ErrBusy) || errors.Is(err, ErrBehind)

@@ -33,12 +33,13 @@
 //	compare       cluster, ask (true), standing
 //	confirm       cluster, confirm (true)
 //	replace key   cluster, old, proof, advertise
-//	query status  cluster, ask (true), index
+//	join as copy  cluster, copy_of, proof, name, advertise
+//	query status  cluster, ask (true), index, commit (folder, revision and hash)
 //
 // Every response has the fields code and cluster. The code is "ok" or one of
 // unknown_token, used_token, expired_token, wrong_cluster, unavailable, undecided,
-// busy, behind, bad_request, removed, inviter_removed and failed, which correspond to
-// this package's errors. Unknown codes count as failed. The other fields are:
+// busy, behind, bad_request, removed, inviter_removed, original_running and failed, which
+// correspond to this package's errors. Unknown codes count as failed. The other fields are:
 //
 //	message   detail for bad_request, up to 512 bytes of printable ASCII
 //	name      the assigned node name
@@ -53,6 +54,8 @@
 //
 //	"lockstep 2026 node admission v1\x00" | cluster ID | node ID
 //	"lockstep 2026 node replacement v1\x00" | cluster ID | old ID | new ID
+//
+// The proof of a copy is its signature as a member, made with the key of its original.
 //
 // # Limits
 //

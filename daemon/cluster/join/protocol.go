@@ -56,6 +56,8 @@ var (
 	ErrRemoved = errors.New("this node was removed from the cluster")
 	// ErrInviterRemoved means that the inviter is no longer a member.
 	ErrInviterRemoved = errors.New("the node that created this token was removed from its cluster")
+	// ErrOriginalRunning means that the member to be replaced is still running on another machine.
+	ErrOriginalRunning = errors.New("another machine with this node's key is still running")
 	// ErrFailed covers all other errors. The details are only in the inviter's log.
 	ErrFailed = errors.New("the inviter failed to admit this node; see its log")
 )
@@ -76,6 +78,7 @@ var codes = []struct {
 	{"bad_request", ErrBadRequest},
 	{"removed", ErrRemoved},
 	{"inviter_removed", ErrInviterRemoved},
+	{"original_running", ErrOriginalRunning},
 	{"failed", ErrFailed},
 }
 
@@ -100,7 +103,7 @@ func errorOf(code string) error {
 }
 
 // AdmitRequest is a decoded join request. The server has checked the syntax of the name and
-// address and the signature of Old. Everything else is untrusted.
+// address and the signature of Old or CopyOf. Everything else is untrusted.
 type AdmitRequest struct {
 	// Secret proves possession of the invite, which is stored under Secret.Hash().
 	Secret Secret
@@ -111,6 +114,10 @@ type AdmitRequest struct {
 	// Old is the member that the caller replaces, or zero for an ordinary join. A replacement
 	// has no Secret.
 	Old id.Node
+	// CopyOf is the member whose key has made Signature, the admission of the caller, or zero. Such a
+	// request has no Secret either.
+	CopyOf    id.Node
+	Signature [ed25519.SignatureSize]byte
 	// Confirm is true if the caller confirms an earlier admission. It then sends nothing else.
 	Confirm bool
 }
@@ -159,6 +166,10 @@ type wireRequest struct {
 	Old   id.Node `json:"old,omitzero"`
 	Proof string  `json:"proof,omitempty"`
 	Ask   bool    `json:"ask,omitempty"`
+
+	// CopyOf and Proof are set when a copy joins. Commit is optional in a status query.
+	CopyOf id.Node `json:"copy_of,omitzero"`
+	Commit Commit  `json:"commit,omitzero"`
 
 	Confirm bool   `json:"confirm,omitempty"`
 	Index   uint64 `json:"index,omitempty"` // the member must have applied this log index
@@ -227,7 +238,7 @@ func (w wireRequest) decode() (AdmitRequest, error) {
 	if err := addrbook.Check(w.Advertise); err != nil {
 		return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 	}
-	return AdmitRequest{Secret: Secret(w.Secret), Name: w.Name, Advertise: w.Advertise, Old: w.Old}, nil
+	return AdmitRequest{Secret: Secret(w.Secret), Name: w.Name, Advertise: w.Advertise, Old: w.Old, CopyOf: w.CopyOf}, nil
 }
 
 // wireNode is a member's record on the wire.

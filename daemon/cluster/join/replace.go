@@ -29,6 +29,8 @@ type MemberStatus struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Online is true if the member is in contact with a daemon that has the caller's key.
 	Online bool `json:"online,omitempty"`
+	// LacksCommit answers the function of that name.
+	LacksCommit bool `json:"lacks_commit,omitempty"`
 	// Recoveries counts the cluster's recoveries. Applied is the last log index that the member
 	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
@@ -95,13 +97,20 @@ func (w wireRequest) checkProof(node id.Node) error {
 // writing to the log.
 type StatusReporter interface {
 	Standing(from id.Node) (MemberStatus, error)
+	LacksCommit(Commit) (bool, error)
 }
 
-func (s *Server) memberStatus(node id.Node) (wireResponse, error) {
+func (s *Server) memberStatus(node id.Node, c Commit) (wireResponse, error) {
 	a, ok := s.opts.Admit.(StatusReporter)
 	if !ok {
 		return wireResponse{}, ErrBadRequest
 	}
 	st, err := a.Standing(node)
+	if err != nil {
+		return wireResponse{}, err
+	}
+	if st.Member && c.Revision > 0 {
+		st.LacksCommit, err = a.LacksCommit(c)
+	}
 	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Status: &st}, err
 }

@@ -179,10 +179,15 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireR
 		return wireResponse{}, ErrBehind
 	}
 	if w.Ask {
-		return s.memberStatus(node)
+		return s.memberStatus(node, w.Commit)
 	}
 	if !w.Old.IsZero() {
 		if err := w.checkProof(node); err != nil {
+			return wireResponse{}, err
+		}
+	}
+	if !r.CopyOf.IsZero() {
+		if r.Signature, err = w.checkAdmission(node); err != nil {
 			return wireResponse{}, err
 		}
 	}

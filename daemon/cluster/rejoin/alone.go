@@ -30,6 +30,9 @@ func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
 	if err := endRejoin(n.home); err != nil {
 		return err
 	}
+	if err := endHalt(n.home); err != nil {
+		return err
+	}
 	err := n.recoverStores(c)
 	if err == nil {
 		return endRecover(n.home)

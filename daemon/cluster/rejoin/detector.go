@@ -43,6 +43,7 @@ type DetectorOptions struct {
 	Machine   *meta.Machine
 	Local     *local.DB
 	Peers     *peers.Peers
+	Transport *transport.Transport
 	Log       *slog.Logger
 	// Fail stops the node with an error.
 	Fail func(error)
@@ -283,10 +284,18 @@ func (d *Detector) allowed(node id.Node) (bool, <-chan struct{}) {
 // GreetPeers exchanges heartbeats with all reachable members if this node is the only voter.
 // Call it before committing, because nothing else stops a sole voter with stale state.
 func (d *Detector) GreetPeers(ctx context.Context) {
-	voters := d.quorum.Voters()
-	if len(voters) != 1 || voters[0] != d.opts.Members.Self() {
-		return
+	if d.onlyVoter() {
+		d.greetAll(ctx)
 	}
+}
+
+func (d *Detector) onlyVoter() bool {
+	voters := d.quorum.Voters()
+	return len(voters) == 1 && voters[0] == d.opts.Members.Self()
+}
+
+// greetAll exchanges heartbeats with the members that answer within greetTimeout.
+func (d *Detector) greetAll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -308,6 +317,9 @@ func (d *Detector) Run(ctx context.Context) error {
 		}
 		if err := d.save(); err != nil {
 			return err
+		}
+		if d.refusedAsCopy() {
+			return &cluster.FatalError{Remedy: cluster.Halt, Reason: reasonCopy}
 		}
 	}
 }

@@ -11,7 +11,8 @@
 //     its Raft state. Files, folders, chunks and queued changes are preserved.
 //   - Recover makes the node the only member. It keeps its key, so that former
 //     members can find it and rejoin.
-//   - Halt waits for the user, who must choose between two copies of a node.
+//   - Halt stops a copy of a running node, even across restarts. The user then has it
+//     join as a new member, or take the place of its original.
 //
 // A rejoin or recovery is recorded in the home directory before it starts, and each
 // step is idempotent. After a crash, [Pending] returns the unfinished work.

@@ -177,7 +177,9 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	self := a.ident.ID()
 	// Users repeat old join commands. The members in those may have been removed since, and must
 	// not be trusted again.
-	if a.token.Inviter == self || a.spent(a.token) {
+	_, isCopy := haltedCopy(j.home)
+	ownToken := a.token.Inviter == self && !isCopy
+	if ownToken || a.spent(a.token) {
 		return api.JoinResult{Outcome: api.JoinUnchanged, ID: self.String()}, nil
 	}
 	a.token.Others = slices.DeleteFunc(a.token.Others, func(m join.Member) bool { return m.ID == self || a.former[m.ID] })
@@ -185,6 +187,8 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	switch _, rejoining := pendingRejoin(j.home); {
 	case err != nil:
 		return none, cluster.JoinError(string(j.home), err)
+	case isCopy: // whatever the cluster says about the key is about the original
+		return j.joinAsNew(ctx, a, r)
 	case st.Lost, st.Member && rejoining:
 		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this node")
 	case st.Former && !st.Replaced && st.Recoveries > a.recoveries:

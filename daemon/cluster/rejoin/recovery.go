@@ -42,8 +42,11 @@ type Options struct {
 	ReleaseStores func()
 }
 
-// Pending returns the rejoin or recovery that a crash interrupted, or nil.
+// Pending returns the halt of a copy, the rejoin or recovery that a crash interrupted, or nil.
 func Pending(h home.Dir) *cluster.FatalError {
+	if r, ok := haltedCopy(h); ok {
+		return &cluster.FatalError{Remedy: cluster.Halt, Reason: r.Reason}
+	}
 	if detail, ok := pendingRejoin(h); ok {
 		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(detail, "an earlier rejoin was interrupted")}
 	}
@@ -214,9 +217,7 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	case cluster.Recover:
 		return n.recoverAlone(c)
 	}
-	n.setStatus(&reason.Reason{Code: reason.StoppedDuplicate, Detail: c.Reason})
-	<-ctx.Done()
-	return nil
+	return n.haltAsCopy(ctx, c)
 }
 
 // setStatus records why the node stopped and what happens next.
@@ -245,6 +246,7 @@ func (n *stoppedNode) handlers() api.Handlers {
 	api.OpStatus.Handle(h, n.Status)
 	api.OpRecover.Handle(h, n.Recover)
 	api.OpJoin.Handle(h, n.Join)
+	api.OpRejoin.Handle(h, n.Rejoin)
 	api.OpNodeSet.Handle(h, n.NodeSet)
 	return h
 }
@@ -279,9 +281,6 @@ func (n *stoppedNode) Why() error {
 
 // Recover handles api.OpRecover.
 func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
-	if n.remedy == cluster.Halt { // another daemon is using this key
-		return api.RecoverResult{}, n.Why()
-	}
 	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
 	res.OthersRemoved = r.RemoveOthers || n.notice().Is(reason.StoppedRemoved)
 	if r.DryRun {
@@ -293,9 +292,6 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 
 // Join handles api.OpJoin.
 func (n *stoppedNode) Join(ctx context.Context, r api.JoinRequest) (api.JoinResult, error) {
-	if n.remedy == cluster.Halt {
-		return api.JoinResult{}, n.Why()
-	}
 	return n.joiner.Join(ctx, r)
 }
 

@@ -48,6 +48,8 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		}
 		n.log.Debug("rejoin attempt failed", "error", err)
 		switch {
+		case errors.Is(err, join.ErrOriginalRunning):
+			return n.recordCopy(&cluster.FatalError{Remedy: cluster.Halt, Reason: reasonCopy}) // see Pending
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
@@ -105,9 +107,16 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	slices.SortFunc(answers, func(a, b answer) int {
 		return cmp.Or(cmp.Compare(b.Recoveries, a.Recoveries), cmp.Compare(b.Applied, a.Applied))
 	})
+	// Only a member that is in contact with the old key can tell whether another machine is using it.
+	if i := slices.IndexFunc(answers, func(a answer) bool { return a.Online }); i > 0 && answers[i].Recoveries == answers[0].Recoveries {
+		answers[0], answers[i] = answers[i], answers[0]
+	}
 	for _, a := range answers {
 		if r, err = join.Replace(ctx, old, next, n.cfg.Cluster, a.Member, n.cfg.Advertise); err == nil {
 			return r, nil
+		}
+		if errors.Is(err, join.ErrOriginalRunning) {
+			return r, err
 		}
 		failed = append(failed, err)
 	}

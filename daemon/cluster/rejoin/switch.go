@@ -85,7 +85,7 @@ func archiveNode(h home.Dir) error {
 	}
 	obsolete := []string{
 		h.Path(home.MappingsFile), h.Path(home.PendingFoldersFile), h.Path(home.IntroductionFile),
-		h.AddressBookFile(), h.Path(home.NextIdentityDir),
+		h.AddressBookFile(), h.Path(home.NextIdentityDir), h.Path(home.CopyFile),
 	}
 	for _, p := range obsolete {
 		if err := os.RemoveAll(p); err != nil {

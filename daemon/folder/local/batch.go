@@ -91,6 +91,18 @@ func (b *Batch) Enqueue(it Item) {
 // Dequeue removes a proposal whose outcome this node has applied.
 func (b *Batch) Dequeue(lane id.Folder, s id.Sequence) { b.kv.Delete(queueKey(lane, s)) }
 
+// ClearQueue removes the proposals of all lanes. If restart is true, their sequence numbers may be
+// used again, which is safe only under a new key.
+func (b *Batch) ClearQueue(restart bool) {
+	b.kv.DeleteRange([]byte{keyQueue}, []byte{keyQueue + 1})
+	if restart {
+		b.kv.DeleteRange(miscKey(lanePrefix), kv.PrefixEnd(miscKey(lanePrefix)))
+	}
+}
+
+// SetNote is like DB.SetNote.
+func (b *Batch) SetNote(name string, data []byte) { b.kv.Set(noteKey(name), data) }
+
 // SetFolder stores a folder's mapping.
 func (b *Batch) SetFolder(f Folder) { setFolder(b.kv, f) }
 

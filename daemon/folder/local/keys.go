@@ -52,4 +52,6 @@ func committedKey(f id.Folder) []byte { return miscKey(committedName + "/" + f.S
 
 func miscKey(name string) []byte { return append([]byte{keyMisc}, name...) }
 
-func laneKey(lane id.Folder) []byte { return append([]byte{keyMisc}, "lane/"+lane.String()...) }
+const lanePrefix = "lane/"
+
+func laneKey(lane id.Folder) []byte { return miscKey(lanePrefix + lane.String()) }

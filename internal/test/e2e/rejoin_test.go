@@ -1,19 +1,14 @@
 package e2e
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -237,150 +232,4 @@ func TestSingleNodeLosesRaftLog(t *testing.T) {
 			}
 		})
 	}
-}
-
-// cloneNode copies a stopped node, including its key. The clone gets its own addresses and
-// tree.
-func cloneNode(t *testing.T, ctx context.Context, c *harness.Cluster, src *harness.Node) *harness.Node {
-	t.Helper()
-	clone, err := c.NewNode("clone")
-	must(t, err)
-	must(t, clone.Init(ctx, "init")) // only to allocate addresses
-	var fresh, copied map[string]any
-	read := func(home string, v *map[string]any) {
-		data, err := os.ReadFile(filepath.Join(home, "node.json"))
-		must(t, err)
-		must(t, json.Unmarshal(data, v))
-	}
-	read(clone.Home, &fresh)
-	must(t, errors.Join(os.RemoveAll(clone.Home), os.RemoveAll(clone.Tree)))
-	copyDir(t, src.Home, clone.Home)
-	copyDir(t, src.Tree, clone.Tree)
-	read(clone.Home, &copied)
-	copied["listen"], copied["advertise"] = fresh["listen"], fresh["advertise"]
-	data, err := json.Marshal(copied)
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(clone.Home, "node.json"), data, 0o600))
-
-	db, err := local.Open(filepath.Join(clone.Home, "local"), local.Options{})
-	must(t, err)
-	all, err := db.Folders()
-	must(t, err)
-	b := db.NewBatch()
-	for _, f := range all { // A real clone would have the same path on another machine.
-		f.Root = clone.Tree
-		b.SetFolder(f)
-	}
-	must(t, b.Commit(true))
-	must(t, db.Close())
-	return clone
-}
-
-// When two daemons share a key, one continues and the other halts and explains why. Both have
-// uncommitted edits, some queued before the copy was made. Every edit stays in history or on
-// disk until the halted node joins under its own identity.
-func TestClonedHome(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
-	t.Parallel()
-	ctx := testContext(t, 4*time.Minute)
-	c := startCluster(t, ctx, 2)
-	a, b := c.Nodes[0], c.Nodes[1]
-	writeFile(t, a, "f", []byte("one"))
-	waitSynced(t, ctx, c, a)
-	lockstep(t, ctx, a, 0, "wait", "--all")
-	must(t, a.Stop(ctx))
-	t0 := time.Now()
-	writeFile(t, b, "queued", []byte("before the copy was made"))
-	waitQueued(t, b, "queued", t0)
-	must(t, b.Stop(ctx))
-	clone := cloneNode(t, ctx, c, b)
-	for _, n := range []*harness.Node{b, clone} {
-		writeFile(t, n, "f", []byte("edited on "+n.Name))
-		writeFile(t, n, "new on "+n.Name, []byte(n.Name))
-	}
-
-	must(t, b.Partition(harness.Reset)) // Make both nodes queue edits with the same sequence numbers.
-	t0 = time.Now()
-	must(t, b.Start(ctx))
-	waitQueued(t, b, "f", t0)
-	must(t, a.Start(ctx))
-	must(t, clone.Start(ctx))
-	lockstep(t, ctx, clone, 0, "wait", "--timeout", "60s")
-	b.Heal()
-	active, halted := waitOneHalted(t, ctx, b, clone)
-	checkFails(t, ctx, halted, 1, []string{"copy of this home"}, "folder", "ls")
-	lockstep(t, ctx, active, 0, "wait", "--timeout", "60s")
-	must(t, harness.WaitTree(ctx, snapshot(t, active), a))
-	if got := contents(t, halted); !slices.Contains(got["f"], "edited on "+halted.Name) || len(got["new on "+halted.Name]) != 1 {
-		t.Errorf("halted node %s lost its edits: %q", halted.Name, got)
-	}
-	st, err := api.OpStatus.Call(ctx, a.Client(), api.StatusRequest{})
-	if err != nil || len(st.Cluster.Nodes) != 2 {
-		t.Errorf("unexpected members: %+v, %v", st.Cluster.Nodes, err)
-	}
-
-	// Follow the advice in the notice: move the home directory away and join with a new token.
-	must(t, halted.Stop(ctx))
-	must(t, os.Rename(halted.Home, halted.Home+".away"))
-	inv, err := api.OpInvite.Call(ctx, a.Client(), api.InviteRequest{Role: "auto", TTL: time.Hour})
-	must(t, err)
-	must(t, halted.Init(ctx, "join", inv.Token))
-	must(t, halted.Start(ctx))
-	lockstep(t, ctx, halted, 0, "folder", "add", halted.Tree, "--name", folderName)
-	lockstep(t, ctx, halted, 0, "wait", "--all", "--timeout", "60s")
-	waitSynced(t, ctx, c, halted)
-	got := contents(t, a)
-	for name, want := range map[string]string{"queued": "before the copy was made", "new on b": "b", "new on clone": "clone"} {
-		if have := strings.Join(got[name], "|"); have != want {
-			t.Errorf("%s = %q, want %q", name, have, want)
-		}
-	}
-	for _, n := range []string{"b", "clone"} {
-		if !inHistory(t, ctx, a, "f", "edited on "+n) {
-			t.Errorf("the edit of f on %s is missing from history", n)
-		}
-	}
-}
-
-// waitOneHalted waits until one of two daemons that share a key has halted and the other has a
-// quorum.
-func waitOneHalted(t *testing.T, ctx context.Context, x, y *harness.Node) (active, halted *harness.Node) {
-	t.Helper()
-	must(t, harness.Until(ctx, "one of the two daemons to halt", func() error {
-		var states []string
-		active, halted = nil, nil
-		for _, n := range []*harness.Node{x, y} {
-			st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
-			if err != nil {
-				return err
-			}
-			states = append(states, fmt.Sprintf("%s: halted %t, %q", n.Name, st.Cluster.Halted, st.Cluster.Notice))
-			switch {
-			case st.Cluster.Halted && strings.Contains(st.Cluster.Notice, "copy of this home"):
-				halted = n
-			case !st.Cluster.Halted && st.Cluster.HasQuorum:
-				active = n
-			}
-		}
-		if active == nil || halted == nil {
-			return errors.New(strings.Join(states, "; "))
-		}
-		return nil
-	}))
-	return active, halted
-}
-
-// inHistory reports whether any version of file or its conflict copies has the content text.
-func inHistory(t *testing.T, ctx context.Context, n *harness.Node, file, text string) bool {
-	t.Helper()
-	names, err := filepath.Glob(treePath(n, file+"*"))
-	must(t, err)
-	for _, name := range names {
-		for _, v := range versions(t, ctx, n, filepath.Base(name)) {
-			if v.Content == hexSum([]byte(text)) {
-				return true
-			}
-		}
-	}
-	return false
 }

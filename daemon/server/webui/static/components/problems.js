@@ -7,7 +7,7 @@ import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
-import { Badge, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
+import { Badge, Field, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
 
 export function PauseButton({ folder }) {
   const paused = folder.state === "paused";
@@ -81,6 +81,22 @@ function RejoinDialog({ explanation }) {
 const rejoinButton = (explanation) =>
   html`<button onClick=${() => openDialog(RejoinDialog, { explanation })}>Rejoin</button>`;
 
+function JoinCopyDialog() {
+  const [name, setName] = useState("");
+  const join = () => call("rejoin", { name }).then((result) => notify(`This machine has joined as ${result.name}`));
+  return html`<${Dialog} title="Join as a new machine?" submit="Join" action=${join}>
+    <p>It keeps its folders and sends its edits. The original keeps syncing.</p>
+    <${Field} label="Name of this machine" value=${name} onValue=${setName} required />
+  <//>`;
+}
+
+function TakeOverDialog() {
+  const takeOver = () => call("rejoin", { take_over: true }).then(() => notify("This machine has taken over"));
+  return html`<${Dialog} title="Replace the original?" submit="Take over" danger action=${takeOver}>
+    <p>Switch the original off first. This machine takes its name, and the original cannot return without an invite.</p>
+  <//>`;
+}
+
 // remedy returns {actions, hint, paths} for a problem. A hint replaces the daemon's, which is
 // written for the command line.
 function remedy(problem, status) {
@@ -150,6 +166,16 @@ function remedy(problem, status) {
         actions: link("#/machines", "Show machines"),
       };
     case "halted":
+      if (cause.cause?.code === "stopped_duplicate") {
+        return {
+          message: "Syncing has stopped, because this machine and another are copies of each other",
+          hint: "Your files and edits are kept",
+          actions: [
+            html`<button onClick=${() => openDialog(JoinCopyDialog, {})}>Join as a new machine</button>`,
+            html`<button onClick=${() => openDialog(TakeOverDialog, {})}>Replace the original</button>`,
+          ],
+        };
+      }
       if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
       return {
         message: `Syncing has stopped, because ${folder.path} is ${cause.cause.code === "root_empty" ? "empty" : "missing"}`,

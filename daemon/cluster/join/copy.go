@@ -1,0 +1,48 @@
+package join
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// RequestAsCopy asks one of the members to admit next as a new node. It needs no invite, because
+// original, the key of a member, signs the admission. The other arguments and the errors are as
+// for Request.
+func RequestAsCopy(ctx context.Context, original, next *transport.Identity, cluster id.Cluster, members []Member, name, advertise string) (Response, error) {
+	w := wireRequest{
+		Cluster: cluster, Name: name, Advertise: advertise,
+		CopyOf: original.ID(), Proof: hex.EncodeToString(SignAdmission(original, cluster, next.ID())),
+	}
+	resp, err := roundTrip(ctx, next, w, members...)
+	if err != nil {
+		return Response{}, err
+	}
+	return resp.response()
+}
+
+// checkAdmission verifies that w.CopyOf signed the admission of node, and returns the signature.
+func (w wireRequest) checkAdmission(node id.Node) (none [ed25519.SignatureSize]byte, _ error) {
+	sig, err := hex.DecodeString(w.Proof)
+	if err != nil || !transport.Verify(w.CopyOf, admissionMessage(w.Cluster, node), sig) {
+		return none, fmt.Errorf("%w: the original's key did not sign this admission", ErrBadRequest)
+	}
+	return [ed25519.SignatureSize]byte(sig), nil
+}
+
+// Commit identifies a revision together with all history before it.
+type Commit struct {
+	Folder   id.Folder   `json:"folder"`
+	Revision id.Revision `json:"revision"`
+	Hash     id.Digest   `json:"hash"`
+}
+
+// LacksCommit asks m whether it has the folder of c but not c itself. identity must be a member.
+func LacksCommit(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member, c Commit) (bool, error) {
+	st, err := queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true, Commit: c}, m)
+	return st.LacksCommit, err
+}

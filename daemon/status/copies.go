@@ -1,0 +1,36 @@
+package status
+
+import (
+	"net"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// copyNoticePeriod is how long the status mentions a copy of a machine that does not join.
+const copyNoticePeriod = 7 * 24 * time.Hour
+
+// copyNotices names the members of which this node has recently refused a copy, unless it has joined.
+func (c *ClusterReporter) copyNotices() (out []*reason.Reason) {
+	copies := c.Transport.Copies()
+	members := c.Members.Records()
+	for _, original := range members {
+		seen, ok := copies[original.ID]
+		if !ok || time.Since(seen.Time) > copyNoticePeriod {
+			continue
+		}
+		joined := func(r meta.NodeRecord) bool { return r.AdmittedBy == original.ID && r.Added.After(seen.Time) }
+		if slices.ContainsFunc(members, joined) {
+			continue
+		}
+		notice := &reason.Reason{Code: reason.CopyRefusedRelayed, Nodes: []string{original.Name}, Time: seen.Time}
+		if host, _, err := net.SplitHostPort(seen.Address); err == nil {
+			notice.Code = reason.CopyRefused
+			notice.Detail = host
+		}
+		out = append(out, notice)
+	}
+	return out
+}
