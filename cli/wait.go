@@ -20,15 +20,17 @@ func newWaitCommand(a *app) *cobra.Command {
 		Use:   "wait [FOLDER]",
 		Short: "Wait until local changes are committed and folders are in sync",
 		Long: `Wait until the changes made so far in FOLDER, or in all folders, are committed
-and this node is up to date. Files that are open for writing are not waited for,
-except SQLite databases that are between transactions or in WAL mode.
+and stored in history, and this node is up to date. You can then overwrite the
+files and still restore them. Files that are open for writing are not waited
+for, except SQLite databases that are between transactions or in WAL mode.
 
 With --copies N, also wait until N nodes or buckets have durably stored all
 history up to that revision.
 
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
-because the folder is paused or a path is blocked. With --all, this includes
-blocked paths and changes that need your decision on the other nodes.`,
+because the folder is paused, a path is blocked, or there is no room to store a
+version. With --all, this includes blocked paths and changes that need your
+decision on the other nodes.`,
 		Example: `  lockstep wait
   lockstep wait docs --all --timeout 10m
   lockstep wait --copies 2`,

@@ -164,7 +164,7 @@ var (
 		Summary: "Recover deleted paths, or preview that",
 	})
 	OpTag = unary[TagRequest, Tag](Operation{
-		Name: "tag", Timeout: quickTimeout,
+		Name: "tag", Timeout: scanTimeout,
 		Summary: "Create or remove a tag",
 	})
 	OpTags = unary[TagsRequest, []Tag](Operation{

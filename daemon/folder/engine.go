@@ -82,6 +82,8 @@ type Options struct {
 	Wake <-chan struct{}
 	// Upload lets large files wait to be packed while peers pull them.
 	Upload func() content.Upload
+	// AskKeepers is described at content.Receipt.Await.
+	AskKeepers func(context.Context)
 	// Moved is called when the applied revision changes.
 	Moved func()
 	// Room, Reserve, CacheRoom, Online, IsKeeper and HeldBack are described at workspace.Workspace.
@@ -172,6 +174,9 @@ func New(o Options) *Engine {
 	o.Mode = cmp.Or(o.Mode, ModeBoth)
 	if o.Boot == nil {
 		o.Boot = vfs.BootID
+	}
+	if o.AskKeepers == nil {
+		o.AskKeepers = func(context.Context) {}
 	}
 	ws := o.workspace()
 	e := &Engine{

@@ -140,7 +140,7 @@ func (ts *Transactions) run(ctx context.Context, open []*transaction) error {
 	}
 }
 
-// Begin commits earlier local changes, waits until p matches the head and overlaps no other
+// Begin commits and stores earlier local changes, waits until p matches the head and overlaps no other
 // transaction, and reserves it. lock must come from lockfile.Create. It returns a *BlockedError if p
 // cannot be brought up to date.
 func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error {
@@ -166,10 +166,20 @@ func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (c
 	if err := ts.awaitDatabases(ctx, p); err != nil {
 		return "", err
 	}
+	receipt := e.NewReceipt()
+	defer receipt.Close()
 	if err := e.Flush(ctx); err != nil {
 		return "", err
 	}
 	if err := e.Stopped(); err != nil {
+		return "", err
+	}
+	// Discarding the transaction restores the files from history.
+	head, _, err := e.Progress()
+	if err != nil {
+		return "", err
+	}
+	if err := e.AwaitStored(ctx, receipt, head.Revision, p); err != nil {
 		return "", err
 	}
 	x, _, _, err := e.Why(p)

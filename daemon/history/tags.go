@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -14,7 +15,11 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Tag creates or removes a tag. Tagged revisions are never pruned.
+// tagStoreTimeout limits how long a new tag waits for the content of its revision to be stored.
+const tagStoreTimeout = time.Minute
+
+// Tag creates or removes a tag. Tagged revisions are never pruned, and what this node has saved in
+// them is stored before the tag is set.
 func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 	var none api.Tag
 	if err := id.CheckName(r.Name); err != nil {
@@ -34,11 +39,13 @@ func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 	if e == nil {
 		return none, reason.Errorf(reason.TagNotLocal, "folder %q is not on this node", f.Name)
 	}
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-	defer cancel()
+	receipt := e.NewReceipt()
+	defer receipt.Close()
 	if !r.Remove && r.Rev.Kind == api.RevHead && r.Rev.Back == 0 {
 		// The user expects a tag of the head to include the files as they are now.
-		if err := e.Flush(ctx); err != nil {
+		flushCtx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		defer cancel()
+		if err := e.Flush(flushCtx); err != nil {
 			return none, s.quorum.CommitError("commit local changes before tagging", err, "no tag was set")
 		}
 	}
@@ -47,6 +54,15 @@ func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 	if err != nil {
 		return none, err
 	}
+	if !r.Remove {
+		storeCtx, cancel := context.WithTimeout(ctx, tagStoreTimeout)
+		defer cancel()
+		if err := e.AwaitStored(storeCtx, receipt, cmd.Revision, ""); err != nil {
+			return none, fmt.Errorf("no tag was set: %w", err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
 	const op = "tag"
 	if err := s.quorum.WaitLeader(ctx); err != nil {
 		return none, s.quorum.CommitError(op, err, "")

@@ -51,6 +51,8 @@ type Options struct {
 	CacheRoom func() int64
 	// HeldBack, if set, reports whether a checkpoint keeps a folder's history.
 	HeldBack func(id.Folder) bool
+	// AskKeepers is keeper.Service.Ask. It is not called before Run.
+	AskKeepers func(context.Context, id.Folder)
 	// Changed is called when an engine is added, halted, replaced or removed. It must not block.
 	Changed func()
 }
@@ -245,6 +247,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online, HeldBack: func() bool { return m.heldBack(f) },
+		AskKeepers: func(ctx context.Context) { m.opts.AskKeepers(ctx, f) },
 		IsKeeper: func() bool {
 			v := m.opts.Machine.View()
 			defer v.Close()

@@ -173,6 +173,7 @@ func (n *node) wireFolders() error {
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake() },
+		AskKeepers: func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },
 	})
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -162,6 +163,8 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 			return err
 		}
 	}
+	receipt := e.NewReceipt()
+	defer receipt.Close()
 	rev, err := e.Wait(ctx)
 	if err != nil {
 		return err
@@ -172,6 +175,10 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 			return err
 		}
 		res.Disconnected = append(res.Disconnected, dropped...)
+	}
+	// This comes after the peers, whose transfer it would slow down.
+	if err := e.AwaitStored(ctx, receipt, rev, ""); err != nil {
+		return err
 	}
 	info, err := e.Info()
 	if err != nil {
@@ -281,6 +288,12 @@ func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	if blocked, ok := errors.AsType[*folder.BlockedError](err); ok {
 		cause := &reason.Reason{Code: reason.PathsBlocked, Count: len(blocked.Paths)}
 		return waitFailed(name, cause).WithPaths(qualifiedPaths(name, blocked.Paths))
+	}
+	if unstored, ok := errors.AsType[*content.UnstoredError](err); ok {
+		if errors.Is(err, context.DeadlineExceeded) {
+			return waitTimedOut(name, unstored.Reason)
+		}
+		return waitFailed(name, unstored.Reason)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return w.timeoutError(name, f, e)

@@ -240,6 +240,14 @@ const (
 	PeerBlocked    Code = "peer_blocked"     // Nodes, Count
 )
 
+// Reasons why a version that this node has committed is not stored.
+const (
+	VersionPending     Code = "version_pending"     // Path
+	VersionNoRoom      Code = "version_no_room"     // Path
+	VersionOverwritten Code = "version_overwritten" // Path
+	VersionNotStored   Code = "version_not_stored"  // Path, Detail
+)
+
 // Notices about the cluster, in addition to NodeRemoved.
 const (
 	VotersUnreachable   Code = "voters_unreachable" // Nodes
@@ -275,6 +283,7 @@ const (
 	StoppedUnreachable       Code = "stopped_unreachable"        // Detail, Nodes
 	StoppedIncompatible      Code = "stopped_incompatible"       // Detail, Cause (optional)
 	StoppedRemoved           Code = "stopped_removed"            // Detail
+	StoppedDiskFull          Code = "stopped_disk_full"          // Path, Detail
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )
 

@@ -90,6 +90,26 @@ var storageMessages = table{
 		text: "the disk of {path:plain} has only {bytes} free, and history takes {total_bytes} of it",
 		hint: hintShrinkHistory,
 	},
+	reason.VersionPending: {
+		text: "{path} is still being copied into history",
+		hint: "run `lockstep wait` with a longer --timeout before you change it",
+	},
+	reason.VersionNoRoom: {
+		text: "there is no room to copy {path} into history, and no other machine has stored it, so this version is lost if you overwrite it",
+		hint: "free some space, lower free_space_reserve in config.toml, or connect a machine that keeps this folder's history",
+	},
+	reason.VersionOverwritten: {
+		text: "{path} changed again before its committed version was copied into history, so that version cannot be restored",
+		hint: "run the command again when the file has stopped changing",
+	},
+	reason.VersionNotStored: {
+		text: "{path} cannot be copied into history: {detail}",
+		hint: "fix the cause before you change the file, and run the command again",
+	},
+	reason.StoppedDiskFull: {
+		text: "this machine has stopped syncing because a disk is full: {detail:plain}",
+		hint: "free some space on the disk that holds {path:plain}, and syncing resumes by itself; your files and history are safe",
+	},
 	reason.HistoryLeft: {
 		text: "part of this node's history of {folder} was left in {path:plain}, which is no longer synced",
 		hint: "keep that directory if you may need the history; a purge erases data there only while it is available",

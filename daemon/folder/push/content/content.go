@@ -3,7 +3,7 @@
 // A local file that is large or does not fit is committed before it is packed, and a pulled file is
 // not packed at all. The chunk index refers to such a file by number (see reconcile.Storage), but the
 // user may overwrite it at any time. [Packer] therefore stores local files soon after their commit,
-// and [Files] does the same on demand.
+// and [Files] does the same on demand. A [Receipt] tells when that has happened.
 package content
 
 import (

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -57,11 +58,16 @@ type Packer struct {
 	// keepers was last seen to change at the time progress. Both belong to Run.
 	keepers  keeperProgress
 	progress time.Time
+	// loaded is closed once the files of earlier runs are pending.
+	loaded chan struct{}
 
 	mu      sync.Mutex
 	pending map[uint64]local.Row  // by file number
 	bytes   int64                 // total size of pending
 	hashed  map[uint64]hashedFile // by inode
+	// overwritten has the files that changed before they were stored, by file number.
+	overwritten map[uint64]trackedFile
+	receipts    map[*Receipt]struct{}
 }
 
 type keeperProgress struct {
@@ -74,6 +80,7 @@ func NewPacker(ws *workspace.Workspace, do workspace.Do, thin bool, upload func(
 	return &Packer{
 		ws: ws, do: do, thin: thin, upload: upload, wake: make(chan struct{}, 1),
 		open: map[uint64]vfs.Handle{}, pending: map[uint64]local.Row{}, hashed: map[uint64]hashedFile{},
+		loaded: make(chan struct{}), overwritten: map[uint64]trackedFile{}, receipts: map[*Receipt]struct{}{},
 	}
 }
 
@@ -87,6 +94,9 @@ func (p *Packer) Add(updates ...reconcile.Update) {
 		}
 		p.bytes += u.New.Size - p.pending[u.New.File].Size
 		p.pending[u.New.File] = u.New
+		for r := range p.receipts {
+			r.files[u.New.File] = track(u.New)
+		}
 		signal(p.wake)
 		if u.New.File != u.Old.File && len(p.pending) <= batchFiles {
 			now := time.Now()
@@ -135,6 +145,10 @@ func (p *Packer) Run(ctx context.Context) error {
 		p.Add(reconcile.Update{Old: r, New: r})
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	close(p.loaded)
 	for err == nil {
 		var retry <-chan time.Time
 		if p.PendingBytes() > 0 {
@@ -163,9 +177,14 @@ func (p *Packer) packAll(ctx context.Context) error {
 			p.release(n)
 		}
 	}()
-	if wait, err := p.leaveToKeepers(ctx); wait || err != nil || p.ws.Chunks.Space().Full {
+	p.forgetReplaced()
+	if wait, err := p.leaveToKeepers(ctx); wait || err != nil {
 		return err
 	}
+	if p.ws.Chunks.Space().Full && p.urgency() == relaxed {
+		return nil
+	}
+	p.reportObstacle(nil)
 	p.yield(ctx)
 	if wait, err := p.leaveToKeepers(ctx); wait || err != nil { // More files may have arrived.
 		return err
@@ -180,11 +199,13 @@ func (p *Packer) packAll(ctx context.Context) error {
 			stored = append(stored, r)
 			size += r.Size
 		case errors.Is(err, chunks.ErrNoSpace):
+			defer p.reportObstacle(err) // It does not apply to the files that finish reports.
 			return p.finish(ctx, stored)
-		case errors.Is(err, chunks.ErrChanged): // A changed file is ingested again.
-			p.remove(r, false)
+		case errors.Is(err, chunks.ErrChanged):
+			p.giveUp(r)
 		case !workspace.IsGone(err): // A missing file may only have moved.
 			p.ws.Log.Warn("failed to copy a file into history", "name", r.Name, "error", err)
+			p.report(r.File, err)
 		}
 		if len(stored) == batchFiles || size >= chunks.LocateBytes {
 			if err := p.finish(ctx, stored); err != nil {
@@ -200,7 +221,7 @@ func (p *Packer) packAll(ctx context.Context) error {
 // leaveToKeepers finishes the files that enough keepers have stored. It reports whether the others
 // should wait for the keepers too, because they do not fit in the cache.
 func (p *Packer) leaveToKeepers(ctx context.Context) (wait bool, err error) {
-	var covered []local.Row
+	var covered, gone []local.Row
 	var now keeperProgress
 	p.ws.WithCoverage(func(c workspace.Coverage) {
 		var atHead bool
@@ -210,11 +231,16 @@ func (p *Packer) leaveToKeepers(ctx context.Context) (wait bool, err error) {
 			return
 		}
 		for r := range p.queue {
-			if p.isGone(r.File) || c.CoversContent(r.ID, r.Hash) {
+			if c.CoversContent(r.ID, r.Hash) {
 				covered = append(covered, r)
+			} else if p.isGone(r.File) {
+				gone = append(gone, r)
 			}
 		}
 	})
+	for _, r := range gone {
+		p.giveUp(r)
+	}
 	if err := p.finish(ctx, covered); err != nil {
 		return false, err
 	}
@@ -226,7 +252,11 @@ func (p *Packer) leaveToKeepers(ctx context.Context) (wait bool, err error) {
 		p.keepers = now
 		p.progress = time.Now()
 	}
-	return overBudget && time.Since(p.progress) < maxBypass, nil
+	wait = overBudget && time.Since(p.progress) < maxBypass && p.urgency() != insistent
+	if wait {
+		p.reportObstacle(errLeftToKeepers)
+	}
+	return wait, nil
 }
 
 // isGone reports whether a numbered file has no path and is not open, so that nothing remains to be
@@ -237,11 +267,11 @@ func (p *Packer) isGone(file uint64) bool {
 }
 
 // yield waits while peers pull quickly, because that makes a second copy sooner than packing with
-// the same disk would. It returns at once if a waiting file changes.
+// the same disk would. It returns at once if a waiting file changes, or a Receipt is awaited.
 func (p *Packer) yield(ctx context.Context) {
 	start := time.Now()
 	window, sent := start, p.upload().Sent
-	for p.holdOpen() {
+	for p.holdOpen() && p.urgency() == relaxed {
 		u := p.upload()
 		if u.Sent-sent >= yieldBytes {
 			window, sent = time.Now(), u.Sent
@@ -318,6 +348,7 @@ func (p *Packer) finish(ctx context.Context, stored []local.Row) error {
 					return err
 				}
 				p.remove(r, true)
+				p.report(r.File, nil)
 			}
 			return nil
 		})
@@ -346,6 +377,9 @@ func (p *Packer) markPacked(file uint64) error {
 }
 
 func (p *Packer) store(ctx context.Context, file chunks.File, h vfs.Handle) error {
+	if err := failpoint.Hit("packer/store"); err != nil {
+		return err
+	}
 	if p.thin {
 		err := p.ws.Chunks.Clones().Add(ctx, file, h)
 		if err == nil || ctx.Err() != nil {

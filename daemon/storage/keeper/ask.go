@@ -1,0 +1,51 @@
+package keeper
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Ask is like Flush, but waits until every online keeper has stored what it can and this node has
+// applied their records, which show the outcome. It returns early if ctx is done, and at once if there
+// is no leader, because no record can change then.
+func (s *Service) Ask(ctx context.Context, f id.Folder) {
+	if !s.hasLeader() {
+		return
+	}
+	if complete := s.askOnce(ctx, f); complete {
+		return
+	}
+	if ctxutil.Sleep(ctx, assignTime) == nil {
+		s.askOnce(ctx, f)
+	}
+}
+
+// askOnce reports whether the answers are complete. They are not if a keeper was about to be assigned.
+func (s *Service) askOnce(ctx context.Context, f id.Folder) (complete bool) {
+	before := s.replicationOf(f)
+	results := s.Flush(ctx, f)
+	for range cap(results) {
+		<-results
+	}
+	if err := s.opts.Quorum.Barrier(ctx); err != nil {
+		return true
+	}
+	for _, k := range s.replicationOf(f).Keepers {
+		canTakeOver := k.Willing() && !k.NoRoom && s.opts.Peers.Online(k.Writer)
+		if canTakeOver && !before.Keeper(k.ID).Active && isNeeded(k.Offer, before) {
+			return false
+		}
+	}
+	return true
+}
+
+// replicationOf returns the records of folder f, or none if they cannot be read.
+func (s *Service) replicationOf(f id.Folder) meta.Replication {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	r, _ := v.Replication(f)
+	return r
+}
