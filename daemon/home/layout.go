@@ -99,6 +99,8 @@ const (
 	AlertsFile = "alerts.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
+	// SpaceProbeFile exists for a moment, to test whether a full disk has room again.
+	SpaceProbeFile = "space-probe"
 	// UITokenFile holds the secret that gives access to the web UI.
 	UITokenFile = "ui-token"
 	// LogDir holds the logs of a daemon that runs in the background.

@@ -118,6 +118,9 @@ func (m *Manager) Load() error {
 		}
 		m.initial = append(m.initial, r)
 	}
+	if len(mappings) > 0 {
+		m.saveMappings() // Earlier versions did not save the names.
+	}
 	return nil
 }
 
@@ -564,7 +567,14 @@ func (m *Manager) keptElsewhere(f id.Folder) bool {
 // saveMappings updates folders.json. A failure is only logged, because the next start writes it
 // again.
 func (m *Manager) saveMappings() {
-	if err := mappings.Save(m.opts.Home, m.opts.Local); err != nil {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	all, _ := v.Folders() // The saved names remain.
+	names := make(map[id.Folder]string)
+	for _, f := range all {
+		names[f.ID] = f.Name
+	}
+	if err := mappings.Save(m.opts.Home, m.opts.Local, names); err != nil {
 		m.opts.Log.Warn("cannot update folders.json", "error", err)
 	}
 }

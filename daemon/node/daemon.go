@@ -44,8 +44,9 @@ type RunOptions struct {
 }
 
 // Run runs the node in o.Home until ctx is done or an unrecoverable error occurs.
-// A clean shutdown transfers leadership and waits for all components. After an
-// error the process should exit, because a failed store may still be open.
+// While the disk is full, the node is stopped and only its status is served.
+// A clean shutdown transfers leadership and waits for all components. The process
+// should then exit, because a failed or blocked store may still be open.
 func Run(ctx context.Context, o RunOptions) error {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -66,12 +67,12 @@ func Run(ctx context.Context, o RunOptions) error {
 		return err
 	}
 
-	d := &daemon{opts: o, home: h, record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
+	d := &daemon{opts: o, home: h, started: time.Now(), record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
 	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
-	err = d.monitor(ctx, d.run)
-	if d.socket != nil {
-		err = errors.Join(err, d.socket.Close())
-	}
+	defer context.AfterFunc(ctx, func() { _ = d.closeControl() })() // New clients then fail fast.
+	guard := &diskguard.Guard{Home: h, Log: d.log, WhileFull: d.serveWhileFull}
+	err = d.monitor(ctx, func(ctx context.Context) error { return guard.Run(ctx, d.run) })
+	err = errors.Join(err, d.closeControl())
 	d.record.Stop(err)
 	return err
 }
@@ -83,15 +84,19 @@ type daemon struct {
 	log        *slog.Logger
 	record     *status.RunRecord
 	diskErrors *status.DiskErrors
-	socket     *server.SharedListener // nil until listenControl is called
+	started    time.Time
 	readyOnce  sync.Once
 	ui         *webui.Server // nil if the web UI is off
+
+	socketMu sync.Mutex
+	socket   *server.SharedListener // nil until listenControl is called
 }
 
 // run restarts the node for as long as it stops for a reason that can be repaired.
-func (d *daemon) run(ctx context.Context) error {
+// It is a diskguard.Work.
+func (d *daemon) run(ctx context.Context, fatal func(error)) error {
 	for {
-		restart, err := d.runOnce(ctx)
+		restart, err := d.runOnce(ctx, fatal)
 		quarantined, qerr := quarantine.MoveIfCorrupt(d.home, err, d.log)
 		switch {
 		case qerr != nil:
@@ -106,13 +111,13 @@ func (d *daemon) run(ctx context.Context) error {
 
 // runOnce runs the node and then repairs its cluster state if necessary. If a
 // repair is already pending, it only finishes that.
-func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
+func (d *daemon) runOnce(ctx context.Context, fatal func(error)) (restart bool, err error) {
 	if err := rejoin.FinishSwitch(d.home); err != nil {
 		return false, err
 	}
 	cause := rejoin.Pending(d.home)
 	if cause == nil {
-		err := diskguard.Run(d.home, func(fatal func(error)) error { return d.runNode(ctx, fatal) })
+		err := d.runNode(ctx, fatal)
 		if _, corrupt := errors.AsType[*quarantine.CorruptError](err); corrupt || ctx.Err() != nil {
 			return false, err
 		}
@@ -130,18 +135,16 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 		}
 	}
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
-	err = diskguard.Run(d.home, func(fatal func(error)) error {
-		stopped := &stoppedHistory{newNode: func() (*node, error) { return d.newNode(fatal) }}
-		defer stopped.close()
-		return rejoin.Run(ctx, d.home, rejoin.Options{
-			Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close,
-			Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
-				stopped.handle(handlers)
-				return d.serveAPI(ctx, l, handlers)
-			},
-			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
-		}, cause)
-	})
+	stopped := &stoppedHistory{newNode: func() (*node, error) { return d.newNode(fatal) }}
+	defer stopped.close()
+	err = rejoin.Run(ctx, d.home, rejoin.Options{
+		Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close,
+		Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
+			stopped.handle(handlers)
+			return d.serveAPI(ctx, l, handlers)
+		},
+		Listen: d.listenControl,
+	}, cause)
 	return err == nil, err
 }
 
@@ -184,17 +187,28 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 }
 
 // listenControl returns a listener for the control socket. The socket stays open
-// across restarts, and closes as soon as ctx is done so that new clients fail fast.
-func (d *daemon) listenControl(ctx context.Context) (net.Listener, error) {
+// across restarts.
+func (d *daemon) listenControl() (net.Listener, error) {
+	d.socketMu.Lock()
+	defer d.socketMu.Unlock()
 	if d.socket == nil {
 		l, err := wire.Listen(string(d.home))
 		if err != nil {
 			return nil, err
 		}
 		d.socket = server.NewSharedListener(l)
-		context.AfterFunc(ctx, func() { _ = d.socket.Close() })
 	}
 	return d.socket.Listener(), nil
+}
+
+// closeControl closes the control socket, if it is open.
+func (d *daemon) closeControl() error {
+	d.socketMu.Lock()
+	defer d.socketMu.Unlock()
+	if d.socket == nil {
+		return nil
+	}
+	return d.socket.Close()
 }
 
 func (d *daemon) ready(addr string) {

@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
+	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
@@ -65,7 +66,7 @@ type node struct {
 	// Callbacks that cannot return an error use these to stop the node.
 	failed  signal[error]                    // stops it in order
 	corrupt signal[*quarantine.CorruptError] // also quarantines a store
-	fatal   func(error)                      // abandons it; see diskguard.Run
+	fatal   func(error)                      // abandons or interrupts it; see diskguard.Guard.Run
 
 	serveAPI func(context.Context, net.Listener, api.Handlers) error
 
@@ -173,7 +174,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	n.wireBackend()
 	n.detector.Start(n.raft, n.quorum, n.proposer) // Raft may now trigger heartbeats, which use the backend
 
-	socket, err := d.listenControl(ctx)
+	socket, err := d.listenControl()
 	if err != nil {
 		return abort(err)
 	}
@@ -185,6 +186,12 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) error {
 	networkCtx, stopNetwork := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNetwork()
+	// A full disk can block the services for days. To its peers, the node must look offline meanwhile.
+	defer context.AfterFunc(ctx, func() {
+		if diskguard.Interrupted(ctx) {
+			stopNetwork()
+		}
+	})()
 	network, networkCtx := errgroup.WithContext(networkCtx)
 	startAll(networkCtx, network,
 		n.transport.Run,
@@ -226,7 +233,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	ready()
 
 	err := services.Wait()
-	if ctx.Err() != nil && !errors.Is(err, errNetworkStopped) {
+	if ctx.Err() != nil && !errors.Is(err, errNetworkStopped) && !diskguard.Interrupted(ctx) {
 		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		if err := n.raft.Shutdown(shutdownCtx); err != nil {
 			n.log.Warn("cannot transfer leadership", "error", err)

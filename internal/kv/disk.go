@@ -20,8 +20,11 @@ import (
 //   - A failure to create or write the WAL of a running store.
 //   - Any failure after pebble.Open starts flushing the replayed WAL. Open would close
 //     resources that its background jobs still use, causing a panic.
+//
+// A write that finds the disk full waits instead; see StalledError.
 type disk struct {
 	vfs.FS
+	dir   string      // of the store
 	fatal func(error) // if nil, all errors are returned
 	phase atomic.Int32
 }
@@ -47,10 +50,7 @@ func (d *disk) checkError(op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	_, named := errors.AsType[*fs.PathError](err)
-	if _, link := errors.AsType[*os.LinkError](err); !named && !link {
-		err = &fs.PathError{Op: op, Path: name, Err: err}
-	}
+	err = withName(op, name, err)
 	phase := d.phase.Load()
 	inLiveLog := phase == running && strings.HasSuffix(name, ".log")
 	isFatal := op == "sync" || phase == recovering || inLiveLog
@@ -61,9 +61,24 @@ func (d *disk) checkError(op, name string, err error) error {
 	select {}
 }
 
-func (d *disk) wrapFile(op, name string, f vfs.File, err error) (vfs.File, error) {
+// withName adds the file name to err, unless it has one.
+func withName(op, name string, err error) error {
+	_, named := errors.AsType[*fs.PathError](err)
+	if _, link := errors.AsType[*os.LinkError](err); named || link {
+		return err
+	}
+	return &fs.PathError{Op: op, Path: name, Err: err}
+}
+
+// openFile wraps the file that open returns.
+func (d *disk) openFile(op, name string, open func() (vfs.File, error)) (vfs.File, error) {
+	var f vfs.File
+	err := d.persist(op, name, func() (err error) {
+		f, err = open()
+		return err
+	})
 	if err != nil {
-		return nil, d.checkError(op, name, err)
+		return nil, err
 	}
 	return diskFile{f, name, d}, nil
 }
@@ -73,31 +88,27 @@ func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 // Create implements vfs.FS.
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := d.FS.Create(name, c)
-	return d.wrapFile("create", name, f, err)
+	return d.openFile("create", name, func() (vfs.File, error) { return d.FS.Create(name, c) })
 }
 
 // OpenReadWrite implements vfs.FS.
 func (d *disk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
-	f, err := d.FS.OpenReadWrite(name, c, o...)
-	return d.wrapFile("open", name, f, err)
+	return d.openFile("open", name, func() (vfs.File, error) { return d.FS.OpenReadWrite(name, c, o...) })
 }
 
 // OpenDir implements vfs.FS.
 func (d *disk) OpenDir(name string) (vfs.File, error) {
-	f, err := d.FS.OpenDir(name)
-	return d.wrapFile("open", name, f, err)
+	return d.openFile("open", name, func() (vfs.File, error) { return d.FS.OpenDir(name) })
 }
 
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := d.FS.ReuseForWrite(old, name, c)
-	return d.wrapFile("open", name, f, err)
+	return d.openFile("open", name, func() (vfs.File, error) { return d.FS.ReuseForWrite(old, name, c) })
 }
 
 // Rename implements vfs.FS.
 func (d *disk) Rename(old, name string) error {
-	return d.checkError("rename", name, d.FS.Rename(old, name))
+	return d.persist("rename", name, func() error { return d.FS.Rename(old, name) })
 }
 
 // List implements vfs.FS.
@@ -123,8 +134,13 @@ type diskFile struct {
 
 // Write implements vfs.File.
 func (f diskFile) Write(p []byte) (int, error) {
-	n, err := f.File.Write(p)
-	return n, f.d.checkError("write", f.name, err)
+	written := 0
+	err := f.d.persist("write", f.name, func() error {
+		n, err := f.File.Write(p[written:])
+		written += n
+		return err
+	})
+	return written, err
 }
 
 // Close implements vfs.File.

@@ -51,9 +51,9 @@ type Options struct {
 	FS vfs.FS
 	// Log receives the store's errors; nil discards them.
 	Log *slog.Logger
-	// Fatal is called after an unrecoverable error, such as a WAL write to a full disk. The
-	// failing operation never returns, so Fatal must arrange for the process to exit. If it is
-	// nil, the store panics.
+	// Fatal is called after an unrecoverable error, such as a failed WAL write. The failing
+	// operation never returns, so Fatal must arrange for the process to exit, unless it can retry
+	// a *StalledError. If it is nil, the store panics.
 	Fatal func(error)
 	// OnCorruption, if set, is called when a read or compaction finds corruption. Pebble
 	// retries compactions forever, so the store should be closed soon. The function may be
@@ -152,7 +152,7 @@ func Open(dir string, o Options) (*DB, error) {
 	case o.FS != nil:
 		po.FS = o.FS
 	}
-	under := &disk{FS: po.FS, fatal: o.Fatal}
+	under := &disk{FS: po.FS, dir: dir, fatal: o.Fatal}
 	po.FS = under
 	po.EventListener.FlushBegin = under.onFlushBegin
 	d := &DB{dir: dir, disk: under, noWAL: o.NoWAL, cacheBytes: o.CacheBytes, options: po, log: logger{o.Log, o.Fatal}, reportCorruption: o.reportCorruption}

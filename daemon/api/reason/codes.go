@@ -135,6 +135,7 @@ const (
 
 // Causes of a halted folder.
 const (
+	AwaitingRoom     Code = "awaiting_room"
 	DiskFull         Code = "disk_full"         // Detail
 	RootMissing      Code = "root_missing"      // Path
 	RootEmpty        Code = "root_empty"        // Path

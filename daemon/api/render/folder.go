@@ -96,6 +96,7 @@ var folderMessages = table{
 		hint: "see `lockstep conflicts`",
 	},
 
+	reason.AwaitingRoom: {text: "waiting for room on the full disk"},
 	reason.DiskFull: {
 		text: "a disk is full: {detail}",
 		hint: "free some space (or inodes, if `df -i` shows none) and syncing will resume",

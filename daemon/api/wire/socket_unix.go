@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/diskfull"
 )
 
 const (
@@ -46,6 +47,9 @@ func choosePath(home string) (string, error) {
 	path := filepath.Join(dir, hex.EncodeToString(sum[:8])+".sock")
 	if len(path) > maxSocketPath {
 		return "", fmt.Errorf("path %q is longer than %d bytes: set XDG_RUNTIME_DIR to a shorter directory", path, maxSocketPath)
+	}
+	if SocketPath(home) == path {
+		return path, nil // Writing would fail on a full disk.
 	}
 	return path, atomicfile.Write(pointer, []byte(path+"\n"), 0o600)
 }
@@ -91,7 +95,11 @@ func bind(path string) (net.Listener, error) {
 	}
 	tmp := filepath.Join(dir, "s")
 	os.Remove(tmp)
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	switch err := os.Mkdir(dir, 0o700); {
+	case diskfull.Is(err) && isPrivate(filepath.Dir(path)): // Unlike a directory, a socket takes no space.
+		tmp = path
+		os.Remove(tmp)
+	case err != nil && !errors.Is(err, fs.ErrExist):
 		return nil, err
 	}
 	defer os.Remove(dir)
@@ -110,6 +118,12 @@ func bind(path string) (net.Listener, error) {
 		return nil, err
 	}
 	return &listener{l, path}, nil
+}
+
+// isPrivate reports whether only its owner can enter dir.
+func isPrivate(dir string) bool {
+	st, err := os.Stat(dir)
+	return err == nil && st.Mode().Perm()&0o077 == 0
 }
 
 // listener removes its socket when it is closed.

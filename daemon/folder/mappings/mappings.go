@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -24,20 +25,40 @@ import (
 // recovered from anywhere else if that store is lost.
 type file struct {
 	Version int       `json:"version"`
-	Folders []mapping `json:"folders"`
+	Folders []Mapping `json:"folders"`
 }
 
-type mapping struct {
+// Mapping is one folder in folders.json.
+type Mapping struct {
 	ID       id.Folder      `json:"id"`
+	Name     string         `json:"name,omitempty"` // only for display while the stores cannot be read
 	Root     string         `json:"root"`
 	Settings local.Settings `json:"settings"`
 }
 
 const formatVersion = 1
 
-// Save updates folders.json from the local store.
-func Save(h home.Dir, db *local.DB) error {
-	m := file{Version: formatVersion, Folders: []mapping{}}
+// List returns the folders in folders.json, or none if it is unreadable. A folder whose name has not
+// been saved is named by its ID.
+func List(h home.Dir) []Mapping {
+	m, _ := read(h)
+	for i, f := range m.Folders {
+		if f.Name == "" {
+			m.Folders[i].Name = f.ID.String()
+		}
+	}
+	return m.Folders
+}
+
+// Save updates folders.json from the local store. A folder that is not in names keeps its saved name.
+func Save(h home.Dir, db *local.DB, names map[id.Folder]string) error {
+	saved, _ := read(h) // An unreadable file is replaced.
+	known := make(map[id.Folder]string)
+	for _, f := range saved.Folders {
+		known[f.ID] = f.Name
+	}
+	maps.Copy(known, names)
+	m := file{Version: formatVersion, Folders: []Mapping{}}
 	all, err := db.Folders()
 	if err != nil {
 		return err
@@ -47,7 +68,7 @@ func Save(h home.Dir, db *local.DB) error {
 		if err != nil {
 			return err
 		}
-		m.Folders = append(m.Folders, mapping{ID: f.ID, Root: f.Root, Settings: set})
+		m.Folders = append(m.Folders, Mapping{ID: f.ID, Name: known[f.ID], Root: f.Root, Settings: set})
 	}
 	data, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
@@ -92,7 +113,7 @@ func OpenLocal(h home.Dir, o local.Options) (*local.DB, error) {
 	if err := restore(h, db, o.Log); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	if err := Save(h, db); err != nil {
+	if err := Save(h, db, nil); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil

@@ -44,7 +44,7 @@ func TestGoldenMappings(t *testing.T) {
 	if err := b.Commit(true); err != nil {
 		t.Fatal(err)
 	}
-	if err := Save(h, db); err != nil {
+	if err := Save(h, db, nil); err != nil {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(h.Path(home.MappingsFile))

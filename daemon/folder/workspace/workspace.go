@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
+	"github.com/lockstep-sync/lockstep/internal/diskfull"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -243,7 +244,7 @@ func IsGone(err error) bool {
 
 // IsDiskFull reports whether err means that space, inodes or a quota ran out.
 func IsDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return diskfull.Is(err)
 }
 
 // IOReason describes err with the given code, or with DiskFull if that applies.

@@ -1,14 +1,17 @@
 // Package diskguard stops work, with advice, when the disk that holds a home directory is full or failing.
+// A [Guard] also resumes the work when there is room again.
 package diskguard
 
 import (
 	"errors"
 	"fmt"
+	"math"
 	"syscall"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/diskfull"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -27,10 +30,8 @@ func hint(h home.Dir, err error) string {
 // withHint adds advice to an error caused by a full or failing disk. It returns other
 // errors unchanged.
 func withHint(h home.Dir, err error) error {
-	for _, e := range []error{syscall.EIO, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT} {
-		if errors.Is(err, e) {
-			return fmt.Errorf("%w; %s", err, hint(h, err))
-		}
+	if diskfull.Is(err) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("%w; %s", err, hint(h, err))
 	}
 	return err
 }
@@ -38,15 +39,7 @@ func withHint(h home.Dir, err error) error {
 // CheckSpace returns an error if the disk is too full even for metadata, which may use the
 // free-space reserve. Folders do not sync meanwhile.
 func CheckSpace(h home.Dir) error {
-	f, err := vfs.OpenReal(string(h))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	free, _, err := f.Space()
-	if errors.Is(err, vfs.ErrNotSupported) {
-		return nil // a full disk will show up as a write error
-	}
+	free, err := freeBytes(h)
 	if err != nil {
 		return err
 	}
@@ -54,6 +47,25 @@ func CheckSpace(h home.Dir) error {
 		return fmt.Errorf("the disk holding the home directory %s is full (%s free, %s needed); free some space", h, humanize.IBytes(free), humanize.IBytes(minFree))
 	}
 	return nil
+}
+
+// hasLessThan reports whether the home's disk is known to have fewer than n bytes free.
+func hasLessThan(h home.Dir, n uint64) bool {
+	free, err := freeBytes(h)
+	return err == nil && free < n
+}
+
+func freeBytes(h home.Dir) (uint64, error) {
+	f, err := vfs.OpenReal(string(h))
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	free, _, err := f.Space()
+	if errors.Is(err, vfs.ErrNotSupported) {
+		return math.MaxUint64, nil // a full disk will show up as a write error
+	}
+	return free, err
 }
 
 // Run runs fn, which must pass fatal as the Fatal option of any store it opens. If fatal is

@@ -86,24 +86,26 @@ func TestFullHome(t *testing.T) {
 			rand.Read(b)
 			writeFile(t, a, fmt.Sprint("while full/", i), b)
 		}
-		var ended error
-		must(t, harness.Until(ctx, "the folder to halt or the daemon to exit", func() error {
-			f, err := a.Folder(ctx, folderName)
-			if err != nil {
-				ended = err
+		checkHalted := func() {
+			must(t, harness.Until(ctx, "the folder to halt", func() error {
+				f, err := a.Folder(ctx, folderName)
+				if err != nil {
+					return err
+				}
+				if f.State != "halted" || !strings.Contains(f.Error, "full") {
+					return fmt.Errorf("state %s, error %q", f.State, f.Error)
+				}
 				return nil
-			}
-			if f.State != "halted" || !strings.Contains(f.Error, "full") && !strings.Contains(f.Error, "no space") {
-				return fmt.Errorf("state %s, error %q", f.State, f.Error)
-			}
-			return nil
-		}))
-		t.Logf("stopped syncing with %d bytes free; status error: %v", left, ended)
-		must(t, os.Remove(fill))
-		if ended != nil {
-			must(t, a.Kill()) // Kill reaps the exited process.
-			must(t, a.Start(ctx))
+			}))
 		}
+		checkHalted()
+		if left == 0 { // The daemon also stops and starts on a full disk.
+			must(t, a.Stop(ctx))
+			must(t, a.Start(ctx))
+			checkHalted()
+		}
+		must(t, os.Remove(fill))
+		must(t, c.WaitEqual(ctx))
 		waitSynced(t, ctx, c, a)
 	}
 }

@@ -176,6 +176,7 @@ function remedy(problem, status) {
           ],
         };
       }
+      if (["stopped_disk_full", "awaiting_room"].includes(cause.cause?.code)) return {};
       if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
       return {
         message: `Syncing has stopped, because ${folder.path} is ${cause.cause.code === "root_empty" ? "empty" : "missing"}`,
