@@ -21,7 +21,10 @@ by default seven days. No other machine can drop a checkpoint.
 To read one, pass its name with --checkpoint to ls, log, show, diff, cat, tags
 or restore. That works even if the folder was destroyed, or this machine is
 offline or was removed. To put files back, restore them into the synced folder
-with --force. To free the space early, run "lockstep gc --now".`,
+with --force.
+
+A size leaves out what the current history or a newer checkpoint also needs, so
+the sizes add up to what "lockstep gc --now" would free.`,
 		Example: `  lockstep checkpoints
   lockstep log docs --checkpoint NAME
   lockstep restore docs@12 --checkpoint NAME --to ~/docs --force`,
@@ -40,7 +43,7 @@ func runCheckpoints(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	list, err := api.OpCheckpoints.Call(ctx, svc, api.CheckpointsRequest{})
+	list, err := api.OpCheckpoints.Call(ctx, svc, api.CheckpointsRequest{Sizes: true})
 	if err != nil {
 		return err
 	}
@@ -77,7 +80,7 @@ func writeCheckpoint(w *strings.Builder, c api.Checkpoint) {
 		line("expires", formatTime(*c.Expires))
 	}
 	if c.Size == nil {
-		line("size", "not measured yet")
+		line("size", "unknown")
 	} else {
 		line("size", size(*c.Size))
 	}

@@ -6,6 +6,8 @@ import "time"
 type CheckpointsRequest struct {
 	// Name, if set, selects one checkpoint. The request then fails if that does not exist.
 	Name string `json:"name,omitempty"`
+	// Sizes asks for each Checkpoint.Size. That is slow if the history is long.
+	Sizes bool `json:"sizes,omitempty"`
 }
 
 // Checkpoint is a copy of the history that this node keeps from before some of it was erased.
@@ -15,7 +17,8 @@ type Checkpoint struct {
 	Taken time.Time `json:"taken"`
 	// Expires is nil if the checkpoint stays until the user drops it.
 	Expires *time.Time `json:"expires"`
-	// Size is the number of bytes of content that the checkpoint holds back. It is nil until it has been measured.
+	// Size estimates the bytes of content that the checkpoint holds, and that neither the current history nor a
+	// newer checkpoint needs. It is nil if it was not requested or cannot be measured.
 	Size *int64 `json:"size"`
 	// Causes lists what the checkpoint holds back, oldest first.
 	Causes  []CheckpointCause  `json:"causes"`

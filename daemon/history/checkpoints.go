@@ -78,7 +78,22 @@ func (l *Library) Checkpoints(ctx context.Context, r api.CheckpointsRequest) ([]
 	if r.Name != "" && len(list) == 0 {
 		return nil, unknownCheckpoint(r.Name)
 	}
+	if r.Sizes && len(list) > 0 {
+		l.addSizes(ctx, list)
+	}
 	return list, nil
+}
+
+// addSizes leaves the sizes unknown if they cannot be measured, because the user needs the list most
+// when some history is damaged.
+func (l *Library) addSizes(ctx context.Context, list []api.Checkpoint) {
+	sizes, err := l.sizes(ctx)
+	if err != nil {
+		return
+	}
+	for i, c := range list {
+		list[i].Size = new(sizes[c.Name])
+	}
 }
 
 // checkpointFolders describes the folders that have revisions in the named checkpoint.

@@ -20,11 +20,15 @@ import (
 type Library struct {
 	current     *reader
 	checkpoints *checkpoint.Store // nil if there is none
+	sizes       CheckpointSizes
 }
 
+// CheckpointSizes returns the bytes that each checkpoint holds back, by name. It may read all history.
+type CheckpointSizes func(context.Context) (map[string]int64, error)
+
 // newLibrary completes current, and returns a Library that reads it.
-func newLibrary(current *reader, checkpoints *checkpoint.Store) *Library {
-	l := &Library{current: current, checkpoints: checkpoints}
+func newLibrary(current *reader, checkpoints *checkpoint.Store, sizes CheckpointSizes) *Library {
+	l := &Library{current: current, checkpoints: checkpoints, sizes: sizes}
 	current.views = &leasedViews{}
 	current.hasCheckpoints = l.hasCheckpoints
 	return l
@@ -37,6 +41,7 @@ type StoppedOptions struct {
 	Local       *local.DB
 	Chunks      *chunks.Store
 	Checkpoints *checkpoint.Store
+	Sizes       CheckpointSizes
 }
 
 // NewStopped returns a Library for a node that is not running. It reads only local content.
@@ -49,7 +54,7 @@ func NewStopped(o StoppedOptions) (*Library, error) {
 		source: source, self: o.Self, machine: o.Machine, local: o.Local, chunks: o.Chunks,
 		puller: noPeers{}, leases: localLeases(o.Chunks),
 	}
-	return newLibrary(current, o.Checkpoints), nil
+	return newLibrary(current, o.Checkpoints, o.Sizes), nil
 }
 
 // noPeers is a fetch.Puller that finds nothing.

@@ -43,8 +43,9 @@ type Options struct {
 	Leases  *Leases
 	Puller  fetch.Puller
 	Checker RestoreChecker
-	// Checkpoints may be nil.
+	// Checkpoints and Sizes may both be nil.
 	Checkpoints *checkpoint.Store
+	Sizes       CheckpointSizes
 }
 
 // Service implements the history commands of a running node. It is safe for concurrent use.
@@ -70,7 +71,7 @@ func New(o Options) *Service {
 		leases:  o.Leases,
 	}
 	return &Service{
-		Library: newLibrary(current, o.Checkpoints),
+		Library: newLibrary(current, o.Checkpoints, o.Sizes),
 		reader:  current,
 		members: o.Members,
 		folders: o.Folders,

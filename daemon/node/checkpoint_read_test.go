@@ -76,13 +76,16 @@ func TestReadCheckpoint(t *testing.T) {
 	check(nil, a.quorum.Barrier(ctx))
 	check(api.OpGC.Call(ctx, victim, api.GCRequest{}))
 
-	list, err := api.OpCheckpoints.Call(ctx, victim, api.CheckpointsRequest{})
+	list, err := api.OpCheckpoints.Call(ctx, victim, api.CheckpointsRequest{Sizes: true})
 	if err != nil || len(list) == 0 {
 		t.Fatalf("checkpoints: %+v, %v", list, err)
 	}
 	c := list[len(list)-1]
 	if c.Expires == nil || len(c.Causes) == 0 || c.Causes[0].Node != "n1" || len(c.Folders) != 1 || c.Folders[0].Path != root {
 		t.Fatalf("the checkpoint is %+v", c)
+	}
+	if c.Size == nil || *c.Size == 0 {
+		t.Errorf("the checkpoint has no size: %+v", c)
 	}
 	byName := api.Target{Folder: "docs", Rel: "dir/f", Checkpoint: c.Name}
 	byPath := api.Target{Local: api.RawPath(file), Checkpoint: c.Name}

@@ -66,6 +66,7 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.self = ident.ID()
 	if err := n.openStores(); err != nil {
 		return nil, err
 	}
@@ -74,7 +75,7 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 		return nil, errors.Join(errNoHistory, n.closeStores())
 	}
 	library, err := history.NewStopped(history.StoppedOptions{
-		Self: ident.ID(), Machine: n.machine, Local: n.local, Chunks: n.chunks, Checkpoints: n.checkpoints,
+		Self: n.self, Machine: n.machine, Local: n.local, Chunks: n.chunks, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
 	})
 	if err != nil {
 		return nil, errors.Join(err, n.closeStores())

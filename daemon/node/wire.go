@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
+	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/daemon/storage/scrub"
@@ -226,7 +227,7 @@ func (n *node) wireStorage() (err error) {
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
-		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints,
+		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
 	})
 	n.conflicts = history.NewConflictService(history.ConflictOptions{
 		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.quorum,
@@ -247,6 +248,10 @@ func (n *node) packDirPath(f id.Folder) string {
 		return e.Root()
 	}
 	return n.folders.HistoryLeft(f)
+}
+
+func (n *node) checkpointSizes(ctx context.Context) (map[string]int64, error) {
+	return liveset.HeldBack(ctx, n.checkpoints, n.chunks, n.machine, n.self)
 }
 
 func (n *node) scrubOptions() scrub.Options {

@@ -20,8 +20,8 @@ func TestBrowserCheckpoints(t *testing.T) {
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--all")
 
 	u.click("Overview", "Checkpoints")
-	u.see("laptop")
-	u.see("Expires")
+	u.see(`"laptop" purged "trips"`)
+	u.see("Holds back")
 	u.audit("checkpoints")
 	u.call(`() => document.querySelector("main a.button").click()`)
 	u.click(fmt.Sprint("Revision ", good), "trips", "Download budget.csv")

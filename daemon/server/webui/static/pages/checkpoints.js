@@ -15,11 +15,11 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);
   function browse({ items: [found] }) {
     const folder = found.folders.find(({ name }) => name === checkpointFolder);
-    if (!folder) return html`<${Summary} checkpoint=${found} />`;
+    if (!folder) return html`<${Summaries} checkpoints=${[found]} />`;
     return html`<${Browser} checkpoint=${found} folder=${folder} path=${path} rev=${query.rev ?? folder.head_revision} />`;
   }
   function overview({ items }) {
-    if (items.length > 0) return items.toReversed().map((item) => html`<${Summary} key=${item.name} checkpoint=${item} />`);
+    if (items.length > 0) return html`<${Summaries} checkpoints=${items} />`;
     return html`<${Card}
       ><${Empty} icon="clock" title="No checkpoints"
         >This machine is not holding back any history. Your other machines may be.<//
@@ -35,8 +35,17 @@ export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
 
 const expiry = ({ expires }) => (expires ? `Expires ${dateTime(expires)}` : "Does not expire");
 
-function Summary({ checkpoint }) {
-  const { name, taken, size, causes, folders, error } = checkpoint;
+// Summaries shows the newest checkpoint first. The sizes follow later, because measuring them reads all history.
+function Summaries({ checkpoints }) {
+  const measured = useLoad((signal) => call("checkpoints", { sizes: true }, signal));
+  const sizeOf = (name) => measured.data?.items.find((item) => item.name === name)?.size;
+  return checkpoints
+    .toReversed()
+    .map((checkpoint) => html`<${Summary} key=${checkpoint.name} checkpoint=${checkpoint} size=${sizeOf(checkpoint.name)} />`);
+}
+
+function Summary({ checkpoint, size }) {
+  const { name, taken, causes, folders, error } = checkpoint;
   const cause = ({ why, count }) => html`<li>${capitalize(why)}${count > 1 && ` (${number(count)} times)`}</li>`;
   const row = (folder) =>
     html`<tr key=${folder.id}>
@@ -53,7 +62,7 @@ function Summary({ checkpoint }) {
       <ul>
         ${causes.map(cause)}
       </ul>
-      <p class="muted">Taken ${dateTime(taken)} · ${size === null ? "Size not measured yet" : `Holds back ${bytes(size)}`}</p>
+      <p class="muted">Taken ${dateTime(taken)}${size != null && ` · Holds back ${bytes(size)}`}</p>
       <${ErrorNotice} error=${error && { message: error }} />
     </div>
     <table>
