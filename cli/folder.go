@@ -241,7 +241,10 @@ that a power loss may have damaged. Other changes keep syncing. To undo the held
 changes instead, use "lockstep folder revert".
 
 Deleted files remain in history. A file that another node has edited in the
-meantime is restored rather than deleted.`,
+meantime is restored rather than deleted.
+
+If the folder was restored from a backup, this sends its old state to all
+machines, which undoes the changes since the backup. They remain in history.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderAllow(cmd.Context(), a, api.FolderAllowRequest{Name: args[0], User: userName(), DryRun: dryRun})
@@ -277,6 +280,13 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		sent = "%s: would send %s held after a power loss\n"
 		deleted = "%s: would delete %s on all nodes (still available in history)\n"
 	}
+	if res.FromBackup {
+		format := "%s: sent %s from the backup to all machines\n"
+		if res.DryRun {
+			format = "%s: would send %s from the backup to all machines\n"
+		}
+		fmt.Fprintf(a.out.stdout, format, res.Name, plural(uint64(res.Outdated), "outdated file", "outdated files"))
+	}
 	if res.SuspectFiles > 0 {
 		fmt.Fprintf(a.out.stdout, sent, res.Name, plural(uint64(res.SuspectFiles), "file", "files"))
 		if res.Deletes+res.Restored == 0 {
@@ -307,7 +317,10 @@ func newFolderRevertCommand(a *app) *cobra.Command {
 power loss may have damaged, and files changed on a receive-only node.
 
 Local files that are replaced are moved to .lockstep/reverted in the folder, and
-stay there until you delete them.`,
+stay there until you delete them.
+
+If the folder was restored from a backup, this lets it catch up with the other
+machines. Files that you have edited or created since are kept and synced.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderRevert(cmd.Context(), a, api.FolderRevertRequest{Name: args[0], DryRun: dryRun})
@@ -329,6 +342,10 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	if res.FromBackup {
+		printCatchUp(a, res)
+		return nil
+	}
 	format := "%s: restored %s from history\n"
 	if res.DryRun {
 		format = "%s: would restore %s from history\n"
@@ -341,6 +358,22 @@ func runFolderRevert(ctx context.Context, a *app, r api.FolderRevertRequest) err
 		fmt.Fprintf(a.out.stdout, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.Displaced), "path", "paths"), printable(res.DisplacedDir))
 	}
 	return nil
+}
+
+// printCatchUp describes how a folder that was restored from a backup catches up.
+func printCatchUp(a *app, res api.FolderRevertResult) {
+	received := plural(uint64(res.Restored), "newer file", "newer files")
+	edited := plural(uint64(res.Edited), "file", "files")
+	outdated := plural(uint64(res.Displaced), "outdated file", "outdated files")
+	if res.DryRun {
+		fmt.Fprintf(a.out.stdout, "%s: would bring back %s, and keep %s changed since the restore\n", res.Name, received, edited)
+		fmt.Fprintf(a.out.stdout, "%s: would move %s to .lockstep/reverted\n", res.Name, outdated)
+		return
+	}
+	fmt.Fprintf(a.out.stdout, "%s: bringing back %s, and keeping %s changed since the restore\n", res.Name, received, edited)
+	if res.DisplacedDir != "" {
+		fmt.Fprintf(a.out.stdout, "%s: moved %s to %s\n", res.Name, outdated, printable(res.DisplacedDir))
+	}
 }
 
 func newFolderSetCommand(a *app) *cobra.Command {

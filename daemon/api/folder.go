@@ -163,6 +163,10 @@ type FolderAllowResult struct {
 	DryRun       bool `json:"dry_run"`
 	// Missing describes the deleted paths. A directory counts as one path.
 	Missing PlanPaths `json:"missing,omitzero"`
+	// FromBackup is true if the folder was restored from a backup. Outdated then counts the old
+	// versions and deleted files that return on all nodes.
+	FromBackup bool `json:"from_backup,omitempty"`
+	Outdated   int  `json:"outdated,omitempty"`
 }
 
 // FolderRevertRequest undoes held deletions and local-only changes.
@@ -181,6 +185,10 @@ type FolderRevertResult struct {
 	Displaced    int    `json:"displaced"`
 	DisplacedDir string `json:"displaced_dir,omitempty"`
 	DryRun       bool   `json:"dry_run"`
+	// FromBackup is true if the folder was restored from a backup. Edited then counts the files
+	// that were changed or created since, which are kept.
+	FromBackup bool `json:"from_backup,omitempty"`
+	Edited     int  `json:"edited,omitempty"`
 }
 
 // FolderForgetRequest stops tracking a path.

@@ -85,11 +85,11 @@ var (
 	})
 	OpFolderAllow = unary[FolderAllowRequest, FolderAllowResult](Operation{
 		Name: "folder/allow", Timeout: scanTimeout, Web: true,
-		Summary: "Approve a held mass deletion",
+		Summary: "Approve a held mass deletion, or send the state of a folder that was restored from a backup",
 	})
 	OpFolderRevert = unary[FolderRevertRequest, FolderRevertResult](Operation{
 		Name: "folder/revert", Timeout: scanTimeout, Web: true,
-		Summary: "Undo held deletions and local-only changes",
+		Summary: "Undo held deletions and local-only changes, or let a folder that was restored from a backup catch up",
 	})
 	// OpBeginTransaction needs a quorum. The result only names the path.
 	OpBeginTransaction = unary[TransactionRequest, TransactionResult](Operation{

@@ -153,6 +153,8 @@ type Engine struct {
 	deletes  *deleteguard.Guard
 	board    *board
 	requests chan request
+	// treeChanged has a value while a new generation is due.
+	treeChanged chan struct{}
 
 	packer  *content.Packer
 	checker *integrity.Checker
@@ -180,7 +182,7 @@ func New(o Options) *Engine {
 	}
 	ws := o.workspace()
 	e := &Engine{
-		opts: o, ws: ws, board: newBoard(o), requests: make(chan request),
+		opts: o, ws: ws, board: newBoard(o), requests: make(chan request), treeChanged: make(chan struct{}, 1),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
 	}
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
@@ -264,13 +266,15 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 		e.packer.Run,
 		func(ctx context.Context) error { return e.transactions.run(ctx, open) },
 		func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) },
-		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run,
+		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.runGenerations,
 	}
 	if e.opts.Mode == ModeBoth {
 		merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
 		components = append(components, merger.Run, e.git.Run)
 	}
-	return runAll(ctx, components...)
+	err = runAll(ctx, components...)
+	_ = e.advanceGeneration() // The next start notices a restore.
+	return err
 }
 
 // runAll runs components concurrently. The first error stops them all.
@@ -287,6 +291,14 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.ws.CheckRoot(); err != nil {
 		return err
 	}
+	if err := e.checkRestored(); err != nil {
+		return err
+	}
+	generation, err := e.ws.Local.Generation(e.ws.ID)
+	if err != nil {
+		return err
+	}
+	l.notedRevision = generation.Revision
 	e.ws.Probe()
 	if err := e.puller.Recover(ctx); err != nil {
 		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
@@ -305,6 +317,9 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 		return err
 	}
 	if err := recovery.AdoptFilesystem(ctx, e.ws); err != nil {
+		return err
+	}
+	if err := e.catchUpMoved(ctx); err != nil {
 		return err
 	}
 	if err := recovery.AdoptMovedRoot(ctx, e.ws); err != nil {

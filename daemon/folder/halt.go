@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
-// HaltError explains a halt that the user can fix: a missing root or marker, or a full disk.
+// HaltError explains a halt that the user can fix: a missing root or marker, a restored root, or a full disk.
 type HaltError struct {
 	Reason *reason.Reason
 	cause  error
@@ -31,6 +31,9 @@ func (e *HaltError) Unwrap() []error {
 
 // explain converts err to a *HaltError if it can, by examining the root.
 func explain(root string, f id.Folder, err error) error {
+	if restored, ok := errors.AsType[*workspace.RestoredError](err); ok {
+		return &HaltError{Reason: restoredReason(root, restored), cause: err}
+	}
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
 		return &HaltError{Reason: workspace.IOReason(reason.DiskFull, err), cause: err}

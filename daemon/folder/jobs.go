@@ -162,6 +162,9 @@ func (l *loop) finishInstalling(j *job) error {
 	l.pulls.Finish(j.Job, j.results)
 	for i, op := range j.Ops {
 		l.reexamine(op, j.results[i])
+		if j.results[i].State == materialize.Done {
+			l.noteChange()
+		}
 	}
 	// A series of jobs must not starve requests.
 	select {

@@ -34,6 +34,8 @@ type loop struct {
 	dirTimes *dirtime.Setter
 	// authors has the nodes that committed last, newest first.
 	authors []id.Node
+	// notedRevision is the applied revision for which a generation was last due.
+	notedRevision id.Revision
 
 	// staging has the jobs that are being downloaded, and staged those that wait to be installed.
 	staging map[*job]context.CancelFunc
@@ -229,6 +231,7 @@ func (l *loop) noteUpdates(updates []reconcile.Update) {
 		if l.outbox.Pending(e) {
 			l.pulls.Changed(e)
 			l.git.Changed(u.Path, true)
+			l.noteChange()
 		} else {
 			l.pulls.Recheck(e)
 		}
@@ -363,6 +366,10 @@ func (l *loop) publish() {
 		s.reserved = l.reserved
 	})
 	l.rereadIgnoreFiles(before.pulls, pulls)
+	if applied != l.notedRevision {
+		l.notedRevision = applied
+		l.noteChange()
+	}
 	if applied != before.applied && l.opts.Moved != nil {
 		l.opts.Moved()
 	}

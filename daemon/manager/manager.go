@@ -188,7 +188,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			}
 			if err := folder.CheckRoot(r.root, r.id); err != nil {
 				e.StillHalted(err)
-			} else if diskguard.CheckSpace(m.opts.Home) == nil {
+			} else if !e.AwaitsChoice() && diskguard.CheckSpace(m.opts.Home) == nil {
 				break
 			}
 		}

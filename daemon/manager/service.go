@@ -242,10 +242,9 @@ func (s *Service) FolderMove(ctx context.Context, r api.FolderMoveRequest) (api.
 	return res, nil
 }
 
-// FolderAllow approves the deletions held by the mass-delete guard.
+// FolderAllow approves the deletions held by the mass-delete guard, or the state of a restored folder.
 func (s *Service) FolderAllow(ctx context.Context, r api.FolderAllowRequest) (api.FolderAllowResult, error) {
 	const action = "allow deletions"
-	const maxListed = 20
 	res := api.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
 	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
@@ -256,15 +255,29 @@ func (s *Service) FolderAllow(ctx context.Context, r api.FolderAllowRequest) (ap
 	if by == "" {
 		by = "the user"
 	}
-	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
+	by += " on " + s.opts.Members.Name(s.opts.Members.Self())
+	if e.AwaitsChoice() {
+		out, err := s.manager.publishRestored(ctx, rec.ID, e, by, r.DryRun)
+		res.FromBackup = true
+		res.Outdated = out.Outdated.Files
+		res.Deletes = out.Missing.Files
+		res.Missing = listMissing(out.Missing.Roots)
+		return res, heldError(action, r.Name, err)
+	}
+	out, err := e.Allow(ctx, by, r.DryRun)
 	res.Deletes = out.Deletes
 	res.Restored = out.Stay
 	res.SuspectFiles = out.Sent
-	res.Missing = planPaths(adopt.Paths{Count: len(out.Missing), First: out.Missing[:min(len(out.Missing), maxListed)]})
+	res.Missing = listMissing(out.Missing)
 	return res, heldError(action, r.Name, err)
 }
 
-// FolderRevert undoes held deletions and local-only changes.
+func listMissing(paths []id.Path) api.PlanPaths {
+	const maxListed = 20
+	return planPaths(adopt.Paths{Count: len(paths), First: paths[:min(len(paths), maxListed)]})
+}
+
+// FolderRevert undoes held deletions and local-only changes, or lets a restored folder catch up.
 func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (api.FolderRevertResult, error) {
 	const action = "revert"
 	res := api.FolderRevertResult{Name: r.Name, DryRun: r.DryRun}
@@ -273,7 +286,16 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 		return res, err
 	}
 	res.ID = rec.ID.String()
-	out, err := e.Revert(ctx, r.DryRun)
+	var out folder.Reverted
+	if e.AwaitsChoice() {
+		var restored folder.Restored
+		restored, err = s.manager.resumeRestored(ctx, rec.ID, e, (*folder.Engine).CatchUp, r.DryRun)
+		res.FromBackup = true
+		res.Edited = restored.Edited
+		out = folder.Reverted{Restored: restored.Replaced + restored.Missing.Files, SetAside: restored.Outdated.Files, Where: restored.Where}
+	} else {
+		out, err = e.Revert(ctx, r.DryRun)
+	}
 	res.Restored = out.Restored
 	res.Displaced = out.SetAside
 	if out.Where != "" {

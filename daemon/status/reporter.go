@@ -174,7 +174,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	watch, traffic := e.Watching(), r.Cluster.Peers.Traffic(f)
 	st = api.FolderStatus{
 		Name: rec.Name, ID: f.String(), Path: info.Root, Mode: string(info.Mode), Only: info.Only,
-		State: manager.State(info, hasQuorum), Cause: haltCause(info.Err),
+		State: manager.State(info, hasQuorum), Cause: haltCause(info.Err).InFolder(rec.Name),
 		HeadRevision: uint64(info.Head.Revision), AppliedRevision: uint64(info.OnDisk), HistoryHash: info.Head.Hash.String(),
 		Files: totals.Files, Bytes: totals.Bytes, Directories: totals.Dirs, Symlinks: totals.Symlinks,
 		LocalChanges: info.LocalChanges, QueuedSaves: info.QueuedSaves, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,

@@ -143,6 +143,7 @@ const (
 	MarkerMissing    Code = "marker_missing"    // Path
 	MarkerUnreadable Code = "marker_unreadable" // Path, Detail
 	MarkerMismatch   Code = "marker_mismatch"   // Path, Detail
+	RootRestored     Code = "root_restored"     // Path, Folder, Time (of the backup's last change, if known)
 )
 
 // Causes of a blocked path, which needs action from the user. DiskFull is also

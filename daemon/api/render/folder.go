@@ -121,6 +121,10 @@ var folderMessages = table{
 		text: "the folder marker {path} cannot be read: {detail}",
 		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
 	},
+	reason.RootRestored: {
+		text: "the directory {path} was restored from an older backup or snapshot, so it waits for your choice",
+		hint: "catch up and keep your new edits with `lockstep folder revert {folder}`, or send the old state to all machines with `lockstep folder allow {folder}`",
+	},
 	reason.MarkerMismatch: {
 		text: "the marker {path} belongs to another folder ({detail}): another disk is mounted there, or that folder was copied there with its .lockstep directory",
 		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if it is a copy, delete the marker, then run `lockstep folder rm` and `lockstep folder add`",

@@ -179,6 +179,9 @@ func (n *stoppedNode) adoptLocal(r join.Response, detail string) (err error) {
 	if err := db.SetMembers(members); err != nil {
 		return err
 	}
+	if err := n.noteOrigins(db); err != nil {
+		n.log.Warn("cannot read the old history, so files that are far behind may become conflict copies", "error", err)
+	}
 	if err := db.NewHistory(r.Index); err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ const (
 
 	keyFilesystem  = 'V'
 	keyTransaction = 'T'
+	keyGeneration  = 'G'
+	keyOrigin      = 'O'
 )
 
 func folderKey(kind byte, f id.Folder) []byte {

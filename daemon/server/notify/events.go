@@ -142,7 +142,7 @@ func (t *tracker) update(st api.Status, now time.Time) map[kind][]event {
 			state.since = now
 		}
 		k, delay := kindError, errorDelay
-		if key.code == reason.DeletionsHeld {
+		if key.code == reason.DeletionsHeld || e.Cause.Cause.Is(reason.RootRestored) {
 			k, delay = kindHeld, 0
 		}
 		if !state.reported && now.Sub(state.since) >= delay {

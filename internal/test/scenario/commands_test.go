@@ -44,6 +44,8 @@ func (c *cluster) command(ctx context.Context, name string, args []string) {
 		c.sync(ctx)
 	case "option":
 		c.administer(meta.FolderCmd{Op: meta.FolderSet, ID: folderID, Options: map[string]string{args[0]: args[1]}})
+	case "prune":
+		c.prune()
 	case "mark":
 		c.marks[args[0]] = c.head()
 	case "untracked":
@@ -51,6 +53,12 @@ func (c *cluster) command(ctx context.Context, name string, args []string) {
 	default:
 		c.check(ctx, name, args)
 	}
+}
+
+// prune drops all revisions but the head.
+func (c *cluster) prune() {
+	cmd := meta.PruneCmd{Folder: folderID, Drop: []meta.RevisionRange{{First: 1, Last: c.head().Revision}}}
+	accepted(value(c.node("a").engine.Submit(c.t.Context(), cmd)))
 }
 
 // command runs a command that controls the node.
@@ -105,6 +113,15 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		value(n.engine.Allow(ctx, "alice", false))
 	case "revert":
 		value(n.engine.Revert(ctx, false))
+	case "catch-up", "publish":
+		require(n.engine.AwaitsChoice(), "%s does not wait for a choice", n.name)
+		choose := n.engine.CatchUp
+		if name == "publish" {
+			choose = n.engine.Publish
+		}
+		value(choose(ctx))
+		_ = try(n.stop) // It returns why the folder halted.
+		n.start()
 	case "forget":
 		_, _, err := n.engine.Forget(ctx, id.Path(arg), false)
 		must(err)
@@ -210,6 +227,10 @@ func (n *node) fileCommand(name string, args []string) bool {
 		must(os.Rename(n.path(args[0]), n.path(args[1])))
 	case "cp":
 		must(os.CopyFS(n.path(args[1]), os.DirFS(n.path(args[0]))))
+	case "clone":
+		must(os.MkdirAll(n.path(args[1]), 0o755))
+		out, err := exec.Command("cp", "-Rp", n.path(args[0])+"/.", n.path(args[1])).CombinedOutput()
+		require(err == nil, "cp: %v: %s", err, out)
 	case "ln":
 		must(os.Link(n.path(args[0]), n.path(args[1])))
 	case "mkfifo":

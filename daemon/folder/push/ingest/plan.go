@@ -71,6 +71,9 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	}
 	paths := p.choosePaths()
 	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
+	if err := in.checkGeneration(f); err != nil {
+		return nil, false, err
+	}
 	if len(installing) > 0 && p.interferes(installing) {
 		return nil, false, treeErr()
 	}
@@ -100,6 +103,14 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	p.followUp()
 	p.advance()
 	return p.plan.Updates, true, nil
+}
+
+// checkGeneration fails if what was just planned may be the work of a restore, rather than the user's.
+func (in *Ingester) checkGeneration(f vfs.FS) error {
+	if in.opts.ReceiveOnly {
+		return nil
+	}
+	return in.ws.CheckGeneration(f)
 }
 
 // pass is one call of Plan.

@@ -240,6 +240,9 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 	if missing := missingAfterMoves(plan, synced, d); len(missing) > 0 {
 		plan = reconcile.PlanLocal(state, d, append(missing, paths...), never)
 	}
+	if err := s.in.checkGeneration(f); err != nil {
+		return plan, nil, err
+	}
 	for _, p := range paths {
 		st := d.Stat(p)
 		if st.Kind != vfs.File {

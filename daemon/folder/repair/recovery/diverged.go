@@ -65,6 +65,10 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 	err = ws.Local.Below(ws.ID, "", func(_ id.Path, old local.Row) error {
 		r := old
 		v := head.Head(old.ID)
+		hadContent, err := hasOrigin(ws.Local, view, ws.ID, r)
+		if err != nil {
+			return err
+		}
 		switch {
 		case r.OffDisk(), v.State == entry.Forgotten, hasVersion(head, r):
 			return nil
@@ -81,6 +85,8 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 			r.Version = propose(c)
 		case v.State == 0, r.Kind == entry.Dir, v.IsLive() && v.Content == r.Content:
 			return nil // The planner creates unknown entries, and no other content is at stake.
+		case hadContent:
+			return nil // The file is only behind. Its version may have been pruned.
 		case receiveOnly:
 			r = local.Row{}
 		default:
@@ -97,6 +103,7 @@ func AdoptHistory(ws *workspace.Workspace, outbox Outbox, receiveOnly bool) erro
 		mapping.Diverged = false
 		mapping.Ahead = false
 		b.SetFolder(mapping)
+		b.DropOrigins(ws.ID)
 		err = commit()
 	}
 	b.Discard()

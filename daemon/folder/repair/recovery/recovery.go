@@ -1,10 +1,10 @@
 // Package recovery keeps accidents from being synced as if they were the user's changes.
 //
 // The planner assumes that the synced tree describes a state that both the disk and the history once
-// had. A power loss, a copy of the folder or a replaced history breaks that assumption. Before the
-// folder starts, this package rewrites the rows to say what the disk really has, and the planner
-// then does the repair. While the folder runs, it fsyncs the user's changes in the background, which
-// limits what a power loss can affect.
+// had. A power loss, a copy or backup of the folder, or a replaced history breaks that assumption.
+// Before the folder starts, this package rewrites the rows to say what the disk really has, and the
+// planner then does the repair. While the folder runs, it fsyncs the user's changes in the background,
+// which limits what a power loss can affect.
 package recovery
 
 import (

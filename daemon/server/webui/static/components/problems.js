@@ -29,9 +29,10 @@ function MissingPaths({ paths }) {
 function ApproveDialog({ name }) {
   const preview = useLoad((signal) => call("folder/allow", { name, dry_run: true }, signal));
   const approve = () => call("folder/allow", { name }).then(() => notify("The changes were approved"));
-  const describe = ({ deletes, restored, suspect_files, missing }) =>
-    html` ${deletes > 0 && html`<p>This deletes ${count(deletes, "file")} on every machine. You can recover them from history.</p>`}
-    ${missing.count > 0 && html`<${MissingPaths} paths=${missing} />`}
+  const describe = ({ deletes, restored, suspect_files, missing, outdated }) =>
+    html` ${outdated > 0 && html`<p>This sends ${count(outdated, "outdated file")} from the backup to every machine.</p>`}
+    ${deletes > 0 && html`<p>This deletes ${count(deletes, "file")} on every machine. You can recover them from history.</p>`}
+    ${missing?.count > 0 && html`<${MissingPaths} paths=${missing} />`}
     ${restored > 0 && html`<p>It keeps ${count(restored, "file")} that another machine has changed.</p>`}
     ${suspect_files > 0 && html`<p>This sends ${count(suspect_files, "file")} that a power loss may have damaged.</p>`}`;
   return html`<${Dialog}
@@ -57,6 +58,18 @@ function RevertDialog({ name }) {
     action=${revert}
     disabled=${!preview.data}
   >
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+function CatchUpDialog({ name }) {
+  const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
+  const catchUp = () => call("folder/revert", { name }).then(() => notify(`${name} is catching up`));
+  const describe = ({ restored, displaced, edited }) =>
+    html`<p>This brings back ${count(restored, "newer file")} on this machine.</p>
+      ${displaced > 0 && html`<p>It moves ${count(displaced, "outdated file")} to <code>.lockstep/reverted</code>.</p>`}
+      ${edited > 0 && html`<p>It keeps and syncs ${count(edited, "file")} that changed since the restore.</p>`}`;
+  return html`<${Dialog} title="Let ${name} catch up?" submit="Catch up" action=${catchUp} disabled=${!preview.data}>
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }
@@ -177,6 +190,13 @@ function remedy(problem, status) {
         };
       }
       if (["stopped_disk_full", "awaiting_room"].includes(cause.cause?.code)) return {};
+      if (cause.cause?.code === "root_restored") {
+        return {
+          message: `Syncing has stopped, because ${folder.path} was restored from an older backup`,
+          hint: "Catch up to get the newer files back and keep your new edits, or send the old state to every machine",
+          actions: [dialog(CatchUpDialog, "Catch up"), dialog(ApproveDialog, "Send the old state")],
+        };
+      }
       if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
       return {
         message: `Syncing has stopped, because ${folder.path} is ${cause.cause.code === "root_empty" ? "empty" : "missing"}`,

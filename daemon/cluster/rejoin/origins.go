@@ -1,0 +1,24 @@
+package rejoin
+
+import (
+	"errors"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// noteOrigins calls recovery.NoteOrigins with the history that the node is about to leave.
+func (n *stoppedNode) noteOrigins(db *local.DB) (err error) {
+	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	machine, err := meta.NewMachine(st, n.log)
+	if err != nil {
+		return err
+	}
+	return recovery.NoteOrigins(db, machine)
+}

@@ -1,0 +1,153 @@
+package workspace
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// A generation is durable in the directory before the local store gets it. A crash can therefore leave
+// the directory ahead, which is harmless, but never behind. Only this file touches generationPath.
+const (
+	generationPath id.Path = id.ReservedName + "/generation"
+	// generationSize is the length of the file. It is constant and within one sector, so the file can be
+	// overwritten in place. That needs no free space, and no rename, which is not atomic on FAT.
+	generationSize = 51
+)
+
+// RestoredError means that a folder's directory is older than its synced tree.
+type RestoredError struct {
+	// Found is the directory's generation. It is zero if the directory has none.
+	Found local.Generation
+}
+
+// Error implements error.
+func (*RestoredError) Error() string { return "the folder was restored from an older copy" }
+
+// CheckGeneration returns a *RestoredError if the open root f has gone back to an earlier generation.
+func (w *Workspace) CheckGeneration(f vfs.FS) error {
+	stored, err := w.Local.Generation(w.ID) // first, because the directory gets a new one first
+	if err != nil {
+		return err
+	}
+	if stored.Time == 0 {
+		return nil
+	}
+	found, err := readGeneration(f)
+	switch {
+	case errors.Is(err, errTornGeneration):
+		return nil
+	case err != nil:
+		return fmt.Errorf("read the folder's generation: %w", err)
+	case found.Time < stored.Time:
+		return &RestoredError{Found: found}
+	}
+	return nil
+}
+
+// AdvanceGeneration starts a generation in which the directory has the given revision. It returns a
+// *RestoredError instead if CheckGeneration does. Calls must not be concurrent.
+func (w *Workspace) AdvanceGeneration(onDisk id.Revision) error {
+	return w.startGeneration(onDisk, w.CheckGeneration)
+}
+
+// ResetGeneration is like AdvanceGeneration, but accepts a directory that was restored.
+func (w *Workspace) ResetGeneration(onDisk id.Revision) error {
+	return w.startGeneration(onDisk, func(vfs.FS) error { return nil })
+}
+
+func (w *Workspace) startGeneration(onDisk id.Revision, check func(vfs.FS) error) error {
+	f, err := w.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	// The file is opened before the check, so that one which a restore renames over it is not overwritten.
+	current, openErr := f.Reopen(generationPath)
+	if openErr == nil {
+		defer current.Close()
+	}
+	if err := check(f); err != nil {
+		return err
+	}
+	stored, err := w.Local.Generation(w.ID)
+	if err != nil {
+		return err
+	}
+	next := local.Generation{Time: max(time.Now().UnixNano(), stored.Time+1), Revision: onDisk}
+	if openErr == nil && canOverwrite(current) {
+		err = writeGeneration(current, next)
+	} else {
+		err = replaceGeneration(f, next)
+	}
+	if err != nil {
+		return fmt.Errorf("write the folder's generation: %w", err)
+	}
+	b := w.Local.NewBatch()
+	b.SetGeneration(w.ID, next)
+	return b.Commit(false)
+}
+
+// canOverwrite is false for a file that is shared with a snapshot made of hard links.
+func canOverwrite(h vfs.Handle) bool {
+	st, err := h.Stat()
+	return err == nil && st.Nlink <= 1
+}
+
+func writeGeneration(h vfs.Handle, g local.Generation) error {
+	if _, err := h.WriteAt([]byte(formatGeneration(g)), 0); err != nil {
+		return err
+	}
+	return h.Sync()
+}
+
+func replaceGeneration(f vfs.FS, g local.Generation) error {
+	const temporary = generationPath + ".tmp"
+	_ = f.Unlink(temporary) // Create reports one that is in the way.
+	h, err := f.Create(temporary, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(writeGeneration(h, g), h.Close()); err != nil {
+		return err
+	}
+	if err := f.Rename(temporary, generationPath, vfs.Replace); err != nil {
+		return err
+	}
+	return f.SyncDir(generationPath.Dir())
+}
+
+func formatGeneration(g local.Generation) string {
+	text := fmt.Sprintf("%20d %20d ", g.Time, uint64(g.Revision))
+	return fmt.Sprintf("%s%08x\n", text, crc32.ChecksumIEEE([]byte(text)))
+}
+
+// errTornGeneration means that the file is being written or is damaged, so it proves nothing.
+var errTornGeneration = errors.New("the generation is incomplete")
+
+// readGeneration returns zero if there is no file, as in a backup from before the first generation.
+func readGeneration(f vfs.FS) (g local.Generation, err error) {
+	h, err := f.Open(generationPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return g, nil
+	}
+	if err != nil {
+		return g, err
+	}
+	defer h.Close()
+	data, err := io.ReadAll(io.LimitReader(h, generationSize))
+	if err != nil {
+		return g, err
+	}
+	if _, err := fmt.Sscan(string(data), &g.Time, &g.Revision); err != nil || formatGeneration(g) != string(data) {
+		return local.Generation{}, errTornGeneration
+	}
+	return g, nil
+}
