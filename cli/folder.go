@@ -365,6 +365,13 @@ func printCatchUp(a *app, res api.FolderRevertResult) {
 	received := plural(uint64(res.Restored), "newer file", "newer files")
 	edited := plural(uint64(res.Edited), "file", "files")
 	outdated := plural(uint64(res.Displaced), "outdated file", "outdated files")
+	if res.Undone > 0 {
+		format := "%s: undoing %s that the restore had already sent to other machines\n"
+		if res.DryRun {
+			format = "%s: would undo %s that the restore has already sent to other machines\n"
+		}
+		fmt.Fprintf(a.out.stdout, format, res.Name, plural(uint64(res.Undone), "change", "changes"))
+	}
 	if res.DryRun {
 		fmt.Fprintf(a.out.stdout, "%s: would bring back %s, and keep %s changed since the restore\n", res.Name, received, edited)
 		fmt.Fprintf(a.out.stdout, "%s: would move %s to .lockstep/reverted\n", res.Name, outdated)

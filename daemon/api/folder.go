@@ -186,9 +186,11 @@ type FolderRevertResult struct {
 	DisplacedDir string `json:"displaced_dir,omitempty"`
 	DryRun       bool   `json:"dry_run"`
 	// FromBackup is true if the folder was restored from a backup. Edited then counts the files
-	// that were changed or created since, which are kept.
+	// that were changed or created since, which are kept. Undone counts those that the restore had
+	// changed on all nodes before it was noticed, which are changed back.
 	FromBackup bool `json:"from_backup,omitempty"`
 	Edited     int  `json:"edited,omitempty"`
+	Undone     int  `json:"undone,omitempty"`
 }
 
 // FolderForgetRequest stops tracking a path.

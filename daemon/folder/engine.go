@@ -273,7 +273,7 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 		components = append(components, merger.Run, e.git.Run)
 	}
 	err = runAll(ctx, components...)
-	_ = e.advanceGeneration() // The next start notices a restore.
+	e.endGeneration()
 	return err
 }
 

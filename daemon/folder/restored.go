@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -69,6 +70,24 @@ func (e *Engine) advanceGeneration() error {
 	return nil
 }
 
+// endGeneration records the last changes of a run, or else that a restore has interrupted it.
+func (e *Engine) endGeneration() {
+	if !isRestored(e.checkGeneration()) {
+		_ = e.advanceGeneration() // The next start notices a restore.
+		return
+	}
+	generation, err := e.ws.Local.Generation(e.ws.ID)
+	if err == nil {
+		generation.Interrupted = time.Now()
+		b := e.ws.Local.NewBatch()
+		b.SetGeneration(e.ws.ID, generation)
+		err = b.Commit(true)
+	}
+	if err != nil {
+		e.ws.Log.Warn("cannot record when the folder was restored", "error", err)
+	}
+}
+
 func isRestored(err error) bool {
 	_, ok := errors.AsType[*workspace.RestoredError](err)
 	return ok
@@ -120,7 +139,7 @@ func (e *Engine) catchUpMoved(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = e.catchUp(ctx, backup)
+	_, err = e.catchUp(ctx, backup, e.outbox)
 	return err
 }
 
@@ -145,6 +164,8 @@ func (e *Engine) AwaitsChoice() bool {
 // Restored describes a directory that was restored from a backup.
 type Restored struct {
 	recovery.Difference
+	// Sent counts the files that the restore had changed on all nodes before it was noticed.
+	Sent int
 	// Where is the directory to which the outdated paths were moved, relative to the root, or "".
 	Where string
 }
@@ -156,8 +177,12 @@ func (e *Engine) CompareRestored(ctx context.Context) (Restored, error) {
 	if err != nil {
 		return Restored{}, err
 	}
+	retraction, err := backup.Retraction(e.ws)
+	if err != nil {
+		return Restored{}, err
+	}
 	diff, err := backup.Compare(ctx, e.ws)
-	return Restored{Difference: diff}, err
+	return Restored{Difference: diff, Sent: retraction.Files}, err
 }
 
 // haltedBackup is like backup, and waits until the directory can be compared with history.
@@ -173,8 +198,9 @@ func (e *Engine) haltedBackup(ctx context.Context) (recovery.Backup, error) {
 	return e.backup()
 }
 
-// CatchUp moves the outdated files aside, so that the next engine installs the head and proposes only
-// what was edited since the restore. No other engine may run meanwhile. It can be repeated after an error.
+// CatchUp undoes what the restore has sent and moves the outdated files aside, so that the next engine
+// installs the head and proposes only what was edited since the restore. No other engine may run
+// meanwhile. It can be repeated after an error.
 func (e *Engine) CatchUp(ctx context.Context) (Restored, error) {
 	backup, err := e.haltedBackup(ctx)
 	if err != nil {
@@ -187,10 +213,24 @@ func (e *Engine) CatchUp(ctx context.Context) (Restored, error) {
 	if err := recovery.AdoptFilesystem(ctx, e.ws); err != nil {
 		return Restored{}, err
 	}
-	return e.catchUp(ctx, backup)
+	queue := outbox.New(e.ws, e.opts.Lane) // The engine may have halted before it loaded its own.
+	if err := queue.Load(); err != nil {
+		return Restored{}, err
+	}
+	return e.catchUp(ctx, backup, queue)
 }
 
-func (e *Engine) catchUp(ctx context.Context, backup recovery.Backup) (out Restored, err error) {
+func (e *Engine) catchUp(ctx context.Context, backup recovery.Backup, queue *outbox.Outbox) (out Restored, err error) {
+	retraction, err := backup.Retraction(e.ws)
+	if err != nil {
+		return out, err
+	}
+	for _, commit := range retraction.Commits {
+		if _, err := queue.Add(e.ws.Local.NewBatch(), commit); err != nil {
+			return out, err
+		}
+	}
+	out.Sent = retraction.Files
 	if out.Difference, err = backup.Adopt(ctx, e.ws); err != nil {
 		return out, err
 	}

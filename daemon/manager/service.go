@@ -292,6 +292,7 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 		restored, err = s.manager.resumeRestored(ctx, rec.ID, e, (*folder.Engine).CatchUp, r.DryRun)
 		res.FromBackup = true
 		res.Edited = restored.Edited
+		res.Undone = restored.Sent
 		out = folder.Reverted{Restored: restored.Replaced + restored.Missing.Files, SetAside: restored.Outdated.Files, Where: restored.Where}
 	} else {
 		out, err = e.Revert(ctx, r.DryRun)

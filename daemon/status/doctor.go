@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	conf "github.com/lockstep-sync/lockstep/daemon/home/config"
@@ -131,7 +132,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 		Name: rec.Name, Root: info.Root, Dirs: totals.Dirs, Unwatched: w.Unwatched, WatchError: w.Why, PendingBytes: info.PendingBytes,
 	}
 	if info.Phase == folder.StateHalted && info.Err != nil {
-		facts.Halted = api.ErrorText(info.Err)
+		facts.Halted = render.Text(haltCause(info.Err).InFolder(rec.Name))
 	}
 	if facts.Err = folder.CheckRoot(info.Root, f); facts.Err == nil { // never write to a directory that has no folder marker
 		facts.Disk = doctor.InspectDisk(info.Root)

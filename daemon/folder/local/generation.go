@@ -3,6 +3,7 @@ package local
 import (
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -15,6 +16,9 @@ type Generation struct {
 	Time int64 `json:"time"`
 	// Revision is the newest revision that the directory had by then.
 	Revision id.Revision `json:"revision"`
+	// Interrupted is when the running folder found that it was being restored, or zero. Only the
+	// local store has it.
+	Interrupted time.Time `json:"interrupted,omitzero"`
 }
 
 // Generation returns what SetGeneration stored, or zero.
@@ -31,6 +35,6 @@ func (d *DB) Generation(f id.Folder) (g Generation, err error) {
 
 // SetGeneration stores a generation that is already durable in the folder's directory.
 func (b *Batch) SetGeneration(f id.Folder, g Generation) {
-	v, _ := json.Marshal(g) // It has only integers.
+	v, _ := json.Marshal(g) // No field can fail.
 	b.kv.Set(folderKey(keyGeneration, f), v)
 }

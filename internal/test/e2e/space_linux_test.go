@@ -84,6 +84,36 @@ func TestSmallSystemDisk(t *testing.T) {
 	}
 }
 
+// A keeper whose packs are restored with the folder stops counting as a copy until it has them again.
+func TestPacksRestoredWithFolder(t *testing.T) {
+	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return n.Home })
+	a, b := c.Nodes[0], c.Nodes[1]
+	twoCopies := func() { lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "2", "--timeout", "2m") }
+	fill := filepath.Join(a.Home, "fill")
+	must(t, writeRandom(fill, zeros{}, freeBytes(t, a.Home)-smallDisk/5-12<<20))
+	must(t, c.Share(ctx, folderName))
+	writeFile(t, a, "photo", randomBytes(1, 1<<20))
+	twoCopies()
+	if packs, _ := os.ReadDir(treePath(a, string(chunks.FolderPacks))); len(packs) == 0 {
+		t.Fatal("the history is not in the folder")
+	}
+	restore := saveDirs(t, ctx, a, a.Tree)
+	writeFile(t, a, "photo", randomBytes(2, 1<<20))
+	twoCopies()
+	lockstep(t, ctx, a, 0, "tag", "second", folderName)
+	second := snapshot(t, a)
+	writeFile(t, a, "photo", randomBytes(3, 1<<20))
+	twoCopies()
+
+	restore()
+	must(t, a.Start(ctx))
+	waitReplication(t, ctx, b, func(r api.Replication) bool { return r.CompleteCopies == 1 })
+	lockstep(t, ctx, a, 0, "folder", "revert", folderName)
+	twoCopies()
+	must(t, b.Stop(ctx))
+	checkRestore(t, ctx, a, "second", second)
+}
+
 // At the reserve, local changes are still committed, and incoming files wait. Everything catches up
 // by itself once there is space.
 func TestSyncAtTheReserve(t *testing.T) {

@@ -65,9 +65,10 @@ function RevertDialog({ name }) {
 function CatchUpDialog({ name }) {
   const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
   const catchUp = () => call("folder/revert", { name }).then(() => notify(`${name} is catching up`));
-  const describe = ({ restored, displaced, edited }) =>
+  const describe = ({ restored, displaced, edited, undone }) =>
     html`<p>This brings back ${count(restored, "newer file")} on this machine.</p>
       ${displaced > 0 && html`<p>It moves ${count(displaced, "outdated file")} to <code>.lockstep/reverted</code>.</p>`}
+      ${undone > 0 && html`<p>It undoes ${count(undone, "change")} that the restore has already sent.</p>`}
       ${edited > 0 && html`<p>It keeps and syncs ${count(edited, "file")} that changed since the restore.</p>`}`;
   return html`<${Dialog} title="Let ${name} catch up?" submit="Catch up" action=${catchUp} disabled=${!preview.data}>
     <${Loaded} from=${preview}>${describe}<//>
