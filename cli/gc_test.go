@@ -43,6 +43,20 @@ func TestGC(t *testing.T) {
 	if got, want := w.run(t, 0, "gc", "--accept-loss"), "discarded docs:big@3 because its manifest is lost\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || !req.AcceptLoss {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	res.Abandoned, res.HeldBack = nil, &api.HeldBack{Checkpoints: 1, Bytes: 2 << 20}
+	if got := w.run(t, 0, "gc"); !strings.Contains(got, "hold back 2.0 MiB") || !strings.Contains(got, "lockstep gc --now") {
+		t.Errorf("gc does not explain the space that is held back: %q", got)
+	}
+	if w.run(t, 2, "gc", "--now"); req.Now {
+		t.Error("gc --now went ahead without confirmation")
+	}
+	res.HeldBack, res.Dropped = nil, []string{"one"}
+	if got := w.run(t, 0, "gc", "--now", "--dry-run"); !strings.HasPrefix(got, "would drop checkpoint one\n") || !req.DryRun {
+		t.Errorf("gc --now --dry-run: %q", got)
+	}
+	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.HasPrefix(got, "dropped checkpoint one\n") || !req.Now {
+		t.Errorf("gc --now --yes: %q", got)
+	}
 	api.OpGC.Handle(w.fake, func(context.Context, api.GCRequest) (api.GCResult, error) {
 		return api.GCResult{}, api.Errorf(api.CodeTimeout, "not caught up")
 	})

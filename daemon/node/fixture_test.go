@@ -106,7 +106,7 @@ func docs(path string) api.Target {
 
 // voterCluster runs three complete nodes in this process. All are voters, and the first is the
 // leader.
-func voterCluster(b testing.TB) []*node {
+func voterCluster(b testing.TB, configure ...func(*node)) []*node {
 	b.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	dir := b.TempDir()
@@ -135,7 +135,16 @@ func voterCluster(b testing.TB) []*node {
 			b.Fatal(err)
 		}
 		created, ready, result := make(chan *node, 1), make(chan string, 1), make(chan error, 1)
-		o := RunOptions{Home: h, beforeRun: func(n *node) { created <- n }, Ready: func(a string) { ready <- a }}
+		beforeRun := func(n *node) {
+			for _, f := range configure {
+				f(n)
+			}
+			select {
+			case created <- n:
+			default: // The node has restarted.
+			}
+		}
+		o := RunOptions{Home: h, beforeRun: beforeRun, Ready: func(a string) { ready <- a }}
 		go func() { result <- Run(ctx, o) }()
 		select {
 		case <-ready:

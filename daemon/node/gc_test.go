@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/chunks/pack"
@@ -133,11 +134,17 @@ func TestGCDryRunIncludesPruning(t *testing.T) {
 	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=2"}}); err != nil {
 		t.Fatal(err)
 	}
-	dryRun, err := api.OpGC.Call(ctx, c, api.GCRequest{DryRun: true})
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Copies: 1, Timeout: time.Minute}); err != nil {
+		t.Fatal(err)
+	}
+	if res, err := api.OpGC.Call(ctx, c, api.GCRequest{DryRun: true}); err != nil || res.Freed > 0 {
+		t.Errorf("a checkpoint would hold what is pruned, but the dry run reports %+v, %v", res, err)
+	}
+	dryRun, err := api.OpGC.Call(ctx, c, api.GCRequest{DryRun: true, Now: true})
 	if err != nil || len(dryRun.Retention) != 1 || dryRun.Freed < 2*50_000 {
 		t.Errorf("dry run: %+v, %v", dryRun, err)
 	}
-	done, err := api.OpGC.Call(ctx, c, api.GCRequest{})
+	done, err := api.OpGC.Call(ctx, c, api.GCRequest{Now: true})
 	if err != nil || done.Objects != dryRun.Objects || done.Needed != dryRun.Needed || done.Freed-dryRun.Freed > 100 || done.Freed < dryRun.Freed { // a pack header is freed as well
 		t.Errorf("GC = %+v, %v; dry run predicted %+v", done, err, dryRun)
 	}

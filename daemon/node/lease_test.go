@@ -48,7 +48,7 @@ func TestLeaseProtectsPrunedRevision(t *testing.T) {
 		}
 		go func() {
 			var err error
-			first, err = api.OpGC.Call(ctx, c, api.GCRequest{})
+			first, err = api.OpGC.Call(ctx, c, api.GCRequest{Now: true})
 			collected <- err
 		}()
 		if _, err := read(""); err == nil || !strings.Contains(err.Error(), "was pruned") {

@@ -55,6 +55,9 @@ func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"\n\nlimitup = \"1 MiB/s\"":       `line 3: unknown key "limitup"; did you mean "limit_up"?`,
 		"log-level = \"info\"":            `line 1: unknown key "log-level"; did you mean "log_level"?`,
+		`erase_delay = "a week"`:          `line 1: erase_delay: invalid duration`,
+		`erase_delay = "-1d"`:             `line 1: erase_delay: invalid duration`,
+		`erase_delay = 7`:                 `line 1: erase_delay: invalid duration`,
 		`cache_size = "1,5 GB"`:           `line 1: cache_size: invalid size`,
 		`free_space_reserve = "-1"`:       `line 1: free_space_reserve: invalid size`,
 		"colour = \"red\"":                `line 1: unknown key "colour"; valid keys are name, listen,`,
