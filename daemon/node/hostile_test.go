@@ -57,7 +57,7 @@ func (h *hostile) send(cmd meta.Command) {
 	}
 	var out meta.Outcome
 	waitUntil(h.t, "the command to be committed", func() bool {
-		_, _ = api.OpNodeLead.Call(h.ctx, h.leader.api(), api.NodeLeadRequest{Name: h.leader.cfg.Name})
+		_, _ = api.OpNodeLead.Call(h.ctx, h.leader.api(), api.NodeLeadRequest{To: h.leader.cfg.Name})
 		out, err = h.leader.raft.Propose(h.ctx, h.puppet, body)
 		return err == nil
 	})

@@ -303,11 +303,12 @@ func TestBackupOfLateJoiner(t *testing.T) {
 	if nodes, err := api.OpNodes.Call(ctx, a.Client(), api.NodesRequest{}); err != nil || len(nodes) != 3 {
 		t.Errorf("unexpected members: %+v, %v", nodes, err)
 	}
-	must(t, harness.Until(ctx, "the backup's redundant metadata to be removed", func() error {
-		if left, _ := filepath.Glob(filepath.Join(r.Home, "branch-*")); len(left) > 0 {
-			return fmt.Errorf("%q still exists", left)
+	must(t, harness.Until(ctx, "the backup's redundant metadata to get an expiry", func() error {
+		list, err := api.OpCheckpoints.Call(ctx, r.Client(), api.CheckpointsRequest{})
+		if err == nil && (len(list) == 0 || list[0].Expires == nil) {
+			err = fmt.Errorf("checkpoints: %+v", list)
 		}
-		return nil
+		return err
 	}))
 	must(t, a.Stop(ctx))
 	must(t, b.Stop(ctx))

@@ -46,13 +46,13 @@ func TestCacheBoundsDiskUse(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 5*time.Minute)
-	c := startCluster(t, ctx, 3)
+	c := startCluster(t, ctx, 3, withoutCheckpoints)
 	a, b := c.Nodes[0], c.Nodes[1]
 	const cache, photo, photos, video = 8 << 20, 1 << 20, 130, 70 << 20
 	const folder = photos*photo + video
 	h := home.Dir(a.Home)
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin")
-	must(t, errors.Join(a.Stop(ctx), os.WriteFile(h.SettingsFile(), fmt.Append(nil, "cache_size = ", cache), 0o600), a.Start(ctx)))
+	must(t, errors.Join(a.Stop(ctx), os.WriteFile(h.SettingsFile(), fmt.Append(nil, eraseAtOnce, "cache_size = ", cache), 0o600), a.Start(ctx)))
 	writeFile(t, a, "note", []byte("evicted once the other two nodes are the keepers"))
 	waitSynced(t, ctx, c, a)
 	waitEvicted(t, ctx, a, 0)

@@ -166,7 +166,7 @@ func TestGCDuringPulls(t *testing.T) {
 	t.Parallel()
 	wantOverlaps := envInt(t, "LOCKSTEP_COLLECTIONS", scaleLong(4, 100))
 	ctx := testContext(t, 4*time.Minute+time.Duration(wantOverlaps)*4*time.Second)
-	c := startCluster(t, ctx, 2)
+	c := startCluster(t, ctx, 2, withoutCheckpoints)
 	a, b := c.Nodes[0], c.Nodes[1]
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=1")
 	seed := 0
@@ -306,7 +306,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 3*time.Minute)
-			c := startCluster(t, ctx, 1)
+			c := startCluster(t, ctx, 1, withoutCheckpoints)
 			a := c.Nodes[0]
 			writeFile(t, a, "file", old)
 			lockstep(t, ctx, a, 0, "wait")

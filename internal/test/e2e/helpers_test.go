@@ -67,6 +67,11 @@ func addFolder(t *testing.T, ctx context.Context, n *harness.Node, wait ...strin
 	lockstep(t, ctx, n, 0, append([]string{"wait", folderName}, wait...)...)
 }
 
+// eraseAtOnce is the setting for tests of erasure and eviction themselves, which checkpoints would put off.
+const eraseAtOnce = "erase_delay = 0\n"
+
+func withoutCheckpoints(o *harness.Options) { o.Settings = eraseAtOnce }
+
 func runGC(t *testing.T, ctx context.Context, n *harness.Node) api.GCResult {
 	t.Helper()
 	return decode[api.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)

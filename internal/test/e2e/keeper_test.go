@@ -71,10 +71,10 @@ func TestKeepersSurviveLossOfAnyNode(t *testing.T) {
 		t.Run(fmt.Sprint(victim), func(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 3*time.Minute)
-			c := startCluster(t, ctx, 3)
+			c := startCluster(t, ctx, 3, withoutCheckpoints)
 			saved := map[string][]string{}
 			for _, n := range c.Nodes {
-				must(t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte("cache_size = 0\n"), 0o600))
+				must(t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte(eraseAtOnce+"cache_size = 0\n"), 0o600))
 			}
 			restartAll(t, ctx, c)
 			for i, n := range c.Nodes { // Another node misses each node's old versions.

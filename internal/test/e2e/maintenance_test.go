@@ -419,7 +419,7 @@ func TestKillDuringMaintenance(t *testing.T) {
 	kills := envInt(t, "LOCKSTEP_KILLS", scaleLong(len(maintenanceTasks), 120))
 	seed := uint64(envInt(t, "LOCKSTEP_SEED", 1))
 	ctx := testContext(t, 2*time.Minute+time.Duration(kills)*20*time.Second)
-	m := &maintenanceTest{t: t, c: startCluster(t, ctx, 2), dir: filepath.Join(t.TempDir(), "out"), trees: map[uint64]harness.Tree{}, took: map[string]time.Duration{}}
+	m := &maintenanceTest{t: t, c: startCluster(t, ctx, 2, withoutCheckpoints), dir: filepath.Join(t.TempDir(), "out"), trees: map[uint64]harness.Tree{}, took: map[string]time.Duration{}}
 	var err error
 	m.spare, err = newCluster(t).NewNode("spare")
 	must(t, err)

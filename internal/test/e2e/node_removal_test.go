@@ -261,7 +261,7 @@ func TestOverwriteAfterNodeRemoval(t *testing.T) {
 		t.Run(fmt.Sprint("thin ", thin), func(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 3*time.Minute)
-			c := startCluster(t, ctx, 2)
+			c := startCluster(t, ctx, 2, withoutCheckpoints)
 			remaining, leaving := c.Nodes[0], c.Nodes[1]
 			must(t, remaining.Stop(ctx))
 			must(t, remaining.Start(ctx, slowReplication))

@@ -29,7 +29,7 @@ func waitSave(t *testing.T, ctx context.Context, n *harness.Node, path, action, 
 func TestOfflineHistory(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
-	c := startCluster(t, ctx, 2)
+	c := startCluster(t, ctx, 2, withoutCheckpoints)
 	desktop, laptop := c.Nodes[0], c.Nodes[1]
 	files := []string{"mine", "both", "moved"}
 	for _, p := range append(files, "gone", "old") {

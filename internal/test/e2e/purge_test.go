@@ -62,7 +62,7 @@ func checkErased(t *testing.T, ctx context.Context, n *harness.Node, purges int,
 func TestPurgeErasesEveryDisk(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
-	c := startCluster(t, ctx, 3)
+	c := startCluster(t, ctx, 3, withoutCheckpoints)
 	a, b, offline := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	must(t, c.WaitVoters(ctx, 3))
 	secret, shared := randomBytes(1, 48), randomBytes(2, 1<<20)
@@ -137,7 +137,7 @@ func TestPurgeWaitsForArchives(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
 	n := startCluster(t, ctx, 1).Nodes[0]
-	staged := t.TempDir() // At startup, the daemon deletes branches that have not diverged.
+	staged := t.TempDir()
 	archive := func(dir string) {
 		lockstep(t, ctx, n, 0, "wait")
 		must(t, n.Stop(ctx))
@@ -146,28 +146,30 @@ func TestPurgeWaitsForArchives(t *testing.T) {
 	}
 	secret := randomBytes(1, 48)
 	writeFile(t, n, "innocent", []byte("text"))
-	archive("branch-harmless")
 	writeFile(t, n, "key", secret)
 	archive("branch-secret")
 	archive("previous-secret/meta")
 	lockstep(t, ctx, n, 0, "wait")
+	must(t, n.Stop(ctx))
 	must(t, os.CopyFS(n.Home, os.DirFS(staged)))
+	must(t, n.Start(ctx)) // The branch becomes a checkpoint, from which the purge erases the secret.
 	must(t, os.Remove(treePath(n, "key")))
 	lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes")
-	for _, dir := range []string{"branch-secret", "previous-secret"} {
-		waitStorageNotice(t, ctx, n, dir+" once")
-		if out := lockstep(t, ctx, n, 0, "purge", "--list").Stdout; !strings.Contains(out, "pending") {
-			t.Errorf("%s exists, but the list is:\n%s", dir, out)
-		}
-		must(t, os.RemoveAll(filepath.Join(n.Home, dir)))
+	waitStorageNotice(t, ctx, n, "previous-secret once")
+	if out := lockstep(t, ctx, n, 0, "purge", "--list").Stdout; !strings.Contains(out, "pending") {
+		t.Errorf("the previous home exists, but the list is:\n%s", out)
 	}
+	must(t, os.RemoveAll(filepath.Join(n.Home, "previous-secret")))
 	checkErased(t, ctx, n, 1, secret)
+	if got := lockstep(t, ctx, n, 0, "cat", folderName+":innocent", "--checkpoint", "branch-secret").Stdout; got != "text" {
+		t.Errorf("the rest of the branch reads %q", got)
+	}
 }
 
 func TestRemovedFolderIsRestoredOrDestroyed(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
-	c := startCluster(t, ctx, 2)
+	c := startCluster(t, ctx, 2, withoutCheckpoints)
 	a, b := c.Nodes[0], c.Nodes[1]
 	secret := randomBytes(1, 48)
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "mode=receive")

@@ -92,7 +92,7 @@ func (r *remoteTest) evict(limit int64) {
 	r.t.Helper()
 	r.run(r.Nodes[0], "folder", "set", folderName, "copies=1")
 	for _, n := range r.Nodes {
-		must(r.t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte("cache_size = 0\n"), 0o600))
+		must(r.t, os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte(eraseAtOnce+"cache_size = 0\n"), 0o600))
 		r.run(n, "folder", "set", folderName, "history=thin")
 	}
 	restartAll(r.t, r.ctx, r.Cluster)

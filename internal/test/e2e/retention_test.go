@@ -150,7 +150,7 @@ func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Option
 	t.Logf("reproduce with LOCKSTEP_SEED=%d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	ctx := testContext(t, 2*time.Minute+time.Duration(edits)*5*time.Second)
-	c := startCluster(t, ctx, 3, change...)
+	c := startCluster(t, ctx, 3, append(change, withoutCheckpoints)...)
 	for _, n := range c.Nodes[:thin] {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	}

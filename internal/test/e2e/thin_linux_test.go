@@ -91,7 +91,7 @@ func TestThinWithReflinks(t *testing.T) {
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b")
 	ctx := testContext(t, 3*time.Minute)
-	c := startCluster(t, ctx, 2, disks)
+	c := startCluster(t, ctx, 2, disks, withoutCheckpoints)
 	a, b := c.Nodes[0], c.Nodes[1]
 	random := rand.NewChaCha8([32]byte{3})
 	noise := func(size int) []byte {
@@ -207,7 +207,7 @@ func TestThinCorruptClone(t *testing.T) {
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b")
 	ctx := testContext(t, 4*time.Minute)
-	c := startCluster(t, ctx, 2, disks)
+	c := startCluster(t, ctx, 2, disks, withoutCheckpoints)
 	a := c.Nodes[0]
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin")
 	random := rand.NewChaCha8([32]byte{17})
@@ -260,7 +260,7 @@ func TestThinKillDuringGC(t *testing.T) {
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
 	ctx := testContext(t, 4*time.Minute)
-	c := startCluster(t, ctx, 1, disk)
+	c := startCluster(t, ctx, 1, disk, withoutCheckpoints)
 	n := c.Nodes[0]
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	const size = 2 << 20
@@ -329,7 +329,7 @@ func TestThinLarge(t *testing.T) {
 	data := int64(envInt(t, "LOCKSTEP_MIB", 2048)) << 20
 	disks := onXFS(t, fmt.Sprint(3*data+(2<<30)), "a", "b")
 	ctx := testContext(t, time.Hour)
-	c := startCluster(t, ctx, 2, disks)
+	c := startCluster(t, ctx, 2, disks, withoutCheckpoints)
 	a, b := c.Nodes[0], c.Nodes[1]
 	for _, n := range c.Nodes {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
@@ -399,7 +399,7 @@ func TestThinReclaimsSpaceAutomatically(t *testing.T) {
 	testutil.SkipUnlessLong(t)
 	disk := onXFS(t, "2G", "a")
 	ctx := testContext(t, 20*time.Minute)
-	c := startCluster(t, ctx, 1, disk)
+	c := startCluster(t, ctx, 1, disk, withoutCheckpoints)
 	n := c.Nodes[0]
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	before := diskUsage(t, n)

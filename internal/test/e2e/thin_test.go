@@ -19,7 +19,7 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 5*time.Minute)
-	c := startCluster(t, ctx, 3)
+	c := startCluster(t, ctx, 3, withoutCheckpoints)
 	a, b, k := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	const size, count = 600_000, 5 // Each version spans several chunks.
 	var all []string
@@ -97,7 +97,7 @@ func TestThinEvictsCurrentVersions(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 5*time.Minute)
-	c := startCluster(t, ctx, 3)
+	c := startCluster(t, ctx, 3, withoutCheckpoints)
 	a := c.Nodes[0]
 	const size = 2_000_000
 	first, second := randomBytes(1, size), randomBytes(2, size)
@@ -125,7 +125,7 @@ func TestThinEvictsSmallFiles(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
-	testThinSmallFiles(t, ctx, startCluster(t, ctx, 3).Nodes[0], 5000)
+	testThinSmallFiles(t, ctx, startCluster(t, ctx, 3, withoutCheckpoints).Nodes[0], 5000)
 }
 
 // smallFiles exceeds the batch size for cloning.

@@ -44,6 +44,8 @@ type Options struct {
 	Direct bool
 	// LogLevel is the daemons' log level. The default is "info".
 	LogLevel string
+	// Settings, if set, is the content of each node's config.toml.
+	Settings string
 	// Env is added to each process's environment.
 	Env []string
 	// UID, if nonzero, is the user to run the processes as. It requires root, and that user

@@ -86,6 +86,9 @@ func (n *Node) Init(ctx context.Context, args ...string) error {
 	if r.Code != 0 {
 		return fmt.Errorf("lockstep %s: exit %d: %s", args[0], r.Code, strings.TrimSpace(r.Stderr))
 	}
+	if settings := n.cluster.opts.Settings; settings != "" {
+		return os.WriteFile(filepath.Join(n.Home, "config.toml"), []byte(settings), 0o600)
+	}
 	return nil
 }
 
