@@ -131,7 +131,7 @@ var storageMessages = table{
 	},
 	reason.HistoryRefetching: {
 		text: "after this check the node will rejoin and fetch the history from the other members; " +
-			"its files and queued changes are preserved, and the old history is archived in its home directory. " +
+			"its files and queued changes are preserved, and the old history is kept in a checkpoint. " +
 			"Verify again when `lockstep status` shows that it has rejoined",
 	},
 	reason.DatabaseRebuilding: {

@@ -208,7 +208,7 @@ func evict(limit int64, machines ...*machine) {
 	}
 	for _, m := range machines {
 		eventually(m.t, func() error {
-			if res := call(m, api.OpGC, api.GCRequest{}); res.Needed+res.Kept >= limit {
+			if res := call(m, api.OpGC, api.GCRequest{Now: true}); res.Needed+res.Kept >= limit {
 				return fmt.Errorf("old versions are not evicted: %+v", res)
 			}
 			return nil
