@@ -1,10 +1,15 @@
 package meta
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
+
+// ErrBadEntry is wrapped, along with ErrNewer or ErrCorrupt, by the error for a log entry that this
+// version can never apply. A hostile leader can commit one.
+var ErrBadEntry = errors.New("cannot apply log entry")
 
 // Reload rereads the state after the database has been replaced, and removes any partial commit
 // left by a crash.
@@ -60,6 +65,9 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 			if len(e.Data) != 0 {
 				t.index = e.Index
 				o, done, err := t.applyEntry(e.Data)
+				if errors.Is(err, ErrNewer) || errors.Is(err, ErrCorrupt) {
+					return fmt.Errorf("%w %d: %w", ErrBadEntry, e.Index, err)
+				}
 				if err != nil {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)
 				}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
@@ -24,6 +25,9 @@ const (
 	// Restart starts the node again, after completing any join that is pending in its home
 	// directory.
 	Restart
+	// Suspend leaves the node stopped, with its history readable, until the daemon is restarted or the
+	// node joins a cluster.
+	Suspend
 )
 
 // FatalError means that the node cannot continue with its current cluster state. The daemon
@@ -54,6 +58,8 @@ func AsFatal(err error) *FatalError {
 	switch {
 	case errors.Is(err, propose.ErrFenced):
 		return &FatalError{Remedy: Halt, Reason: reasonSuperseded, Err: err}
+	case errors.Is(err, meta.ErrBadEntry):
+		return &FatalError{Remedy: Suspend, Reason: "another machine sent a change that this version cannot read", Err: err}
 	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftnode.ErrLogCorrupt):
 		return &FatalError{Remedy: Rejoin, Reason: "its Raft log was corrupt or out of date", Err: err}
 	}

@@ -83,6 +83,16 @@ func (d dialOnly) Close() error {
 	return nil
 }
 
+// raftTransport returns the means to send raw Raft requests as the leader.
+func (h *hostile) raftTransport() (*raft.NetworkTransport, raft.RPCHeader) {
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: dialOnly{h.leader.transport.Raft(), make(chan struct{})}, Timeout: time.Minute, MsgpackUseNewTimeFormat: true,
+	})
+	h.t.Cleanup(func() { _ = transport.Close() })
+	self := []byte(h.leader.self.String())
+	return transport, raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
+}
+
 // sendEmptySnapshot replaces the victim's metadata with a store that has no rows.
 func (h *hostile) sendEmptySnapshot(victim *node) {
 	h.t.Helper()
@@ -93,10 +103,9 @@ func (h *hostile) sendEmptySnapshot(victim *node) {
 		{Suffrage: raft.Nonvoter, ID: raft.ServerID(target), Address: raft.ServerAddress(target)},
 	}})
 	stream := emptySnapshot(h.t, map[string]any{"index": index, "term": term, "configuration": configuration, "configuration_index": 1})
-	transport := raft.NewNetworkTransport(dialOnly{h.leader.transport.Raft(), make(chan struct{})}, 1, time.Minute, nil)
-	defer transport.Close()
+	transport, header := h.raftTransport()
 	request := &raft.InstallSnapshotRequest{
-		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: []byte(self)},
+		RPCHeader:       header,
 		SnapshotVersion: 1, Term: term, Leader: []byte(self), LastLogIndex: index, LastLogTerm: term,
 		Configuration: configuration, ConfigurationIndex: 1, Size: int64(stream.Len()),
 	}
@@ -312,6 +321,31 @@ func TestHostileMember(t *testing.T) {
 	attacker.sendEmptySnapshot(wiped)
 	_, _ = api.OpGC.Call(ctx, api.NewClient(string(wiped.home)), api.GCRequest{}) // It may refuse.
 	f.expectHeld(wiped, evicted)
+}
+
+// A log entry that no daemon can apply must not put history out of reach.
+func TestMalformedEntryLeavesHistoryReadable(t *testing.T) {
+	ctx := testContext(t)
+	nodes := voterCluster(t)
+	attacker, victim := &hostile{t: t, ctx: ctx, leader: nodes[0]}, nodes[1]
+	x := newKeptFolder(t, ctx, victim).saveAndReplace("file")
+	transport, header := attacker.raftTransport()
+	client := api.NewClient(string(victim.home))
+	waitUntil(t, "the victim to accept the entry", func() bool {
+		end := victim.raft.LogEnd()
+		entry := &raft.Log{Index: end.Index + 1, Term: end.Term, Type: raft.LogCommand, Data: []byte("malformed")}
+		var response raft.AppendEntriesResponse
+		err := transport.AppendEntries(raft.ServerID(victim.self.String()), raft.ServerAddress(victim.self.String()), &raft.AppendEntriesRequest{
+			RPCHeader: header, Term: end.Term, PrevLogEntry: end.Index, PrevLogTerm: end.Term,
+			Entries: []*raft.Log{entry}, LeaderCommitIndex: entry.Index,
+		}, &response)
+		return err != nil || response.Success
+	})
+	waitUntil(t, "the victim to halt", func() bool {
+		st, err := api.OpStatus.Call(ctx, client, api.StatusRequest{})
+		return err == nil && st.Cluster.Halted
+	})
+	expectVersion(t, client, docs(x.name), number(x.revision), string(x.data))
 }
 
 // Only commands on a machine end its checkpoints' hold early, and a purge ends it only for its own content.

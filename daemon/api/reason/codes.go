@@ -286,6 +286,7 @@ const (
 	StoppedIncompatible      Code = "stopped_incompatible"       // Detail, Cause (optional)
 	StoppedRemoved           Code = "stopped_removed"            // Detail
 	StoppedDiskFull          Code = "stopped_disk_full"          // Path, Detail
+	StoppedBadEntry          Code = "stopped_bad_entry"          // Detail
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )
 

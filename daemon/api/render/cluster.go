@@ -166,7 +166,10 @@ var clusterMessages = table{
 		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
 	reason.StoppedIncompatible: {text: "this node stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
 	reason.StoppedRemoved:      {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedDuplicate:    {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`"},
+	reason.StoppedBadEntry: {text: "this node stopped: {detail:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
+		"Install the version of Lockstep that the other machines run, and restart it. If they run this one, a machine is faulty or hostile: " +
+		"set up a new cluster, and run `lockstep join TOKEN` here"},
+	reason.StoppedDuplicate: {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`"},
 
 	reason.CopyRefused: {
 		text: "a copy of {nodes} at {detail:plain} was refused at {time:date}, and does not sync",

@@ -216,6 +216,10 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 		return nil
 	case cluster.Recover:
 		return n.recoverAlone(c)
+	case cluster.Suspend:
+		n.setStatus(&reason.Reason{Code: reason.StoppedBadEntry, Detail: c.Reason})
+		<-ctx.Done()
+		return nil
 	}
 	return n.haltAsCopy(ctx, c)
 }
@@ -273,7 +277,7 @@ func (n *stoppedNode) Status(context.Context, api.StatusRequest) (api.Status, er
 // unless the node is halted.
 func (n *stoppedNode) Why() error {
 	code := reason.NodeRepairing
-	if n.remedy == cluster.Halt {
+	if n.remedy == cluster.Halt || n.remedy == cluster.Suspend {
 		code = reason.NodeStopped
 	}
 	return reason.Because(code, n.notice())
@@ -281,6 +285,9 @@ func (n *stoppedNode) Why() error {
 
 // Recover handles api.OpRecover.
 func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverResult, error) {
+	if n.remedy == cluster.Suspend { // A recovery would have to apply the same entry.
+		return api.RecoverResult{}, n.Why()
+	}
 	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
 	res.OthersRemoved = r.RemoveOthers || n.notice().Is(reason.StoppedRemoved)
 	if r.DryRun {
