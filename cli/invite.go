@@ -41,6 +41,7 @@ With --role auto, the cluster decides whether the new node votes. See
 	}
 	cmd.Flags().StringVar(&r.Role, "role", "auto", "`ROLE` of the new node: auto, voter or learner")
 	cmd.Flags().StringVar(&ttl, "ttl", "1h", "token expires after `TIME`, up to 7d")
+	cmd.AddCommand(newInviteLsCommand(a), newInviteRevokeCommand(a))
 	return cmd
 }
 

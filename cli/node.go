@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -75,7 +76,8 @@ on any other node. NAME can also be the first 8 characters of the node's ID.
 
 The cluster then rejects the node's connections and its unused invite tokens.
 Its files and history are not erased. If it is a voter, another node must be
-able to take over its vote.
+able to take over its vote. The machines that it invited remain members, and
+the command lists them.
 
 Data that only that node stores is first copied to the remaining nodes. If that
 cannot be completed, the command fails; run it again to continue, or use
@@ -125,6 +127,25 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	}
 	if res.Voter {
 		noteSoleVoter(a.out.stdout, res.Voters)
+	}
+	return printRemainingAccess(a.out.stdout, res)
+}
+
+// printRemainingAccess lists the ways in that a thief may have left behind.
+func printRemainingAccess(w io.Writer, res api.NodeRemoveResult) error {
+	if len(res.Admitted) > 0 {
+		fmt.Fprintf(w, "\nthese machines joined through %s and keep their access; remove any that you do not know:\n", res.Name)
+		t := newTable("MACHINE", "INVITED BY", "INVITED", "TO REMOVE IT")
+		for _, n := range res.Admitted {
+			t.add(n.Name, n.InvitedBy, formatTime(n.Invited), fmt.Sprintf("lockstep node rm %s --force", n.Name))
+		}
+		if err := t.print(w); err != nil {
+			return err
+		}
+	}
+	if res.OpenInvites > 0 {
+		invites := plural(uint64(res.OpenInvites), "unused invite", "unused invites")
+		fmt.Fprintf(w, "other machines have %s; if %s was stolen, run `lockstep invite revoke --all`\n", invites, res.Name)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -358,7 +359,11 @@ func connectionLabel(c *api.Connection) string {
 }
 
 func nodeTable(nodes []api.ClusterMember, colour bool) *table {
-	t := newTable("NODE", "ROLE", "ONLINE", "ADDRESS", "ID", "CONNECTION")
+	columns := []string{"NODE", "ROLE", "ONLINE", "ADDRESS", "ID", "CONNECTION"}
+	if slices.ContainsFunc(nodes, func(n api.ClusterMember) bool { return n.InvitedBy != "" }) {
+		columns = append(columns, "INVITED BY")
+	}
+	t := newTable(columns...)
 	if colour {
 		t.paint = func(col int, s string) string {
 			switch {
@@ -375,7 +380,8 @@ func nodeTable(nodes []api.ClusterMember, colour bool) *table {
 		if !n.Online {
 			online = "no"
 		}
-		t.add(n.Name, roleLabel(n), online, n.Address, short(n.ID), connectionLabel(n.Connection))
+		row := []string{n.Name, roleLabel(n), online, n.Address, short(n.ID), connectionLabel(n.Connection), cmp.Or(n.InvitedBy, "-")}
+		t.add(row[:len(columns)]...)
 	}
 	return t
 }

@@ -29,6 +29,11 @@ type NodeRemoveResult struct {
 	DryRun        bool     `json:"dry_run"`
 	// Voters names the voters that remain after a member's removal. It is omitted in a dry run.
 	Voters []string `json:"voters,omitempty"`
+	// Admitted lists the machines that it brought in and that still have access, other than this one
+	// and those that this one invited.
+	Admitted []AdmittedNode `json:"admitted"`
+	// OpenInvites counts the other machines' invites that can still be used.
+	OpenInvites int `json:"open_invites"`
 }
 
 // NodeSetRequest changes a node's settings. Omitted settings keep their values.
@@ -72,6 +77,7 @@ type InviteRequest struct {
 
 // Invite is a single-use join token.
 type Invite struct {
+	ID      string    `json:"id"` // see OpenInvite
 	Token   string    `json:"token"`
 	Role    string    `json:"role"`
 	Expires time.Time `json:"expires"`

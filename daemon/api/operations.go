@@ -279,6 +279,15 @@ var (
 		Name: "invite", Timeout: quickTimeout, Web: true,
 		Summary: "Create a single-use token for joining the cluster",
 	})
+	OpInvites = unary[InvitesRequest, []OpenInvite](Operation{
+		Name: "invite/ls", Timeout: quickTimeout, Web: true,
+		Summary: "List the invites that can still be used",
+	})
+	// OpInviteRevoke returns the invites that were usable until then.
+	OpInviteRevoke = unary[InviteRevokeRequest, []OpenInvite](Operation{
+		Name: "invite/revoke", Timeout: storeTimeout, Web: true,
+		Summary: "Make one or all invites unusable",
+	})
 	// OpJoin returns before any restart that joining requires.
 	OpJoin = unary[JoinRequest, JoinResult](Operation{
 		Name: "join", Timeout: joinTimeout,

@@ -104,6 +104,8 @@ type ClusterMember struct {
 	LastSeen *time.Time `json:"last_seen,omitempty"`
 	// Addresses lists all known addresses. Address is the one in use, or else the most reliable.
 	Addresses []string `json:"addresses,omitempty"`
+	// InvitedBy names the machine that invited it. Only OpNodes sets it.
+	InvitedBy string `json:"invited_by,omitempty"`
 	// Connection is nil for this node.
 	Connection *Connection `json:"connection,omitempty"`
 }

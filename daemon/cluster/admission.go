@@ -82,7 +82,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	if err := t.Check(); err != nil {
 		return api.Invite{}, fmt.Errorf("%s: %w", action, err)
 	}
-	return api.Invite{Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
+	return api.Invite{ID: inviteID(secret.Hash()), Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
 }
 
 // Precheck validates a join request against local state, without committing anything.

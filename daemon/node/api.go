@@ -20,7 +20,7 @@ func (n *node) api() api.Handlers {
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
 		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
-		Keepers: n.keepers,
+		Keepers: n.keepers, Admission: n.admission,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.standings, n.failed.send)
@@ -73,6 +73,8 @@ func (n *node) api() api.Handlers {
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
 	api.OpInvite.Handle(h, n.admission.Invite)
+	api.OpInvites.Handle(h, n.admission.Invites)
+	api.OpInviteRevoke.Handle(h, n.admission.RevokeInvites)
 	api.OpJoin.Handle(h, joiner.Join)
 	api.OpRejoin.Handle(h, joiner.Rejoin)
 	api.OpNodeRemove.Handle(h, memberAdmin.NodeRemove)

@@ -172,7 +172,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	}
 	n.wireStatus(d.diskErrors, previousExit)
 	n.wireBackend()
-	n.detector.Start(n.raft, n.quorum, n.proposer) // Raft may now trigger heartbeats, which use the backend
+	n.detector.Start(n.raft, n.quorum) // Raft may now trigger heartbeats, which use the backend
 
 	socket, err := d.listenControl()
 	if err != nil {

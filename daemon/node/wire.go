@@ -124,7 +124,7 @@ func (n *node) wireCluster() error {
 	})
 	session := id.NewSession()
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
-		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members, Addresses: n.addresses,
+		Session: session, Members: n.members, Addresses: n.addresses,
 		Machine: n.machine, Local: n.local, Peers: n.peers, Transport: n.transport, Log: n.log, Fail: n.failed.send,
 	})
 	if err != nil {

@@ -41,7 +41,15 @@ type ClusterReporter struct {
 
 // Nodes handles api.OpNodes.
 func (c *ClusterReporter) Nodes(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
-	return c.snapshot().Nodes, nil
+	inviters, err := c.Members.Inviters()
+	if err != nil {
+		return nil, err
+	}
+	nodes := c.snapshot().Nodes
+	for i, m := range nodes {
+		nodes[i].InvitedBy = inviters[m.ID]
+	}
+	return nodes, nil
 }
 
 // connectivity returns the members, their connections and the quorum.

@@ -163,6 +163,8 @@ const (
 	LeadNotTransferred Code = "lead_not_transferred"
 	RecoveryNotNeeded  Code = "recovery_not_needed"
 	NothingToRecover   Code = "nothing_to_recover"
+	UnknownInvite      Code = "unknown_invite"
+	InviteAlreadyUsed  Code = "invite_already_used" // Nodes
 	NothingToRejoin    Code = "nothing_to_rejoin"
 	RejoinUnreachable  Code = "rejoin_unreachable"  // Nodes
 	RejoinNoQuorum     Code = "rejoin_no_quorum"    // Nodes

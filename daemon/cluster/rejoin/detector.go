@@ -34,8 +34,6 @@ const (
 
 // DetectorOptions holds the dependencies of a Detector.
 type DetectorOptions struct {
-	Cluster  id.Cluster
-	Identity *transport.Identity
 	// Session identifies this run of the node.
 	Session   id.Session
 	Members   *cluster.Members
@@ -54,10 +52,9 @@ type DetectorOptions struct {
 // and exclude it from Raft. It is safe for concurrent use.
 type Detector struct {
 	opts      DetectorOptions
-	started   chan struct{} // closed by Start, which sets the next four fields
+	started   chan struct{} // closed by Start, which sets the next three fields
 	raft      *raftnode.Node
 	quorum    *cluster.Quorum
-	proposer  *propose.Proposer
 	startMark raftnode.Mark
 
 	mu    sync.Mutex // guards the fields below
@@ -98,9 +95,8 @@ func NewDetector(opts DetectorOptions) (*Detector, error) {
 
 // Start activates the Detector once Raft is open. Until then it reports nothing, ignores
 // heartbeats and keeps the gate closed.
-func (d *Detector) Start(r *raftnode.Node, q *cluster.Quorum, p *propose.Proposer) {
+func (d *Detector) Start(r *raftnode.Node, q *cluster.Quorum) {
 	d.quorum = q
-	d.proposer = p
 	d.raft = r
 	d.startMark = r.LogEnd()
 	close(d.started)

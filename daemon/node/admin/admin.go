@@ -41,6 +41,7 @@ type Options struct {
 	// Addresses stores the addresses that the user sets.
 	Addresses *addrbook.Book
 	Keepers   *keeper.Service
+	Admission *cluster.Admission
 	// Fail stops the node with an error.
 	Fail func(error)
 }

@@ -28,20 +28,52 @@ const (
 
 // NodeRemove removes a member. The package comment describes the steps.
 func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
+	res, err := s.findAndRemove(ctx, r)
+	if err != nil {
+		return res, err
+	}
+	// Look afterwards, because the node can admit machines until the moment of its removal.
+	node, err := id.ParseNode(res.ID)
+	if err != nil {
+		return res, err
+	}
+	if res.Admitted, err = s.opts.Members.AdmittedThrough(node); err != nil {
+		return res, err
+	}
+	invites, err := s.opts.Admission.Invites(ctx, api.InvitesRequest{})
+	for _, inv := range invites {
+		if inv.Node != res.Name {
+			res.OpenInvites++
+		}
+	}
+	return res, err
+}
+
+// findAndRemove removes the member or lost node that r names.
+func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
 	const action = "remove node"
 	var none api.NodeRemoveResult
 	lost, isLost, err := s.findLost(r.Name)
 	if err != nil {
 		return none, err
 	}
-	if isLost {
+	rec, err := s.findMember(action, r.Name)
+	if isLost && err == nil {
+		if rec.ID != lost.ID {
+			return none, reason.Errorf(reason.AmbiguousNode, "%s: %q is both the member %s and the node %s, which a recovery excluded",
+				action, r.Name, rec.ID.Short(), lost.ID.Short())
+		}
+		// The key was admitted again. The first removal deletes only the record of its loss.
+		if !r.DryRun {
+			err = s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: lost.ID}})
+		}
+	} else if isLost {
 		res := api.NodeRemoveResult{Name: lost.Name, ID: lost.ID.String(), DryRun: r.DryRun}
 		if r.DryRun {
 			return res, nil
 		}
 		return res, s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: lost.ID}})
 	}
-	rec, err := s.findMember(action, r.Name)
 	if err != nil {
 		return none, err
 	}

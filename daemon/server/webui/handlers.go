@@ -75,6 +75,8 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpRollback.Operation:        withChanges(h.node, api.OpRollback),
 		api.OpUndelete.Operation:        withChanges(h.node, api.OpUndelete),
 		api.OpPurges.Operation:          asList(h.node, api.OpPurges),
+		api.OpInvites.Operation:         asList(h.node, api.OpInvites),
+		api.OpInviteRevoke.Operation:    asList(h.node, api.OpInviteRevoke),
 		api.OpConflicts.Operation:       adapt(h.conflicts),
 		api.OpConflictResolve.Operation: adapt(h.resolve),
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -185,6 +186,12 @@ func TestBrowserSetup(t *testing.T) {
 	u.audit("machines")
 	u.click("Remove laptop", "Remove")
 	u.see("Removed laptop")
+
+	invite := decode[api.Invite](t, lockstep(t, u.ctx, u.desktop, 0, "invite", "--json").Stdout)
+	u.see("Unused invites")
+	u.audit("invites")
+	u.click("Revoke invite " + invite.ID)
+	u.seeNo("Invite " + invite.ID)
 }
 
 func TestBrowserHistory(t *testing.T) {

@@ -131,7 +131,7 @@ func TestLostRaftState(t *testing.T) {
 }
 
 // After `recover` on one node, the other two return and form their own quorum. Once they reach
-// the recovered node, they join its cluster and keep their changes.
+// the recovered node, they report the split. They can join its cluster and keep their changes.
 func TestRecover(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -169,8 +169,10 @@ func TestRecover(t *testing.T) {
 	lockstep(t, ctx, b, 0, "folder", "add", extra, "--name", "extra")
 	lockstep(t, ctx, b, 0, "wait", "extra", "--timeout", "60s")
 	a.Heal()
-	waitNotice(t, ctx, b, "recovered on a without this node")
-	waitNotice(t, ctx, c.Nodes[2], "recovered on a without this node")
+	for _, n := range c.Nodes[1:] {
+		waitNotice(t, ctx, n, "the cluster has split")
+		lockstep(t, ctx, n, 0, "rejoin")
+	}
 	waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	must(t, harness.Until(ctx, "b's new folder to reach a", func() error {

@@ -1,5 +1,6 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
+import { Invites } from "../components/invites.js";
 import { call } from "../lib/api.js";
 import { bytes, count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
@@ -34,6 +35,7 @@ export function Machines({ status }) {
       <p>Changes sync while most of the voting machines are online.</p>
       <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
     <//>
+    <${Invites} status=${status} />
     ${
       status.remotes &&
       html`<${Card} title="Buckets"
@@ -161,7 +163,13 @@ function MachineDialog({ member }) {
 function RemoveDialog({ member }) {
   const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
-  const remove = () => call("node/rm", { name: member.id, force }).then(() => notify(`Removed ${member.name}`));
+  async function remove() {
+    const { admitted } = await call("node/rm", { name: member.id, force });
+    notify(`Removed ${member.name}`);
+    if (!admitted?.length) return true;
+    openDialog(AdmittedDialog, { name: member.name, admitted });
+    return false;
+  }
   const atRisk = [...new Set([...(preview.data?.files_at_risk ?? []), ...(preview.data?.history_at_risk ?? [])])];
   return html`<${Dialog}
     title="Remove ${member.name}?"
@@ -172,6 +180,7 @@ function RemoveDialog({ member }) {
   >
     <p>It stops syncing and keeps the files that it has. It needs a new invite to come back.</p>
     <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
+    ${preview.data?.admitted?.length > 0 && html`<p>These machines joined through it, and keep their access: ${preview.data.admitted.map(({ name }) => name).join(", ")}.</p>`}
     ${
       atRisk.length > 0 &&
       html`<${Notice} tone="warn"
@@ -183,5 +192,27 @@ function RemoveDialog({ member }) {
           lost</label
         >`
     }
+  <//>`;
+}
+
+function AdmittedDialog({ name, admitted }) {
+  const [removed, setRemoved] = useState([]);
+  async function remove(id) {
+    await call("node/rm", { name: id, force: true });
+    setRemoved((ids) => [...ids, id]);
+  }
+  const row = (machine) =>
+    html`<li key=${machine.id}>
+      <div class="grow">
+        <span class="title">${machine.name}</span>
+        <p class="muted">Invited by ${machine.invited_by}, ${dateTime(machine.invited)}</p>
+      </div>
+      ${removed.includes(machine.id) ? html`<${Badge} label="Removed" />` : html`<${Button} class="danger" aria-label="Shut out ${machine.name}" action=${() => remove(machine.id)}>Shut out<//>`}
+    </li>`;
+  return html`<${Dialog} title="Machines that joined through ${name}">
+    <p>They still have access. Shut out any that you do not know. Versions that only such a machine has are lost.</p>
+    <ul class="rows">
+      ${admitted.map(row)}
+    </ul>
   <//>`;
 }

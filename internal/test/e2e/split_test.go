@@ -1,0 +1,151 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// recoverAlone runs `recover` once n has noticed that the other nodes are off.
+func recoverAlone(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	waitNotice(t, ctx, n, "to restore the quorum")
+	lockstep(t, ctx, n, 0, "recover", "--i-know-the-others-are-gone")
+}
+
+func checkContents(t *testing.T, n *harness.Node, want map[string]string) {
+	t.Helper()
+	got := make(map[string]string)
+	for name, texts := range contents(t, n) {
+		got[name] = strings.Join(texts, "|")
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("%s has %v, want %v", n.Name, got, want)
+	}
+}
+
+// `recover` on a laptop that is away does not override the cluster at home. Both report the split
+// until the laptop rejoins with its edits.
+func TestRecoverWhileAway(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b, laptop := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	writeFile(t, a, "thesis", []byte("draft"))
+	lockstep(t, ctx, a, 0, "wait", "--all")
+	must(t, a.Kill())
+	must(t, b.Kill())
+	recoverAlone(t, ctx, laptop)
+	writeFile(t, laptop, "trip", []byte("notes"))
+	lockstep(t, ctx, laptop, 0, "wait")
+	must(t, laptop.Stop(ctx))
+
+	must(t, a.Start(ctx))
+	must(t, b.Start(ctx))
+	writeFile(t, a, "thesis", []byte("final"))
+	lockstep(t, ctx, a, 0, "wait", "--copies", "2", "--timeout", "60s")
+	lockstep(t, ctx, a, 0, "tag", "submitted", folderName)
+	must(t, laptop.Start(ctx))
+	waitNotice(t, ctx, laptop, "the cluster has split")
+	waitNotice(t, ctx, a, "the cluster has split")
+
+	t.Log("the laptop remembers the split while it is away again")
+	partition(t, laptop, harness.Reset)
+	must(t, laptop.Stop(ctx))
+	must(t, laptop.Start(ctx))
+	if r := lockstep(t, ctx, laptop, 5, "status", "--check"); strings.Contains(r.Stdout, "in sync") {
+		t.Errorf("status on the laptop: %s", r.Stdout)
+	}
+	checkFails(t, ctx, laptop, 1, []string{"nothing was changed"}, "rejoin")
+	laptop.Heal()
+
+	lockstep(t, ctx, laptop, 0, "rejoin")
+	lockstep(t, ctx, laptop, 0, "wait", "--all", "--timeout", "60s")
+	waitIdle(t, ctx, c)
+	for _, n := range c.Nodes {
+		checkContents(t, n, map[string]string{"thesis": "final", "trip": "notes"})
+		lockstep(t, ctx, n, 0, "cat", folderName+":thesis@submitted")
+		if st := decode[api.Status](t, lockstep(t, ctx, n, 0, "status", "--json").Stdout); st.Cluster.Split != nil {
+			t.Errorf("%s still reports %v", n.Name, st.Cluster.Split)
+		}
+	}
+}
+
+// A node that returns alone, and has nothing that the recovered node lacks, needs no command.
+func TestSurvivorFollowsRecovery(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, b.Stop(ctx))
+	writeFile(t, a, "f", []byte("one"))
+	lockstep(t, ctx, a, 0, "wait", "--timeout", "60s")
+	must(t, c.Nodes[2].Kill())
+	recoverAlone(t, ctx, a)
+	writeFile(t, b, "g", []byte("two"))
+	must(t, b.Start(ctx))
+	waitNotice(t, ctx, b, "rejoined as a new member")
+	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
+	checkContents(t, a, map[string]string{"f": "one", "g": "two"})
+}
+
+// A thief removes all other machines. They form a cluster again, with their history and without the thief.
+func TestCarryOnWithoutThief(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b, thief := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	for _, text := range []string{"one", "two"} {
+		writeFile(t, a, "f", []byte(text))
+		lockstep(t, ctx, a, 0, "wait", "--all", "--copies", "2")
+		lockstep(t, ctx, a, 0, "tag", text, folderName)
+	}
+	token := decode[api.Invite](t, lockstep(t, ctx, thief, 0, "invite", "--json").Stdout).Token
+	for _, n := range []*harness.Node{a, b} {
+		lockstep(t, ctx, thief, 0, "node", "rm", n.Name, "--force")
+		waitNotice(t, ctx, n, `removed from the cluster by "c"`)
+	}
+	writeFile(t, thief, "f", []byte("encrypted"))
+	lockstep(t, ctx, thief, 0, "wait")
+
+	t.Log("a removed machine remembers it when the thief has gone")
+	must(t, thief.Stop(ctx))
+	must(t, a.Stop(ctx))
+	must(t, a.Start(ctx))
+	if r := lockstep(t, ctx, a, 5, "status", "--check"); !strings.Contains(r.Stdout, "--remove-others") {
+		t.Errorf("status does not say how to carry on: %s", r.Stdout)
+	}
+	must(t, thief.Start(ctx))
+
+	// In b's state, a has been removed as well.
+	writeFile(t, a, "g", []byte("written while removed"))
+	lockstep(t, ctx, b, 0, "recover", "--i-know-the-others-are-gone", "--remove-others")
+	lockstep(t, ctx, a, 0, "join", decode[api.Invite](t, lockstep(t, ctx, b, 0, "invite", "--json").Stdout).Token)
+	lockstep(t, ctx, a, 0, "wait", "--all", "--copies", "2", "--timeout", "60s")
+	for _, n := range []*harness.Node{a, b} {
+		checkContents(t, n, map[string]string{"f": "two", "g": "written while removed"})
+		if got := lockstep(t, ctx, n, 0, "cat", folderName+":f@one").Stdout; got != "one" {
+			t.Errorf("the first version on %s is %q", n.Name, got)
+		}
+	}
+
+	lockstep(t, ctx, thief, 1, "rejoin")
+	intruder, err := c.NewNode("intruder")
+	must(t, err)
+	must(t, thief.Stop(ctx))
+	if err := intruder.Init(ctx, "join", token); err == nil {
+		t.Error("the thief's invite still works")
+	}
+	if nodes := decode[[]api.ClusterMember](t, lockstep(t, ctx, b, 0, "node", "ls", "--json").Stdout); len(nodes) != 2 {
+		t.Errorf("members: %+v", nodes)
+	}
+}

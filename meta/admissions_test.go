@@ -1,0 +1,70 @@
+package meta
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// invite has node by create an invite, which node a uses to admit n.
+func (w *world) invite(by, n id.Node, hash id.Digest) {
+	w.t.Helper()
+	w.now = w.now.Add(time.Second)
+	w.must(w.do(by, InviteCmd{Op: InviteAdd, Hash: hash}))
+	w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: hash, Record: NodeRecord{ID: n, Name: "n" + n.Short(), AdmittedBy: nodeA}}))
+	w.start(n, n[0])
+}
+
+// The trail from a machine to those that it brought in survives new keys and removals.
+func TestAdmittedThrough(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	b2, middle, last, last2, clone := id.Node{0xb2}, id.Node{0x11}, id.Node{0x12}, id.Node{0x13}, id.Node{0x14}
+	w.invite(nodeB, middle, id.Digest{0x21})
+	w.invite(middle, last, id.Digest{0x22})
+	w.invite(nodeA, clone, InviteOnBehalf(nodeB, id.Digest{31: 1}))
+	w.must(w.replace(nodeA, nodeB, b2))
+	w.must(w.replace(nodeA, last, last2))
+	w.must(w.do(b2, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: middle}}))
+	w.must(w.do(nodeC, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: b2}}))
+
+	v := w.m.View()
+	defer v.Close()
+	all, err := v.Admissions()
+	w.ok(err)
+	through := func(n, trusted id.Node) (nodes []id.Node) {
+		for _, a := range AdmittedThrough(all, n, trusted) {
+			nodes = append(nodes, a.Node)
+		}
+		return nodes
+	}
+	w.equal("admitted by b", through(b2, nodeA), []id.Node{middle, clone, last2})
+	w.equal("admitted by a, except through b", through(nodeA, b2), []id.Node{nodeC})
+	removal, _, err := v.Removal(b2)
+	w.ok(err)
+	w.equal("removal of b", removal, Removal{Name: "b", By: nodeC})
+}
+
+// A removed machine carries on alone, and nobody can follow it with an old key or invite.
+func TestRemoveOthers(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.must(w.do(nodeB, InviteCmd{Op: InviteAdd, Hash: id.Digest{0x21}}))
+	w.must(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB]}, RecoverCmd{Recoveries: 1})) // c is lost
+	w.must(w.do(nodeB, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeA}}))
+
+	for range 2 {
+		w.ok(w.m.RemoveOthers(NodeRecord{ID: nodeA, Name: "a"}))
+	}
+	w.must(w.propose(Envelope{Node: nodeA, Session: id.Session{9}}, RecoverCmd{Recoveries: 2}))
+	w.start(nodeA, 10)
+	w.commit(nodeA, put("g", Base{}, file("two")))
+	w.wantTree("f: one", "g: two")
+	for _, old := range []id.Node{nodeB, nodeC} {
+		w.equal("replacing a key", w.replace(nodeA, old, id.Node{7}).Reason, ReasonNotMember)
+	}
+	admit := NodeCmd{Op: NodeAdmit, Invite: id.Digest{0x21}, Record: NodeRecord{ID: id.Node{7}, Name: "x"}}
+	w.equal("using an invite", w.do(nodeA, admit).Reason, ReasonUnknownInvite)
+}
