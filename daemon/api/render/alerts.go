@@ -6,7 +6,7 @@ const hintCheckpoints = "if that was not intended, run `lockstep checkpoints` so
 
 // alertMessages describes destructive actions and mass rewrites, and the way back from each.
 var alertMessages = table{
-	reason.UrgentAlert:  {text: "{cause}"},
+	reason.UrgentAlert:  {text: "urgent alert: {cause}"},
 	reason.AlertsFolded: {text: "{cause}, after {count} similar actions that are not listed", one: "{cause}, after a similar action that is not listed"},
 
 	reason.FilesRewritten: {
