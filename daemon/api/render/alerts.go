@@ -32,7 +32,7 @@ var alertMessages = table{
 	},
 	reason.RetentionShortened: {
 		text: "{author} shortened the retention of {folder} {when}",
-		hint: "to undo that, run `lockstep folder set {folder} retention={detail:plain}`, and see `lockstep checkpoints` for what was pruned",
+		hint: "see `lockstep checkpoints` for what was pruned, and restore the policy with `lockstep folder set {folder} retention={detail:plain}`",
 	},
 	reason.CopiesLowered: {
 		text: "{author} lowered the copies of {folder} from {total} to {count} {when}",
