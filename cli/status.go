@@ -234,7 +234,11 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		}
 		fmt.Fprintf(w, "\n%s  %s\n", f.Name, text)
 		indent := strings.Repeat(" ", len(f.Name)+2)
-		fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
+		if st.Cluster.Halted && f.Files == 0 { // A stopped node has not counted its files.
+			fmt.Fprintf(w, "%sat %s\n", indent, printable(f.Path))
+		} else {
+			fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
+		}
 		if f.Only != "" {
 			fmt.Fprintf(w, "%sthis node syncs only=%s\n", indent, printable(f.Only))
 		}

@@ -151,7 +151,7 @@ func TestNoAcknowledgementWithoutRoom(t *testing.T) {
 
 	_, err := waitDocs(ctx, c)
 	checkCause(t, err, reason.VersionNoRoom)
-	_, err = api.OpTag.Call(ctx, c, api.TagRequest{Name: "safe", Target: docs("")})
+	_, err = api.OpTag.Call(ctx, c, api.TagRequest{Name: "safe", Target: docs(""), Rev: api.Rev{Kind: api.RevHead}})
 	if err == nil || !strings.Contains(err.Error(), "no room") {
 		t.Errorf("tagging: %v", err)
 	}
