@@ -55,3 +55,10 @@ func (a *Admission) LacksCommit(c join.Commit) (bool, error) {
 	}
 	return !found || own.Hash != c.Hash, nil
 }
+
+// KnownVersions returns the result of s.Known on this node's history.
+func (a *Admission) KnownVersions(s join.Versions) (int, error) {
+	v := a.opts.Machine.View()
+	defer v.Close()
+	return s.Known(v)
+}

@@ -5,9 +5,12 @@ import (
 	"crypto/ed25519"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // RequestAsCopy asks one of the members to admit next as a new node. It needs no invite, because
@@ -45,4 +48,41 @@ type Commit struct {
 func LacksCommit(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member, c Commit) (bool, error) {
 	st, err := queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true, Commit: c}, m)
 	return st.LacksCommit, err
+}
+
+// MaxVersions is the number of versions that fit in one request.
+const MaxVersions = 16
+
+// Version identifies the result of one change.
+type Version struct {
+	Entry entry.ID        `json:"entry"`
+	ID    entry.VersionID `json:"id"`
+}
+
+// Versions is a series of at most MaxVersions versions in one folder.
+type Versions struct {
+	Folder id.Folder `json:"folder"`
+	List   []Version `json:"list"`
+}
+
+// Known returns the length of the series up to its last version that is in the history of v.
+func (s Versions) Known(v *meta.View) (int, error) {
+	tree := v.Entries(s.Folder)
+	for i, want := range slices.Backward(s.List) {
+		if _, moved := tree.Alias(want.ID); moved {
+			return i + 1, nil
+		}
+		for have := range tree.Versions(want.Entry) {
+			if have.Version == want.ID {
+				return i + 1, nil
+			}
+		}
+	}
+	return 0, tree.Err()
+}
+
+// KnownVersions asks m for the result of s.Known on its history. identity must be a member.
+func KnownVersions(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member, s Versions) (int, error) {
+	st, err := queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true, Versions: &s}, m)
+	return min(st.KnownVersions, len(s.List)), err
 }

@@ -34,7 +34,7 @@
 //	confirm       cluster, confirm (true)
 //	replace key   cluster, old, proof, advertise
 //	join as copy  cluster, copy_of, proof, name, advertise
-//	query status  cluster, ask (true), index, commit (folder, revision and hash)
+//	query status  cluster, ask (true), index, and optionally commit or versions
 //
 // Every response has the fields code and cluster. The code is "ok" or one of
 // unknown_token, used_token, expired_token, wrong_cluster, unavailable, undecided,

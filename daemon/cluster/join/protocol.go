@@ -167,9 +167,10 @@ type wireRequest struct {
 	Proof string  `json:"proof,omitempty"`
 	Ask   bool    `json:"ask,omitempty"`
 
-	// CopyOf and Proof are set when a copy joins. Commit is optional in a status query.
-	CopyOf id.Node `json:"copy_of,omitzero"`
-	Commit Commit  `json:"commit,omitzero"`
+	// CopyOf and Proof are set when a copy joins. Commit and Versions are optional in a status query.
+	CopyOf   id.Node   `json:"copy_of,omitzero"`
+	Commit   Commit    `json:"commit,omitzero"`
+	Versions *Versions `json:"versions,omitempty"`
 
 	Confirm bool   `json:"confirm,omitempty"`
 	Index   uint64 `json:"index,omitempty"` // the member must have applied this log index

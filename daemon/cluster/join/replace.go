@@ -29,8 +29,9 @@ type MemberStatus struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Online is true if the member is in contact with a daemon that has the caller's key.
 	Online bool `json:"online,omitempty"`
-	// LacksCommit answers the function of that name.
-	LacksCommit bool `json:"lacks_commit,omitempty"`
+	// LacksCommit and KnownVersions answer the functions of those names.
+	LacksCommit   bool `json:"lacks_commit,omitempty"`
+	KnownVersions int  `json:"known_versions,omitempty"`
 	// Recoveries counts the cluster's recoveries. Applied is the last log index that the member
 	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
@@ -98,9 +99,10 @@ func (w wireRequest) checkProof(node id.Node) error {
 type StatusReporter interface {
 	Standing(from id.Node) (MemberStatus, error)
 	LacksCommit(Commit) (bool, error)
+	KnownVersions(Versions) (int, error)
 }
 
-func (s *Server) memberStatus(node id.Node, c Commit) (wireResponse, error) {
+func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error) {
 	a, ok := s.opts.Admit.(StatusReporter)
 	if !ok {
 		return wireResponse{}, ErrBadRequest
@@ -109,8 +111,12 @@ func (s *Server) memberStatus(node id.Node, c Commit) (wireResponse, error) {
 	if err != nil {
 		return wireResponse{}, err
 	}
-	if st.Member && c.Revision > 0 {
-		st.LacksCommit, err = a.LacksCommit(c)
+	switch {
+	case !st.Member: // history is for members only
+	case w.Versions != nil:
+		st.KnownVersions, err = a.KnownVersions(*w.Versions)
+	case w.Commit.Revision > 0:
+		st.LacksCommit, err = a.LacksCommit(w.Commit)
 	}
 	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Status: &st}, err
 }

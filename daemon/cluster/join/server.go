@@ -179,7 +179,7 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireR
 		return wireResponse{}, ErrBehind
 	}
 	if w.Ask {
-		return s.memberStatus(node, w.Commit)
+		return s.memberStatus(node, w)
 	}
 	if !w.Old.IsZero() {
 		if err := w.checkProof(node); err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -36,45 +37,125 @@ func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, mem
 	if err != nil || bytes.Equal(done, key[:]) {
 		return err
 	}
-	commits, err := n.forkedCommits(func(c join.Commit) (bool, error) {
-		return join.LacksCommit(ctx, next, n.cfg.Cluster, member, c)
+	commits, err := n.unsent(db, remoteHistory{
+		lacks: func(c join.Commit) (bool, error) { return join.LacksCommit(ctx, next, n.cfg.Cluster, member, c) },
+		known: func(s join.Versions) (int, error) { return join.KnownVersions(ctx, next, n.cfg.Cluster, member, s) },
 	})
-	if err != nil {
-		return err
-	}
-	queued, err := queuedEdits(db)
 	if err != nil {
 		return err
 	}
 	b := db.NewBatch()
 	b.ClearQueue(restart)
 	b.SetNote(requeuedNote, key[:])
-	if err := enqueue(db, b, append(commits, queued...), restart); err != nil {
+	if err := enqueue(db, b, commits, restart); err != nil {
 		b.Discard()
 		return err
 	}
 	return b.Commit(true)
 }
 
-// queuedEdits returns the queued commits whose changes are in the synced tree, in order.
-func queuedEdits(db *local.DB) (out []meta.CommitCmd, err error) {
-	lanes, err := db.Lanes()
+// remoteHistory answers questions about the cluster's history.
+type remoteHistory struct {
+	lacks func(join.Commit) (bool, error)  // see join.LacksCommit
+	known func(join.Versions) (int, error) // see join.KnownVersions
+}
+
+// unsent returns this node's commits that the cluster lacks, in order within each folder.
+func (n *stoppedNode) unsent(db *local.DB, cluster remoteHistory) (out []meta.CommitCmd, err error) {
+	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
 		return nil, err
 	}
-	for _, lane := range lanes {
-		err := db.Queue(lane, 1, func(it local.Item) error {
-			cmd, err := propose.Decode(it.Body)
-			if commit, ok := cmd.(meta.CommitCmd); ok && len(meta.Edits(cmd)) > 0 {
-				out = append(out, commit)
-			}
-			return err
-		})
+	defer func() { err = errors.Join(err, st.Close()) }()
+	machine, err := meta.NewMachine(st, n.log)
+	if err != nil {
+		return nil, err
+	}
+	v := machine.View()
+	defer v.Close()
+	folders, err := editedFolders(db)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range folders {
+		forked, err := forkedCommits(v, f, n.self, cluster)
 		if err != nil {
 			return nil, err
 		}
+		queued, err := queuedEdits(db, f)
+		if err != nil {
+			return nil, err
+		}
+		queued, err = dropApplied(queued, func(s join.Versions) (int, error) { return s.Known(v) })
+		if err != nil {
+			return nil, err
+		}
+		// The original has probably sent what was queued when the copy was made.
+		commits, err := dropApplied(append(forked, queued...), cluster.known)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, commits...)
 	}
 	return out, nil
+}
+
+// editedFolders returns the folders that this node syncs or has queued proposals for.
+func editedFolders(db *local.DB) ([]id.Folder, error) {
+	folders, err := db.Lanes()
+	if err != nil {
+		return nil, err
+	}
+	synced, err := db.Folders()
+	for _, f := range synced {
+		if !slices.Contains(folders, f.ID) {
+			folders = append(folders, f.ID)
+		}
+	}
+	return folders, err
+}
+
+// queuedEdits returns the commits in a lane whose changes are in the synced tree, in order.
+func queuedEdits(db *local.DB, lane id.Folder) (out []meta.CommitCmd, err error) {
+	err = db.Queue(lane, 1, func(it local.Item) error {
+		cmd, err := propose.Decode(it.Body)
+		if commit, ok := cmd.(meta.CommitCmd); ok && len(meta.Edits(cmd)) > 0 {
+			out = append(out, commit)
+		}
+		return err
+	})
+	return out, err
+}
+
+// dropApplied returns the commits of one folder that follow the last one that a history has.
+// Repeating a commit would bring back the files that it created, even if they have changed since.
+func dropApplied(commits []meta.CommitCmd, known func(join.Versions) (int, error)) ([]meta.CommitCmd, error) {
+	for end := len(commits); end > 0; end -= join.MaxVersions {
+		start := max(0, end-join.MaxVersions)
+		series := join.Versions{Folder: commits[start].Folder}
+		for _, c := range commits[start:end] {
+			series.List = append(series.List, ownVersion(c))
+		}
+		count, err := known(series)
+		if err != nil {
+			return nil, err
+		}
+		if count > 0 {
+			return commits[start+count:], nil
+		}
+	}
+	return commits, nil
+}
+
+// ownVersion returns a version that only c can have created, or zero. A change to the time of a
+// directory creates none.
+func ownVersion(c meta.CommitCmd) join.Version {
+	for _, change := range c.Changes {
+		if change.Version != change.Base && !entry.OnlyDirTime(change.Old, change.New) {
+			return join.Version{Entry: change.ID, ID: change.Version}
+		}
+	}
+	return join.Version{}
 }
 
 // enqueue adds commits to b under new sequence numbers.
@@ -99,54 +180,32 @@ func enqueue(db *local.DB, b *local.Batch, commits []meta.CommitCmd, restart boo
 	return nil
 }
 
-// lacksFunc reports whether the cluster lacks a commit, and therefore also the later ones.
-type lacksFunc func(join.Commit) (bool, error)
-
-// forkedCommits returns this node's own commits that the cluster lacks, in order.
-func (n *stoppedNode) forkedCommits(lacks lacksFunc) (out []meta.CommitCmd, err error) {
-	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
+// forkedCommits returns the commits of author in a folder after the last revision that the cluster
+// shares, in order.
+func forkedCommits(v *meta.View, f id.Folder, author id.Node, cluster remoteHistory) (out []meta.CommitCmd, err error) {
+	head, err := v.Head(f)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, st.Close()) }()
-	machine, err := meta.NewMachine(st, n.log)
+	shared, err := lastShared(v, head, cluster)
 	if err != nil {
 		return nil, err
 	}
-	v := machine.View()
-	defer v.Close()
-	folders, err := v.Folders()
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range folders {
-		head, err := v.Head(f.ID)
+	tree := v.Entries(f)
+	for r := shared + 1; r <= head.Revision; r++ {
+		c, _, err := v.Commit(f, r)
 		if err != nil {
 			return nil, err
 		}
-		shared, err := lastShared(v, head, lacks)
-		if err != nil {
-			return nil, err
-		}
-		tree := v.Entries(f.ID)
-		for r := shared + 1; r <= head.Revision; r++ {
-			c, _, err := v.Commit(f.ID, r)
-			if err != nil {
-				return nil, err
-			}
-			if c.Node == n.self {
-				out = append(out, redo(tree, c)...)
-			}
-		}
-		if err := tree.Err(); err != nil {
-			return nil, err
+		if c.Node == author {
+			out = append(out, redo(tree, c)...)
 		}
 	}
-	return out, nil
+	return out, tree.Err()
 }
 
 // lastShared returns the newest revision up to head that the cluster has too, by bisection.
-func lastShared(v *meta.View, head meta.Commit, lacks lacksFunc) (id.Revision, error) {
+func lastShared(v *meta.View, head meta.Commit, cluster remoteHistory) (id.Revision, error) {
 	shared := id.Revision(0)
 	missing := head.Revision + 1
 	for r := head.Revision; r > shared; r = shared + (missing-shared)/2 {
@@ -154,7 +213,7 @@ func lastShared(v *meta.View, head meta.Commit, lacks lacksFunc) (id.Revision, e
 		if err != nil {
 			return 0, err
 		}
-		lacking, err := lacks(join.Commit{Folder: head.Folder, Revision: r, Hash: c.Hash})
+		lacking, err := cluster.lacks(join.Commit{Folder: head.Folder, Revision: r, Hash: c.Hash})
 		if err != nil {
 			return 0, err
 		}

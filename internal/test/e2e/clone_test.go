@@ -80,7 +80,7 @@ func TestCloneJoinsAsNewMachine(t *testing.T) {
 			clone.Heal()
 			waitNotice(t, ctx, clone, "lockstep rejoin --name")
 			lockstep(t, ctx, clone, 5, "status", "--check")
-			waitNotice(t, ctx, other, "a copy of "+original.Name)
+			waitNotice(t, ctx, other, fmt.Sprintf("a copy of %q", original.Name))
 
 			writeFile(t, clone, "new", []byte("clone"))
 			writeFile(t, other, "later", []byte("other"))
@@ -233,6 +233,8 @@ func TestClonedQueue(t *testing.T) {
 	must(t, a.Start(ctx))
 	must(t, clone.Start(ctx))
 	lockstep(t, ctx, clone, 0, "wait", "--timeout", "60s")
+	writeFile(t, clone, "queued", []byte("edited since"))
+	lockstep(t, ctx, clone, 0, "wait", "--timeout", "60s")
 	b.Heal()
 	waitNotice(t, ctx, b, "lockstep rejoin --name")
 	must(t, harness.WaitTree(ctx, snapshot(t, clone), a))
@@ -245,7 +247,7 @@ func TestClonedQueue(t *testing.T) {
 	got := contents(t, a)
 	slices.Sort(got["f"])
 	want := map[string][]string{
-		"queued": {"before the copy was made"}, "new on b": {"b"}, "new on clone": {"clone"},
+		"queued": {"edited since"}, "new on b": {"b"}, "new on clone": {"clone"},
 		"f": {"edited on b", "edited on clone"},
 	}
 	if !reflect.DeepEqual(got, want) {
