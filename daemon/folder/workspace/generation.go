@@ -82,7 +82,8 @@ func (w *Workspace) startGeneration(onDisk id.Revision, check func(vfs.FS) error
 		return err
 	}
 	next := local.Generation{Time: max(time.Now().UnixNano(), stored.Time+1), Revision: onDisk}
-	if openErr == nil && canOverwrite(current) {
+	nameIsDurable := stored.Time != 0 // Otherwise an earlier call may have been interrupted.
+	if openErr == nil && nameIsDurable && canOverwrite(current) {
 		err = writeGeneration(current, next)
 	} else {
 		err = replaceGeneration(f, next)

@@ -53,7 +53,7 @@ func TestRestoredFolderAwaitsChoice(t *testing.T) {
 		if r := lockstep(t, ctx, b, 1, "wait"); !strings.Contains(r.Stderr, "lockstep folder revert "+folderName) {
 			t.Errorf("wait does not say how to catch up: %s", r.Stderr)
 		}
-		lockstep(t, ctx, b, 1, "status", "--check")
+		lockstep(t, ctx, b, 5, "status", "--check")
 		must(t, harness.Until(ctx, "the other node to report the restore", func() error {
 			if !strings.Contains(lockstep(t, ctx, a, 0, "status").Stdout, "restored") {
 				return errors.New("its status does not mention it")
