@@ -111,6 +111,15 @@ func TestRecoverFromBucket(t *testing.T) {
 	_, err = c.Add(ctx, "b")
 	must(t, errors.Join(err, c.Stop(ctx)))
 
+	t.Log("the snapshots from before the recovery are still offered")
+	_, trial, to := newMachine()
+	snapshots := decode[[]struct{ Time time.Time }](t, lockstep(t, ctx, trial, 0, command("--list", "--json")...).Stdout)
+	if len(snapshots) < 2 {
+		t.Fatalf("the snapshots are %v", snapshots)
+	}
+	first := snapshots[0].Time.Local().Format(time.RFC3339)
+	checkFails(t, ctx, trial, 1, []string{"no snapshot from before", first}, command("--to", to, "--read-only", "--before", first)...)
+
 	t.Log("a corrupt object costs only the versions in its damaged part")
 	corruptLargestObject(t, ctx, server)
 	_, r, to = newMachine()
