@@ -84,6 +84,7 @@ type machines struct {
 	work, path string
 	terminal   bool   // commands run at a terminal of 80 columns
 	token      string // the most recently printed invite token
+	checkpoint string // the first one that was listed
 	running    []*background
 }
 
@@ -111,7 +112,8 @@ func (b *background) output() []byte {
 }
 
 var (
-	token = regexp.MustCompile(`\blockstep1-[A-Za-z0-9_-]+`)
+	token          = regexp.MustCompile(`\blockstep1-[A-Za-z0-9_-]+`)
+	checkpointName = regexp.MustCompile(`\b\d{8}-\d{6}\b`)
 	// makesNode matches commands that would name the node after the host.
 	makesNode = regexp.MustCompile(`\blockstep (up|init|join)\b`)
 	listen    = regexp.MustCompile(` --listen \S+`)
@@ -130,6 +132,7 @@ func (m *machines) command(s step) (*exec.Cmd, error) {
 		}
 		line = strings.ReplaceAll(line, "TOKEN", m.token)
 	}
+	line = strings.ReplaceAll(line, "CHECKPOINT", m.checkpoint)
 	line = makesNode.ReplaceAllStringFunc(listen.ReplaceAllString(line, ""), func(c string) string {
 		name := "--name"
 		if strings.HasSuffix(c, "up") {
@@ -177,6 +180,9 @@ func (m *machines) do(s step) ([]string, error) {
 		return nil, err
 	}
 	m.captureToken(out)
+	if m.checkpoint == "" {
+		m.checkpoint = string(checkpointName.Find(out))
+	}
 	got := outputLines(out)
 	if exit != s.exit || !m.terminal && !matches(s.want, got) {
 		return got, fmt.Errorf("line %d: %s$ %s\nexit code %d, want %d\ngot:\n%s\nthe page says:\n%s\n%s", s.line, s.machine, s.command,
