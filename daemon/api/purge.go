@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // PurgeRequest purges a file or directory.
 type PurgeRequest struct {
@@ -116,6 +120,7 @@ type Holder struct {
 	State   HolderState `json:"state"`
 	// Until is when the holder expects to erase the content, by its own clock. It is zero if that is unknown.
 	Until time.Time `json:"until,omitzero"`
-	// Summary says all this in a sentence.
-	Summary string `json:"summary"`
+	// Cause says all this as a reason. Summary is its text.
+	Cause   *reason.Reason `json:"cause"`
+	Summary string         `json:"summary"`
 }

@@ -152,7 +152,7 @@ var clusterMessages = table{
 	},
 	reason.HolderErasing:          {text: "{detail} erases it in the background"},
 	reason.HolderHolds:            {text: "{detail} keeps it until {time:date}"},
-	reason.HolderWillHold:         {text: "{detail} keeps it until about {time:date}"},
+	reason.HolderWillHold:         {text: "{detail} may keep it until about {time:date}"},
 	reason.HolderHoldsForever:     {text: "{detail} keeps it in a checkpoint that does not expire"},
 	reason.HolderOffline:          {text: "{detail} is offline, and has not confirmed that it is erased"},
 	reason.HolderOfflineUntil:     {text: "{detail} is offline, and keeps it at least until {time:date}"},

@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -65,6 +66,20 @@ func CompleteWhy(w *api.WhyResult, now time.Time) {
 	completeWhyPath(&w.WhyPath, now)
 	for i := range w.WaitingPaths {
 		completeWhyPath(&w.WaitingPaths[i], now)
+	}
+}
+
+// CompleteRemaining fills in the fields of r that are derived from its other fields.
+func CompleteRemaining(r *api.Remaining) {
+	var delaying []string
+	for i, h := range r.Holders {
+		r.Holders[i].Summary = render.Message(h.Cause)
+		if h.State != api.HolderErasing && !slices.Contains(delaying, h.Machine) {
+			delaying = append(delaying, h.Machine)
+		}
+	}
+	if len(delaying) > 0 {
+		r.Advice = render.Hint(&reason.Reason{Code: reason.ContentRemains, Nodes: delaying})
 	}
 }
 

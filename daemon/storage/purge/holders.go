@@ -2,12 +2,11 @@ package purge
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -27,20 +26,12 @@ type store struct {
 // remaining says which of the stores may still have content of the purge with the given number.
 func remaining(stores []store, f id.Folder, number uint64, now time.Time) api.Remaining {
 	res := api.Remaining{Holders: []api.Holder{}}
-	var delaying []string
 	for _, s := range stores {
-		if s.report.Folders[f].Erased >= number {
-			continue
-		}
-		h := s.describe(s.report.Folders[f], number, now)
-		res.Holders = append(res.Holders, h)
-		if h.State != api.HolderErasing && !slices.Contains(delaying, s.machine) {
-			delaying = append(delaying, s.machine)
+		if progress := s.report.Folders[f]; progress.Erased < number {
+			res.Holders = append(res.Holders, s.describe(progress, number, now))
 		}
 	}
-	if len(delaying) > 0 {
-		res.Advice = render.Hint(&reason.Reason{Code: reason.ContentRemains, Nodes: delaying})
-	}
+	summary.CompleteRemaining(&res)
 	return res
 }
 
@@ -75,6 +66,6 @@ func (s store) describe(progress peers.FolderErasure, number uint64, now time.Ti
 	if h.Bucket {
 		name = "bucket " + name
 	}
-	h.Summary = render.Message(&reason.Reason{Code: code, Detail: name, Time: h.Until, Seconds: int64(s.report.Delay.Seconds())})
+	h.Cause = &reason.Reason{Code: code, Detail: name, Time: h.Until, Seconds: int64(s.report.Delay.Seconds())}
 	return h
 }
