@@ -3,7 +3,6 @@ package meta
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -55,7 +54,6 @@ func (m *Machine) RemoveOthers(self NodeRecord) error {
 	defer release()
 	t := newTxn(db, m.limit)
 	defer func() { t.batch.Discard() }()
-	self.Added = time.Now()
 	for _, r := range append(members, lost...) {
 		t.delete(nodeKey(keyLost, r.ID))
 		if r.ID == self.ID {

@@ -126,7 +126,7 @@ func (n *stoppedNode) prepareMembers(machine *meta.Machine, removeOthers bool) e
 		return err
 	}
 	return machine.RemoveOthers(meta.NodeRecord{
-		ID: n.self, Name: cmp.Or(self.Name, n.cfg.Name), Address: n.cfg.Advertise,
+		ID: n.self, Name: cmp.Or(self.Name, n.cfg.Name), Address: n.cfg.Advertise, Added: time.Now(),
 		AdmittedBy: n.self, Signature: join.SignAdmission(ident, n.cfg.Cluster, n.self),
 	})
 }

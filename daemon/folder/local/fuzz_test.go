@@ -26,7 +26,7 @@ func FuzzNotes(f *testing.F) {
 	f.Cleanup(func() { _ = d.Close() })
 	f.Fuzz(func(t *testing.T, v []byte) {
 		b := d.NewBatch()
-		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk, keyFilesystem} {
+		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk, keyFilesystem, keyGeneration} {
 			b.kv.Set(folderKey(k, goldenFolder), v)
 		}
 		b.kv.Set(corruptKey(goldenFolder, entry.ID{1}), v)
@@ -41,6 +41,7 @@ func FuzzNotes(f *testing.F) {
 			return x, err
 		}, (*Batch).SetFolder)
 		readAgain(t, d, func() (Settings, error) { return d.Settings(goldenFolder) }, func(b *Batch, x Settings) { b.SetSettings(goldenFolder, x) })
+		readAgain(t, d, func() (Generation, error) { return d.Generation(goldenFolder) }, func(b *Batch, g Generation) { b.SetGeneration(goldenFolder, g) })
 		if c, err := d.Capabilities(goldenFolder); err == nil {
 			b := d.NewBatch()
 			b.SetCapabilities(goldenFolder, c)
