@@ -175,6 +175,13 @@ func (m *Members) Refresh() error {
 	if err != nil {
 		return err
 	}
+	removal, wasRemoved, err := v.Removal(m.self)
+	if err != nil {
+		return err
+	}
+	if wasRemoved {
+		names[m.self] = removal.Name
+	}
 	next := make(map[id.Node]meta.NodeRecord, len(records))
 	for _, n := range records {
 		next[n.ID] = n

@@ -55,6 +55,10 @@ func (c *ClusterReporter) Nodes(context.Context, api.NodesRequest) ([]api.Cluste
 // connectivity returns the members, their connections and the quorum.
 func (c *ClusterReporter) connectivity() api.ClusterStatus {
 	raft := c.Raft.Status()
+	if c.Members.SelfRemoved() { // Raft notices only after a timeout
+		raft.Leader = id.Node{}
+		raft.HasQuorum = false
+	}
 	st := api.ClusterStatus{
 		ID: c.ID.String(), Leader: c.Members.Name(raft.Leader), Term: raft.Term,
 		HasQuorum: raft.HasQuorum, Removed: c.Quorum.Removed(), Superseded: c.Superseded(),
@@ -148,6 +152,8 @@ func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
 	link := c.Transport.Link(rec.ID)
 	conn := api.Connection{Route: api.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
 	switch {
+	case c.Members.SelfRemoved(): // it no longer dials
+		conn.Cause = reason.New(reason.NotRecognized)
 	case link.Route == transport.Direct && link.Outbound:
 		m.Address = link.Address
 	case link.Route == transport.Relayed:

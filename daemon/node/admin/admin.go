@@ -177,7 +177,7 @@ func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverR
 	}
 	slices.Sort(res.Others)
 	switch {
-	case s.opts.Raft.Status().HasQuorum && !r.RemoveOthers: // a hostile member may be the leader
+	case s.opts.Raft.Status().HasQuorum && !res.OthersRemoved: // a hostile member may be the leader
 		return res, reason.Errorf(reason.RecoveryNotNeeded, "%s: the cluster has a quorum and does not need recovery", action)
 	case s.opts.Quorum.LogEmpty():
 		return res, reason.Errorf(reason.NothingToRecover, "%s: this node has not received any cluster data yet", action)
