@@ -161,7 +161,7 @@ func TestPurgeWaitsForArchives(t *testing.T) {
 	}
 	must(t, os.RemoveAll(filepath.Join(n.Home, "previous-secret")))
 	checkErased(t, ctx, n, 1, secret)
-	if got := lockstep(t, ctx, n, 0, "cat", folderName+":innocent", "--checkpoint", "branch-secret").Stdout; got != "text" {
+	if got := lockstep(t, ctx, n, 0, "cat", folderName+":innocent@head", "--checkpoint", "branch-secret").Stdout; got != "text" {
 		t.Errorf("the rest of the branch reads %q", got)
 	}
 }
