@@ -47,8 +47,8 @@ func TestRetention(t *testing.T) {
 	head := waitIdle(t, ctx, c).HeadRevision
 
 	must(t, offline.Stop(ctx))
-	if out := lockstep(t, ctx, a, 0, "folder", "retention", folderName).Stdout; !strings.Contains(out, "retention=all: ") || !strings.Contains(out, " 0 would be pruned") {
-		t.Errorf("without a policy:\n%s", out)
+	if out := lockstep(t, ctx, a, 0, "folder", "retention", folderName).Stdout; !strings.Contains(out, "retention=all=30d,daily=1y,monthly=all: ") || !strings.Contains(out, " 0 would be pruned") {
+		t.Errorf("with the default policy:\n%s", out)
 	}
 	lockstep(t, ctx, a, 2, "folder", "set", folderName, "retention=last=0")
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=3")
