@@ -46,7 +46,7 @@ func openCrashLog(home string) (f *os.File, size int64, err error) {
 
 // runDetached starts the daemon as a background process and calls ready once it is serving. As
 // with runDaemon, an error from ready stops the daemon.
-func runDetached(ctx context.Context, daemon *connector, home string, o logOptions, ready func(context.Context) error) (err error) {
+func runDetached(ctx context.Context, daemon *connector, home string, o daemonOptions, ready func(context.Context) error) (err error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the lockstep executable: %w", err)

@@ -112,18 +112,19 @@ func printNodeCreated(out *printer, home, what string) error {
 	return err
 }
 
-// logOptions holds the logging flags. Empty values fall back to config.toml.
-type logOptions struct {
-	level, format string
-	toFile        bool
+// daemonOptions holds the flags that configure the daemon. An empty log level or format falls back to config.toml.
+type daemonOptions struct {
+	level, format   string
+	toFile          bool
+	checkpointsOnly bool
 }
 
-func (o *logOptions) flags(cmd *cobra.Command) {
+func (o *daemonOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.level, "log-level", "", "log `LEVEL`: debug, info, warn or error")
 	cmd.Flags().StringVar(&o.format, "log-format", "", "log `FORMAT`: text or json")
 }
 
-func (o logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error) {
+func (o daemonOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error) {
 	if o.level == "" {
 		o.level = set.LogLevel
 	}
@@ -150,7 +151,7 @@ func (o logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error)
 }
 
 func newDaemonCommand(a *app) *cobra.Command {
-	var o logOptions
+	var o daemonOptions
 	cmd := &cobra.Command{
 		Use:   "daemon",
 		Short: "Run this node in the foreground",
@@ -162,6 +163,7 @@ background, see "lockstep up --detach" and "lockstep service install".`,
 	}
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&o.toFile, "log-to-file", false, "log to the file that \"lockstep paths\" lists")
+	cmd.Flags().BoolVar(&o.checkpointsOnly, "checkpoints-only", false, "do not sync; serve the checkpoints even if the node cannot start")
 	return cmd
 }
 
@@ -170,7 +172,7 @@ var errStopRequested = errors.New("stop requested")
 
 // runDaemon runs the node until parent is canceled or a client stops it. Once the node is serving,
 // it notifies systemd and calls ready, if non-nil. An error from ready stops the node.
-func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx context.Context) error) error {
+func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx context.Context) error) error {
 	home, err := a.env.home()
 	if err != nil {
 		return err
@@ -206,10 +208,13 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	serving, ended := make(chan struct{}), make(chan struct{})
 	g.Go(func() error {
 		defer close(ended)
-		return a.node.Run(ctx, node.RunOptions{Home: home, Log: log, Stop: stop, UIPort: uiPort, Ready: func(addr string) {
-			fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
-			close(serving)
-		}})
+		return a.node.Run(ctx, node.RunOptions{
+			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly,
+			Ready: func(addr string) {
+				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
+				close(serving)
+			},
+		})
 	})
 	g.Go(func() error {
 		select {

@@ -64,7 +64,7 @@ A missing PATH is created if its parent exists or it is under $HOME.`,
 
 type upOptions struct {
 	node                        nodeOptions
-	log                         logOptions
+	log                         daemonOptions
 	token, folder, prefer, path string
 	detach                      bool
 }

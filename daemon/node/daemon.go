@@ -37,6 +37,9 @@ type RunOptions struct {
 	Stop func()
 	// UIPort is the port that the web UI prefers if ui_listen is not set. Zero means any free port.
 	UIPort uint16
+	// CheckpointsOnly leaves the node stopped and serves its checkpoints, until it joins a cluster. That
+	// works even if a hostile member has left the metadata in a state from which the node cannot start.
+	CheckpointsOnly bool
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -95,6 +98,16 @@ type daemon struct {
 // run restarts the node for as long as it stops for a reason that can be repaired.
 // It is a diskguard.Work.
 func (d *daemon) run(ctx context.Context, fatal func(error)) error {
+	if d.opts.CheckpointsOnly {
+		cause := &cluster.FatalError{Remedy: cluster.Suspend, Reason: "its daemon was started only to read checkpoints"}
+		if err := d.serveStopped(ctx, fatal, cause); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		d.opts.CheckpointsOnly = false
+	}
 	for {
 		restart, err := d.runOnce(ctx, fatal)
 		quarantined, qerr := quarantine.MoveIfCorrupt(d.home, err, d.log)
@@ -135,9 +148,18 @@ func (d *daemon) runOnce(ctx context.Context, fatal func(error)) (restart bool, 
 		}
 	}
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
-	stopped := &stoppedHistory{newNode: func() (*node, error) { return d.newNode(fatal) }}
+	err = d.serveStopped(ctx, fatal, cause)
+	return err == nil, err
+}
+
+// serveStopped applies the remedy of cause, and serves the node's status and history meanwhile.
+func (d *daemon) serveStopped(ctx context.Context, fatal func(error), cause *cluster.FatalError) error {
+	stopped := &stoppedHistory{
+		newNode:         func() (*node, error) { return d.newNode(fatal) },
+		checkpointsOnly: d.opts.CheckpointsOnly,
+	}
 	defer stopped.close()
-	err = rejoin.Run(ctx, d.home, rejoin.Options{
+	return rejoin.Run(ctx, d.home, rejoin.Options{
 		Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close,
 		Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
 			stopped.handle(handlers)
@@ -145,7 +167,6 @@ func (d *daemon) runOnce(ctx context.Context, fatal func(error)) (restart bool, 
 		},
 		Listen: d.listenControl,
 	}, cause)
-	return err == nil, err
 }
 
 // newNode returns a node with the current configuration, and without components.

@@ -19,9 +19,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // hostile uses a leader's keys and log without following the rules of its daemon.
@@ -396,4 +398,44 @@ func TestCheckpointsExpireByThemselves(t *testing.T) {
 	for _, n := range f.keepers {
 		waitUntil(t, "the space to be freed", func() bool { return !pruned.onDisk(n) && len(n.checkpoints.List()) == 0 })
 	}
+}
+
+// A forged snapshot can leave metadata from which the node cannot start.
+func TestCheckpointsOnlyIgnoresTheMetadata(t *testing.T) {
+	t.Parallel()
+	h, root, ctx, c, stop := startWithFolder(t)
+	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("original"), []byte("encrypted"))
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"history": "full", "retention": "last=1"}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := api.OpWait.Call(ctx, c, api.WaitRequest{Copies: 1, Timeout: time.Minute}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := api.OpRetention.Call(ctx, c, api.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil {
+		t.Fatal(err)
+	}
+	stop()
+
+	metadata, err := store.Open(home.Dir(h).MetaDir(), store.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	db, release := metadata.Acquire()
+	batch := db.NewBatch()
+	batch.Set(append([]byte{'f'}, make([]byte, len(id.Folder{}))...), []byte("malformed"))
+	err = batch.Commit(false)
+	release()
+	if err := errors.Join(err, metadata.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if err := Run(ctx, RunOptions{Home: h}); err == nil {
+		t.Fatal("the node ran with a malformed folder record")
+	}
+
+	defer startWith(t, ctx, RunOptions{Home: h, CheckpointsOnly: true})()
+	list, err := api.OpCheckpoints.Call(ctx, c, api.CheckpointsRequest{Sizes: true})
+	if err != nil || len(list) != 1 {
+		t.Fatalf("checkpoints: %+v, %v", list, err)
+	}
+	expectVersion(t, c, api.Target{Folder: "docs", Rel: "file", Checkpoint: list[0].Name}, number(1), "original")
 }

@@ -133,7 +133,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 		return err
 	}
 	n.self = n.ident.ID()
-	if err := n.openStores(); err != nil {
+	if err := n.openStores(n.home.MetaDir()); err != nil {
 		return err
 	}
 	defer func() {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -15,6 +16,8 @@ import (
 type stoppedHistory struct {
 	// newNode returns a node that is used only for its stores.
 	newNode func() (*node, error)
+	// checkpointsOnly puts an empty history in the place of the current one, which may be unusable.
+	checkpointsOnly bool
 
 	reading   sync.RWMutex // held by each request, and write-locked permanently by close
 	closeOnce sync.Once
@@ -67,7 +70,13 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 		return nil, err
 	}
 	n.self = ident.ID()
-	if err := n.openStores(); err != nil {
+	metaDir := n.home.MetaDir()
+	sizes := n.checkpointSizes
+	if s.checkpointsOnly {
+		metaDir = filepath.Join(n.home.ScratchDir(), "empty-meta")
+		sizes = func(context.Context) (map[string]int64, error) { return nil, errNoHistory }
+	}
+	if err := n.openStores(metaDir); err != nil {
 		return nil, err
 	}
 	n.locations.Stopped = n.local
@@ -75,7 +84,7 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 		return nil, errors.Join(errNoHistory, n.closeStores())
 	}
 	library, err := history.NewStopped(history.StoppedOptions{
-		Self: n.self, Machine: n.machine, Local: n.local, Chunks: n.chunks, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
+		Self: n.self, Machine: n.machine, Local: n.local, Chunks: n.chunks, Checkpoints: n.checkpoints, Sizes: sizes,
 	})
 	if err != nil {
 		return nil, errors.Join(err, n.closeStores())

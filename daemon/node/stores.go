@@ -16,15 +16,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// openStores opens or creates the stores in the home directory. It returns a
-// *quarantine.CorruptError for a store that must be quarantined.
-func (n *node) openStores() (err error) {
+// openStores opens or creates the metadata store in metaDir, and the other stores in the home
+// directory. It returns a *quarantine.CorruptError for a store that must be quarantined.
+func (n *node) openStores(metaDir string) (err error) {
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.closeStores())
 		}
 	}()
-	n.metaStore, err = store.Open(n.home.MetaDir(), store.Options{
+	n.metaStore, err = store.Open(metaDir, store.Options{
 		Log: n.log, Fatal: n.fatal, OnCorruption: n.reportCorruption(quarantine.PartMeta),
 	})
 	if err != nil {
