@@ -187,7 +187,7 @@ var clusterFailures = table{
 	reason.RecoveryNotNeeded:  {hint: "to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others"},
 	reason.UnknownInvite:      {hint: "`lockstep invite ls` lists the unused ones"},
 	reason.InviteAlreadyUsed:  {hint: "to shut that machine out, run `lockstep node rm {nodes:plain}`"},
-	reason.NothingToRejoin:    {hint: "see `lockstep status`; a machine that was removed needs `lockstep join TOKEN` with a new invite"},
+	reason.NothingToRejoin:    {hint: "see `lockstep status`; if it was removed or has removed the others, run `lockstep join TOKEN` with a new invite"},
 	reason.RejoinUnreachable:  {hint: "try again when this machine can connect to {nodes:or}"},
 	reason.RejoinNoQuorum:     {hint: "switch more of them on; or, to continue with this machine's history, run `lockstep rejoin` on {nodes:all}"},
 	reason.RejoinNeedsInvite:  {hint: "run `lockstep invite` on {nodes:or} and `lockstep join TOKEN` here, which keeps your files and edits"},

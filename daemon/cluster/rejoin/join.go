@@ -191,6 +191,8 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 		return j.joinAsNew(ctx, a, r)
 	case st.Lost, st.Member && rejoining:
 		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this node")
+	case st.Member && st.Recoveries < a.recoveries: // this node recovered, and the cluster carried on
+		return j.rejoinThrough(a.token.Members(), "you chose to continue with the cluster that invited it")
 	case st.Former && !st.Replaced && st.Recoveries > a.recoveries:
 		return j.returnAfterRecovery(ctx, a)
 	case !st.Member:

@@ -149,3 +149,20 @@ func TestCarryOnWithoutThief(t *testing.T) {
 		t.Errorf("members: %+v", nodes)
 	}
 }
+
+// An invite undoes a mistaken `recover --remove-others`, which the working cluster did not follow.
+func TestReturnAfterRemovingOthers(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	lockstep(t, ctx, b, 0, "recover", "--i-know-the-others-are-gone", "--remove-others")
+	writeFile(t, b, "f", []byte("one"))
+	lockstep(t, ctx, b, 0, "wait")
+	waitNotice(t, ctx, a, "the cluster has split")
+	checkFails(t, ctx, a, 1, []string{"have removed this one"}, "rejoin")
+	lockstep(t, ctx, b, 0, "join", decode[api.Invite](t, lockstep(t, ctx, a, 0, "invite", "--json").Stdout).Token)
+	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
+	checkContents(t, a, map[string]string{"f": "one"})
+}
