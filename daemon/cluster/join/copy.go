@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -51,22 +52,65 @@ func LacksCommit(ctx context.Context, identity *transport.Identity, cluster id.C
 }
 
 // MaxVersions is the number of versions that fit in one request.
-const MaxVersions = 16
+const MaxVersions = 12
 
 // Version identifies the result of one change.
 type Version struct {
 	Entry entry.ID        `json:"entry"`
 	ID    entry.VersionID `json:"id"`
+	// Sequence and Saved are those of the meta.Commit that the change is part of. They identify it
+	// after pruning. Sequence alone would not, because copies of a node use the same numbers.
+	Sequence id.Sequence `json:"sequence,omitempty"`
+	Saved    time.Time   `json:"saved,omitzero"`
 }
 
-// Versions is a series of at most MaxVersions versions in one folder.
+// Versions is a series of at most MaxVersions versions in one folder, in the order in which Author
+// proposed them.
 type Versions struct {
 	Folder id.Folder `json:"folder"`
+	Author id.Node   `json:"author,omitzero"`
 	List   []Version `json:"list"`
 }
 
-// Known returns the length of the series up to its last version that is in the history of v.
+// Known returns the length of the series up to its last version that the history of v has, or
+// has pruned.
 func (s Versions) Known(v *meta.View) (int, error) {
+	retained, err := s.retained(v)
+	if err != nil || retained == len(s.List) {
+		return retained, err
+	}
+	committed, err := s.committed(v)
+	return max(retained, committed), err
+}
+
+// committed is like Known, but looks only at the headers of commits, which are never pruned.
+func (s Versions) committed(v *meta.View) (int, error) {
+	head, err := v.Head(s.Folder)
+	if err != nil {
+		return 0, err
+	}
+	for r := head.Revision; r > 0; r-- {
+		c, _, err := v.Commit(s.Folder, r)
+		if err != nil {
+			return 0, err
+		}
+		if c.Node != s.Author {
+			continue
+		}
+		if c.Sequence < s.List[0].Sequence {
+			break
+		}
+		for i, want := range slices.Backward(s.List) {
+			if want.Sequence == c.Sequence && !want.Saved.IsZero() && want.Saved.Equal(c.Saved) {
+				return i + 1, nil
+			}
+		}
+	}
+	return 0, nil
+}
+
+// retained is like Known, but looks only at the versions that have not been pruned.
+func (s Versions) retained(v *meta.View) (int, error) {
 	tree := v.Entries(s.Folder)
 	for i, want := range slices.Backward(s.List) {
 		if _, moved := tree.Alias(want.ID); moved {

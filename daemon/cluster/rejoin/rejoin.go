@@ -44,6 +44,9 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	for {
 		r, err := n.requestAdmission(ctx, next, n.contacts())
 		if err == nil {
+			err = n.tryRequeue(ctx, next, r.From)
+		}
+		if err == nil {
 			return n.adopt(r, c.Reason)
 		}
 		n.log.Debug("rejoin attempt failed", "error", err)
@@ -65,6 +68,18 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		case <-time.After(rejoinRetry):
 		}
 	}
+}
+
+// tryRequeue is requeue for a node that may be rejoining because its stores are damaged. It fails only
+// if member cannot be asked.
+func (n *stoppedNode) tryRequeue(ctx context.Context, next *transport.Identity, member join.Member) error {
+	n.releaseStores()
+	err := n.requeue(ctx, next, member, false)
+	if err == nil || errors.Is(err, errNoAnswer) {
+		return err
+	}
+	n.log.Warn("cannot read this node's own changes, so those that the cluster lacks may become conflict copies", "error", err)
+	return nil
 }
 
 // requestAdmission asks the members to admit the new key. It tries the most up-to-date member

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -20,12 +23,15 @@ import (
 // requeuedNote holds the key for which the queue was last rewritten.
 const requeuedNote = "requeued"
 
-// requeue rewrites the queue of a copy for its new key, which member has admitted.
+// requeue rewrites the queue for the new key, which member has admitted.
 //
-// A copy of the only voter commits by itself until it meets another machine. Those commits are
-// queued again, ahead of the unsent ones, and so merge like any edits that were made offline. All
-// other commands are dropped, because they may be the original's. If restart is true, the sequence
-// numbers start again at 1, as a new member's must. The rewrite is atomic and happens once per key.
+// A node may have committed on a fork of its own: after a recovery, or as a copy of the only voter.
+// Those commits are queued again, ahead of the unsent ones, and so merge like any edits that were made
+// offline. A node that was copied or restored may have queued commits that the cluster has long
+// applied. Those are dropped, and so are all other commands, which may be as old. If restart is true,
+// the sequence numbers start again at 1, as a new member's must.
+//
+// The rewrite is atomic and happens once per key. If member cannot be asked, the error is errNoAnswer.
 func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, member join.Member, restart bool) (err error) {
 	db, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
@@ -37,67 +43,111 @@ func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, mem
 	if err != nil || bytes.Equal(done, key[:]) {
 		return err
 	}
-	commits, err := n.unsent(db, remoteHistory{
-		lacks: func(c join.Commit) (bool, error) { return join.LacksCommit(ctx, next, n.cfg.Cluster, member, c) },
-		known: func(s join.Versions) (int, error) { return join.KnownVersions(ctx, next, n.cfg.Cluster, member, s) },
-	})
+	plan, err := n.planQueue(db, remoteHistory{ctx: ctx, identity: next, cluster: n.cfg.Cluster, member: member})
 	if err != nil {
 		return err
+	}
+	if !plan.differs && n.remedy != cluster.Halt {
+		return nil // nothing suggests that the queue is another machine's
 	}
 	b := db.NewBatch()
 	b.ClearQueue(restart)
 	b.SetNote(requeuedNote, key[:])
-	if err := enqueue(db, b, commits, restart); err != nil {
+	for _, p := range plan.applied {
+		for _, change := range p.Changes {
+			b.SetOrigin(p.Folder, change.Version, local.Origin{})
+		}
+	}
+	if err := enqueue(db, b, plan.unsent, restart); err != nil {
 		b.Discard()
 		return err
 	}
 	return b.Commit(true)
 }
 
-// remoteHistory answers questions about the cluster's history.
+// remoteHistory asks a member about the cluster's history. Its errors are errNoAnswer.
 type remoteHistory struct {
-	lacks func(join.Commit) (bool, error)  // see join.LacksCommit
-	known func(join.Versions) (int, error) // see join.KnownVersions
+	ctx      context.Context
+	identity *transport.Identity
+	cluster  id.Cluster
+	member   join.Member
 }
 
-// unsent returns this node's commits that the cluster lacks, in order within each folder.
-func (n *stoppedNode) unsent(db *local.DB, cluster remoteHistory) (out []meta.CommitCmd, err error) {
+func (h remoteHistory) lacks(c join.Commit) (bool, error) {
+	lacking, err := join.LacksCommit(h.ctx, h.identity, h.cluster, h.member, c)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errNoAnswer, err)
+	}
+	return lacking, nil
+}
+
+func (h remoteHistory) known(s join.Versions) (int, error) {
+	count, err := join.KnownVersions(h.ctx, h.identity, h.cluster, h.member, s)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errNoAnswer, err)
+	}
+	return count, nil
+}
+
+// proposal is a commit of this node, with the values that identify it; see join.Version.
+type proposal struct {
+	meta.CommitCmd
+	sequence id.Sequence
+	saved    time.Time
+}
+
+// queuePlan divides this node's forked and queued commits, which are in order within each folder.
+type queuePlan struct {
+	applied []proposal // the cluster has them, and the old history may not
+	unsent  []proposal
+	// differs is true if unsent is not what the queue would send anyway.
+	differs bool
+}
+
+// planQueue compares this node's history and queue with the cluster's history.
+func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queuePlan, err error) {
 	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
-		return nil, err
+		return plan, err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	machine, err := meta.NewMachine(st, n.log)
 	if err != nil {
-		return nil, err
+		return plan, err
 	}
 	v := machine.View()
 	defer v.Close()
 	folders, err := editedFolders(db)
 	if err != nil {
-		return nil, err
+		return plan, err
 	}
 	for _, f := range folders {
-		forked, err := forkedCommits(v, f, n.self, cluster)
+		forked, err := forkedCommits(v, f, n.self, remote)
 		if err != nil {
-			return nil, err
+			return plan, err
 		}
 		queued, err := queuedEdits(db, f)
 		if err != nil {
-			return nil, err
+			return plan, err
 		}
-		queued, err = dropApplied(queued, func(s join.Versions) (int, error) { return s.Known(v) })
+		applied, err := countApplied(queued, n.self, func(s join.Versions) (int, error) { return s.Known(v) })
 		if err != nil {
-			return nil, err
+			return plan, err
 		}
-		// The original has probably sent what was queued when the copy was made.
-		commits, err := dropApplied(append(forked, queued...), cluster.known)
+		queued = queued[applied:]
+		// What was queued when a copy or backup was made has probably been sent since.
+		all := slices.Concat(forked, queued)
+		applied, err = countApplied(all, n.self, remote.known)
 		if err != nil {
-			return nil, err
+			return plan, err
 		}
-		out = append(out, commits...)
+		plan.applied = append(plan.applied, all[:applied]...)
+		plan.unsent = append(plan.unsent, all[applied:]...)
+		if applied != len(forked) {
+			plan.differs = true
+		}
 	}
-	return out, nil
+	return plan, nil
 }
 
 // editedFolders returns the folders that this node syncs or has queued proposals for.
@@ -116,35 +166,38 @@ func editedFolders(db *local.DB) ([]id.Folder, error) {
 }
 
 // queuedEdits returns the commits in a lane whose changes are in the synced tree, in order.
-func queuedEdits(db *local.DB, lane id.Folder) (out []meta.CommitCmd, err error) {
+func queuedEdits(db *local.DB, lane id.Folder) (out []proposal, err error) {
 	err = db.Queue(lane, 1, func(it local.Item) error {
 		cmd, err := propose.Decode(it.Body)
 		if commit, ok := cmd.(meta.CommitCmd); ok && len(meta.Edits(cmd)) > 0 {
-			out = append(out, commit)
+			out = append(out, proposal{CommitCmd: commit, sequence: it.Sequence, saved: commit.Saved()})
 		}
 		return err
 	})
 	return out, err
 }
 
-// dropApplied returns the commits of one folder that follow the last one that a history has.
+// countApplied returns the number of commits of one folder up to the last one that a history has.
 // Repeating a commit would bring back the files that it created, even if they have changed since.
-func dropApplied(commits []meta.CommitCmd, known func(join.Versions) (int, error)) ([]meta.CommitCmd, error) {
+func countApplied(commits []proposal, author id.Node, known func(join.Versions) (int, error)) (int, error) {
 	for end := len(commits); end > 0; end -= join.MaxVersions {
 		start := max(0, end-join.MaxVersions)
-		series := join.Versions{Folder: commits[start].Folder}
+		series := join.Versions{Folder: commits[start].Folder, Author: author}
 		for _, c := range commits[start:end] {
-			series.List = append(series.List, ownVersion(c))
+			version := ownVersion(c.CommitCmd)
+			version.Sequence = c.sequence
+			version.Saved = c.saved
+			series.List = append(series.List, version)
 		}
 		count, err := known(series)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		if count > 0 {
-			return commits[start+count:], nil
+			return start + count, nil
 		}
 	}
-	return commits, nil
+	return 0, nil
 }
 
 // ownVersion returns a version that only c can have created, or zero. A change to the time of a
@@ -159,7 +212,7 @@ func ownVersion(c meta.CommitCmd) join.Version {
 }
 
 // enqueue adds commits to b under new sequence numbers.
-func enqueue(db *local.DB, b *local.Batch, commits []meta.CommitCmd, restart bool) error {
+func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) error {
 	last := make(map[id.Folder]id.Sequence)
 	for _, c := range commits {
 		if last[c.Folder] == 0 && !restart {
@@ -171,7 +224,7 @@ func enqueue(db *local.DB, b *local.Batch, commits []meta.CommitCmd, restart boo
 		}
 		last[c.Folder]++
 		c.Acked = 0
-		body, err := meta.EncodeCommand(c)
+		body, err := meta.EncodeCommand(c.CommitCmd)
 		if err != nil {
 			return err
 		}
@@ -182,12 +235,12 @@ func enqueue(db *local.DB, b *local.Batch, commits []meta.CommitCmd, restart boo
 
 // forkedCommits returns the commits of author in a folder after the last revision that the cluster
 // shares, in order.
-func forkedCommits(v *meta.View, f id.Folder, author id.Node, cluster remoteHistory) (out []meta.CommitCmd, err error) {
+func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHistory) (out []proposal, err error) {
 	head, err := v.Head(f)
 	if err != nil {
 		return nil, err
 	}
-	shared, err := lastShared(v, head, cluster)
+	shared, err := lastShared(v, head, remote)
 	if err != nil {
 		return nil, err
 	}
@@ -197,15 +250,18 @@ func forkedCommits(v *meta.View, f id.Folder, author id.Node, cluster remoteHist
 		if err != nil {
 			return nil, err
 		}
-		if c.Node == author {
-			out = append(out, redo(tree, c)...)
+		if c.Node != author {
+			continue
+		}
+		for _, cmd := range redo(tree, c) {
+			out = append(out, proposal{CommitCmd: cmd, sequence: c.Sequence, saved: c.Saved})
 		}
 	}
 	return out, tree.Err()
 }
 
 // lastShared returns the newest revision up to head that the cluster has too, by bisection.
-func lastShared(v *meta.View, head meta.Commit, cluster remoteHistory) (id.Revision, error) {
+func lastShared(v *meta.View, head meta.Commit, remote remoteHistory) (id.Revision, error) {
 	shared := id.Revision(0)
 	missing := head.Revision + 1
 	for r := head.Revision; r > shared; r = shared + (missing-shared)/2 {
@@ -213,7 +269,7 @@ func lastShared(v *meta.View, head meta.Commit, cluster remoteHistory) (id.Revis
 		if err != nil {
 			return 0, err
 		}
-		lacking, err := cluster.lacks(join.Commit{Folder: head.Folder, Revision: r, Hash: c.Hash})
+		lacking, err := remote.lacks(join.Commit{Folder: head.Folder, Revision: r, Hash: c.Hash})
 		if err != nil {
 			return 0, err
 		}

@@ -9,6 +9,7 @@ import (
 )
 
 // Origin is the commit that gave a row its content, in a history that has since been replaced.
+// The zero Origin means that the new history is known to include that commit.
 type Origin struct {
 	Revision id.Revision
 	Hash     id.Digest

@@ -103,3 +103,46 @@ func TestMachineRestoredFromBeforeRetainedHistory(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// A backup holds queued edits, which were then sent, superseded and pruned. The restored machine does not
+// repeat them, but it sends the edit that it queues under a sequence number that was used since.
+func TestRestoredQueueIsNotRepeated(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	queue := func(name, text string) {
+		since := time.Now()
+		writeFile(t, b, name, []byte(text))
+		waitQueued(t, b, name, since)
+	}
+	writeFile(t, a, "revised", []byte("first"))
+	lockstep(t, ctx, a, 0, "wait", "--all")
+	must(t, a.Stop(ctx))
+	queue("deleted", "queued")
+	queue("revised", "queued")
+	restore := saveDirs(t, ctx, b, b.Home, b.Tree)
+	must(t, a.Start(ctx))
+	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
+	must(t, os.Remove(treePath(b, "deleted")))
+	for i := range 3 {
+		writeFile(t, b, "revised", fmt.Append(nil, "draft ", i))
+		lockstep(t, ctx, b, 0, "wait", "--all")
+	}
+	restore()
+	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=1")
+	lockstep(t, ctx, a, 0, "folder", "retention", folderName, "--apply")
+	lockstep(t, ctx, a, 0, "gc")
+
+	must(t, a.Stop(ctx))
+	must(t, b.Start(ctx))
+	queue("new", "after the restore")
+	must(t, b.Stop(ctx))
+	must(t, a.Start(ctx))
+	must(t, b.Start(ctx))
+	waitNotice(t, ctx, b, "rejoined as a new member")
+	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
+	must(t, c.WaitEqual(ctx))
+	checkContents(t, a, map[string]string{"new": "after the restore", "revised": "draft 2"})
+}

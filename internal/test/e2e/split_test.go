@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -39,11 +40,17 @@ func TestRecoverWhileAway(t *testing.T) {
 	c := startCluster(t, ctx, 3)
 	a, b, laptop := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	writeFile(t, a, "thesis", []byte("draft"))
+	for _, name := range []string{"edited", "deleted", "moved"} {
+		writeFile(t, a, name, []byte(name))
+	}
 	lockstep(t, ctx, a, 0, "wait", "--all")
 	must(t, a.Kill())
 	must(t, b.Kill())
 	recoverAlone(t, ctx, laptop)
 	writeFile(t, laptop, "trip", []byte("notes"))
+	writeFile(t, laptop, "edited", []byte("away"))
+	must(t, os.Remove(treePath(laptop, "deleted")))
+	must(t, os.Rename(treePath(laptop, "moved"), treePath(laptop, "moved here")))
 	lockstep(t, ctx, laptop, 0, "wait")
 	must(t, laptop.Stop(ctx))
 
@@ -70,7 +77,7 @@ func TestRecoverWhileAway(t *testing.T) {
 	lockstep(t, ctx, laptop, 0, "wait", "--all", "--timeout", "60s")
 	waitIdle(t, ctx, c)
 	for _, n := range c.Nodes {
-		checkContents(t, n, map[string]string{"thesis": "final", "trip": "notes"})
+		checkContents(t, n, map[string]string{"thesis": "final", "trip": "notes", "edited": "away", "moved here": "moved"})
 		lockstep(t, ctx, n, 0, "cat", folderName+":thesis@submitted")
 		if st := decode[api.Status](t, lockstep(t, ctx, n, 0, "status", "--json").Stdout); st.Cluster.Split != nil {
 			t.Errorf("%s still reports %v", n.Name, st.Cluster.Split)

@@ -75,6 +75,9 @@ func hasOrigin(db *local.DB, view *meta.View, f id.Folder, r local.Row) (bool, e
 	if !ok {
 		return false, err
 	}
+	if origin == (local.Origin{}) {
+		return true, nil
+	}
 	commit, ok, err := view.Commit(f, origin.Revision)
 	return ok && commit.Hash == origin.Hash, err
 }
