@@ -8,8 +8,10 @@ import (
 )
 
 // ErrBadEntry is wrapped, along with ErrNewer or ErrCorrupt, by the error for a log entry that this
-// version can never apply. A hostile leader can commit one.
-var ErrBadEntry = errors.New("cannot apply log entry")
+// version cannot decode. A hostile leader can commit one. Errors about this node's own rows do not wrap it.
+var ErrBadEntry = errors.New("unreadable entry")
+
+func badEntry(err error) error { return fmt.Errorf("%w: %w", ErrBadEntry, err) }
 
 // Reload rereads the state after the database has been replaced, and removes any partial commit
 // left by a crash.
@@ -65,9 +67,6 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 			if len(e.Data) != 0 {
 				t.index = e.Index
 				o, done, err := t.applyEntry(e.Data)
-				if errors.Is(err, ErrNewer) || errors.Is(err, ErrCorrupt) {
-					return fmt.Errorf("%w %d: %w", ErrBadEntry, e.Index, err)
-				}
 				if err != nil {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)
 				}
@@ -107,7 +106,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	e, err := decodeLogEntry(data)
 	if err != nil {
-		return o, false, err
+		return o, false, badEntry(err)
 	}
 	refuse := func(reason string) (Outcome, bool, error) {
 		return Outcome{Sequence: e.env.Sequence, Entry: e.hash, Kind: Refused, Reason: reason}, true, nil
@@ -144,12 +143,9 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	if err != nil || !complete {
 		return o, false, err
 	}
-	if id.Sum(body) != e.hash {
-		return o, false, fmt.Errorf("%w: proposal hash mismatch", ErrCorrupt)
-	}
-	c, err := decodeBody(body)
+	c, err := e.command(body)
 	if err != nil {
-		return o, false, fmt.Errorf("this version of lockstep cannot read a committed command; if other nodes run a newer one, upgrade this node: %w", err)
+		return o, false, err
 	}
 	out, err := t.execute(e, c, &lane)
 	if err != nil {
@@ -162,6 +158,18 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(&lane))
 	t.set(outcomeKey(e.env.Node, e.env.Lane, e.env.Sequence), packRow(out.row()))
 	return out, true, nil
+}
+
+// command decodes the complete body of e. Its errors wrap ErrBadEntry.
+func (e logEntry) command(body []byte) (Command, error) {
+	if id.Sum(body) != e.hash {
+		return nil, badEntry(fmt.Errorf("%w: proposal hash mismatch", ErrCorrupt))
+	}
+	c, err := decodeBody(body)
+	if err != nil {
+		return nil, badEntry(fmt.Errorf("this version of lockstep cannot read a committed command; if other nodes run a newer one, upgrade this node: %w", err))
+	}
+	return c, nil
 }
 
 // Values of Outcome.Reason that callers test for. Nodes exchange and compare these strings, so

@@ -47,10 +47,7 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	if e.parts != 1 {
 		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, e.part == e.parts-1, nil
 	}
-	if id.Sum(e.data) != e.hash {
-		return o, false, fmt.Errorf("%w: proposal hash mismatch", ErrCorrupt)
-	}
-	c, err := decodeBody(e.data)
+	c, err := e.command(e.data)
 	if err != nil {
 		return o, false, err
 	}

@@ -18,6 +18,9 @@ import (
 // previous version cannot read. Nodes with different rules refuse each other's connections. After
 // such an upgrade, each node takes a snapshot and compacts its log, so that new members never apply
 // old entries under new rules.
+//
+// The exception is an added row that no rule reads and no hash covers, such as recordRemoval's. Nodes
+// may then differ in whether they have it, so its readers must cope with its absence.
 const RulesVersion = 14
 
 // refusalError refuses a command. Any other error stops the state machine.
