@@ -225,7 +225,7 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	}
 	if st.Member {
 		st.Applied = a.opts.Machine.AppliedIndex()
-		st.Leader = !a.opts.Quorum.Leader().IsZero()
+		st.NoLeader = a.opts.Quorum.Leader().IsZero()
 		return st, nil
 	}
 	former, err := v.FormerNodes()
@@ -241,7 +241,7 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 		if r.ID == from {
 			st.Lost = true
 			st.Applied = a.opts.Machine.AppliedIndex()
-			st.Leader = !a.opts.Quorum.Leader().IsZero()
+			st.NoLeader = a.opts.Quorum.Leader().IsZero()
 		}
 	}
 	removal, wasRemoved, err := v.Removal(from)

@@ -32,9 +32,10 @@ const (
 	askInterval = 5 * time.Second
 	// lostInterval replaces it for the nodes that a recovery dropped, which may be gone for good.
 	lostInterval = 15 * time.Second
-	// followAnswers is how many consecutive answers must allow it before a node follows a recovery.
-	// Machines that are starting or holding an election need the time to find each other.
-	followAnswers = 5
+	// lastingAnswers is how many consecutive answers it takes to follow a recovery (20 seconds), or to stop
+	// expecting that of a lost node (a minute). Machines that are starting or holding an election need
+	// the time to find each other.
+	lastingAnswers = 5
 )
 
 // StandingsOptions holds the dependencies of a Standings.
@@ -99,8 +100,8 @@ func NewStandings(opts StandingsOptions) (*Standings, error) {
 
 // inquiry is the state of Run's questions to one peer.
 type inquiry struct {
-	asked   time.Time
-	follows int // consecutive answers with that verdict
+	asked  time.Time
+	streak streak
 }
 
 // Run asks the peers until ctx is done. It returns an error if the node must stop, because it
@@ -164,28 +165,37 @@ func (s *Standings) lostNodes() ([]meta.NodeRecord, error) {
 
 // inquire asks a peer once, and acts on the answer.
 func (s *Standings) inquire(ctx context.Context, peer id.Node, q *inquiry) error {
-	follows := q.follows
-	q.follows = 0
 	q.asked = time.Now()
 	theirs, err := s.ask(ctx, peer)
 	if err != nil {
 		s.opts.Log.Debug("cannot ask a peer about this node's membership", "node", peer, "error", err)
+		q.streak = streak{}
 		return nil
 	}
 	v, err := s.observe(peer, theirs)
 	if err != nil {
 		return err
 	}
-	switch v {
+	switch q.streak.add(v) {
 	case replaced:
-		return s.opts.Proposer.FenceCause(ctx)
+		return s.confirmReplaced(ctx, peer, theirs)
 	case follow:
-		q.follows = follows + 1
-		if q.follows >= followAnswers {
-			return &FatalError{Remedy: Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this node", s.opts.Members.Name(peer))}
-		}
+		return &FatalError{Remedy: Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this node", s.opts.Members.Name(peer))}
+	case split:
+		s.record(peer, dispute{Split: true})
 	}
 	return nil
+}
+
+// confirmReplaced gives the log time to arrive. It returns the error that stops the node, unless the node has
+// meanwhile found a leader or learned that the peer is no member.
+func (s *Standings) confirmReplaced(ctx context.Context, peer id.Node, theirs join.MemberStatus) error {
+	cause := s.opts.Proposer.FenceCause(ctx)
+	v, err := s.observe(peer, theirs)
+	if err != nil || v != replaced {
+		return err
+	}
+	return cause
 }
 
 func (s *Standings) contact(peer id.Node) join.Member {
@@ -243,7 +253,13 @@ func (s *Standings) observe(peer id.Node, theirs join.MemberStatus) (verdict, er
 func (s *Standings) vitality() vitality {
 	q := s.opts.Quorum
 	canElect := len(q.Voters()) > 0 && !q.tooFewVotersOnline()
-	own := vitality{viable: canElect || !q.Leader().IsZero(), applied: s.opts.Machine.AppliedIndex()}
+	hasLeader := !q.Leader().IsZero()
+	onlyVoter := slices.Equal(q.Voters(), []id.Node{s.opts.Members.Self()})
+	own := vitality{
+		viable:    canElect || hasLeader,
+		confirmed: hasLeader && !onlyVoter,
+		applied:   s.opts.Machine.AppliedIndex(),
+	}
 	for _, m := range s.opts.Members.Nodes() {
 		if s.opts.Peers.Online(m) {
 			own.applied = max(own.applied, q.AppliedIndex(m))
@@ -354,7 +370,7 @@ func (s *Standings) Contacts(ctx context.Context) (contacts []join.Member, names
 			s.opts.Log.Debug("cannot ask a peer about this node's membership", "node", peer, "error", err)
 		case !theirs.Member && !theirs.Lost:
 			refusal = reason.Errorf(reason.RejoinNeedsInvite, "rejoin: the other machines have removed this one; nothing was changed")
-		case !theirs.Leader:
+		case theirs.NoLeader:
 			refusal = reason.Errorf(reason.RejoinNoQuorum, "rejoin: too few of the other machines are online to admit this one; nothing was changed")
 		default:
 			willing = append(willing, peer)

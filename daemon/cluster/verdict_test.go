@@ -28,7 +28,8 @@ func TestJudge(t *testing.T) {
 		{"a recovery on a removed machine", status{Former: true}, lost, stranded, undecided},
 		{"a stranger's claim", status{}, lost, healthy, undecided},
 
-		{"a lost node that will follow", lost, member, healthy, undecided},
+		{"a lost node that will follow", lost, member, healthy, awaited},
+		{"a lost node that did not follow", status{Lost: true, Split: true}, member, healthy, split},
 		{"a lost node that carries on", lost, status{Member: true, Split: true}, healthy, split},
 		{"recoveries on both sides", lost, lost, healthy, split},
 		{"a lost node that has removed this one", lost, status{Former: true}, healthy, split},
@@ -39,9 +40,32 @@ func TestJudge(t *testing.T) {
 		{"the same against a healthy cluster", member, status{Former: true, Recoveries: 1}, healthy, split},
 		{"a peer that missed this node's admission", member, status{}, stranded, undecided},
 		{"a replacement", member, status{Former: true, Replaced: true}, stranded, replaced},
+		{"the only voter's replacement", member, status{Replaced: true}, healthy, replaced},
+		{"a replacement that the leader does not know of", member, status{Replaced: true}, vitality{viable: true, confirmed: true}, undecided},
+		{"a replacement that a removed machine reports", status{Former: true}, status{Replaced: true}, stranded, undecided},
 	} {
 		if got := judge(tt.mine, tt.theirs, tt.own); got != tt.want {
 			t.Errorf("%s: verdict %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestStreak(t *testing.T) {
+	for _, tt := range []struct{ answer, atFirst, atLast verdict }{
+		{follow, undecided, follow},
+		{awaited, awaited, split},
+		{replaced, replaced, replaced},
+	} {
+		var s streak
+		s.add(tt.answer)
+		s.add(undecided) // starts the count again
+		for i := 1; i < lastingAnswers; i++ {
+			if got := s.add(tt.answer); got != tt.atFirst {
+				t.Errorf("answer %d with verdict %d: got %d, want %d", i, tt.answer, got, tt.atFirst)
+			}
+		}
+		if got := s.add(tt.answer); got != tt.atLast {
+			t.Errorf("lasting verdict %d: got %d, want %d", tt.answer, got, tt.atLast)
 		}
 	}
 }

@@ -36,8 +36,9 @@ type MemberStatus struct {
 	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
 	Applied    uint64 `json:"applied,omitempty"`
-	// Leader is true if the member knows a leader. It is only told to members and lost nodes.
-	Leader bool `json:"leader,omitempty"`
+	// NoLeader is true if the member knows no leader. It is only told to members and lost nodes, and
+	// earlier versions never set it.
+	NoLeader bool `json:"no_leader,omitempty"`
 	// RemovedBy names the member that removed the caller, if that is known.
 	RemovedBy string `json:"removed_by,omitempty"`
 

@@ -116,7 +116,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 		return r, fmt.Errorf("%w: %w", errNoAnswer, errors.Join(failed...))
 	}
 	// A node that has recovered on its own must not draw this one away from a working cluster.
-	if slices.ContainsFunc(answers, func(a answer) bool { return a.MemberStatus.Member && a.Leader }) {
+	if slices.ContainsFunc(answers, func(a answer) bool { return a.MemberStatus.Member && !a.NoLeader }) {
 		answers = slices.DeleteFunc(answers, func(a answer) bool { return a.Lost })
 	}
 	slices.SortFunc(answers, func(a, b answer) int {
