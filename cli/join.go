@@ -149,7 +149,8 @@ func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) e
 	deadline := a.env.now().Add(joinRestartTimeout)
 	for {
 		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
-		rightNode := res.ID == "" || st.Node.ID == res.ID
+		restarted := st.Node.ID == res.ID && !haltedAsCopy(st) // a machine that resumes keeps its ID
+		rightNode := res.ID == "" || restarted
 		switch {
 		case err == nil && rightNode:
 			done, err := reportPendingFolders(a.out, home)

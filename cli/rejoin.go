@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
@@ -24,6 +26,7 @@ are two clusters. This command makes this machine leave its own for the other.
 A copy of a machine halts if it starts while its original is running. This
 command joins it as a new machine. With --take-over it replaces the original
 instead, which must be switched off and cannot return without an invite.
+If the machine has halted although it was never copied, use --resume.
 
 The machine keeps its files, and its edits are sent to the others. A file that
 both sides changed becomes a conflict.`,
@@ -33,6 +36,7 @@ both sides changed becomes a conflict.`,
 	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().StringVar(&request.Name, "name", "", "the `NAME` of a copy that joins as a new machine")
 	cmd.Flags().BoolVar(&request.TakeOver, "take-over", false, "make this copy the real machine, in place of its original")
+	cmd.Flags().BoolVar(&request.Resume, "resume", false, "start again unchanged, because this machine is not a copy")
 	return cmd
 }
 
@@ -63,6 +67,10 @@ func runRejoin(ctx context.Context, a *app, request api.RejoinRequest) error {
 	}
 	_, err = fmt.Fprintf(a.out.stdout, "this machine has rejoined the cluster%s and is sending its edits; see `lockstep status`\n", as)
 	return err
+}
+
+func haltedAsCopy(st api.Status) bool {
+	return slices.ContainsFunc(st.Cluster.Reasons, func(r *reason.Reason) bool { return r.Is(reason.StoppedDuplicate) })
 }
 
 // confirmRejoin asks before the machine leaves its side of a split.

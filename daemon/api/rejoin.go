@@ -8,6 +8,9 @@ type RejoinRequest struct {
 	// TakeOver, it replaces its original instead, which must not be running.
 	Name     string `json:"name,omitempty"`
 	TakeOver bool   `json:"take_over,omitempty"`
+	// Resume starts a machine that has halted as a copy but is none, under the same key. It excludes the
+	// other fields. The machine halts again if the cause remains.
+	Resume bool `json:"resume,omitempty"`
 }
 
 // RejoinResult is the result of a RejoinRequest.

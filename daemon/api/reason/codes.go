@@ -298,6 +298,7 @@ const (
 	CopyOriginalRunning Code = "copy_original_running" // Nodes
 	CopyNotMember       Code = "copy_not_member"
 	CopyNotAdmitted     Code = "copy_not_admitted"
+	CopyNeedsUpgrade    Code = "copy_needs_upgrade"
 )
 
 // Notices about damage to this node's data. ChunksMissing may be the cause of

@@ -169,7 +169,7 @@ var clusterMessages = table{
 	reason.StoppedBadEntry: {text: "this node stopped: {detail:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
 		"Install the version of Lockstep that the other machines run, and restart it. If they run this one, a machine is faulty or hostile: " +
 		"set up a new cluster, and run `lockstep join TOKEN` here"},
-	reason.StoppedDuplicate: {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`"},
+	reason.StoppedDuplicate: {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`. If this machine was never copied, run `lockstep rejoin --resume`"},
 
 	reason.CopyRefused: {
 		text: "a copy of {nodes} at {detail:plain} was refused at {time:date}, and does not sync",
@@ -180,12 +180,16 @@ var clusterMessages = table{
 		hint: "to sync it as a new machine, run `lockstep rejoin --name NAME` on the copy",
 	},
 	reason.CopyOriginalRunning: {
-		text: "this machine cannot take over, because the other {nodes} is still running",
+		text: "this machine cannot carry on under its name, because the other {nodes} is still running",
 		hint: "switch that machine off first, or keep both with `lockstep rejoin --name NAME`",
 	},
 	reason.CopyNotMember: {
 		text: "this machine's key is no longer a member of the cluster",
 		hint: "run `lockstep invite` on another machine, and `lockstep join TOKEN` here; your files are kept",
+	},
+	reason.CopyNeedsUpgrade: {
+		text: "the other machines run a version of Lockstep that cannot admit a copy",
+		hint: "upgrade them and run the command again; your files are untouched",
 	},
 	reason.CopyNotAdmitted: {
 		text: "the other machines cannot be reached, or too few of them are online to admit this one",

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"time"
 
@@ -23,6 +24,9 @@ import (
 
 // copyJoinTimeout limits the wait for the cluster to admit a copy.
 const copyJoinTimeout = 40 * time.Second
+
+// originalTimeout limits the wait for a copy's original to answer at one address.
+const originalTimeout = 5 * time.Second
 
 // Why a copy rejoined; see cluster.RejoinRecord.
 const (
@@ -93,6 +97,10 @@ func (n *stoppedNode) Rejoin(ctx context.Context, r api.RejoinRequest) (res api.
 		return res, reason.Errorf(reason.AlreadyJoining, "rejoin: this node is already joining a cluster")
 	case r.TakeOver && r.Name != "":
 		return res, reason.Errorf(reason.InvalidRequest, "rejoin: a machine that takes over keeps the name of its original")
+	case r.Resume && r != (api.RejoinRequest{Resume: true}):
+		return res, reason.Errorf(reason.InvalidRequest, "rejoin: a machine that resumes keeps its name and replaces no other")
+	case r.Resume:
+		res, err = n.resume(ctx)
 	case r.TakeOver:
 		res, err = n.takeOver(ctx)
 	default:
@@ -156,17 +164,50 @@ func (n *stoppedNode) original() join.Member {
 
 // takeOver gives a halted copy the name and the place of its original, which must not be running.
 // The copy gets a new key, so the original cannot return.
-func (n *stoppedNode) takeOver(ctx context.Context) (none api.RejoinResult, _ error) {
+func (n *stoppedNode) takeOver(ctx context.Context) (api.RejoinResult, error) {
 	if len(n.contacts()) == 0 { // there is nobody to tell
-		if err := endHalt(n.home); err != nil {
-			return none, err
-		}
-		n.request(&cluster.FatalError{Remedy: cluster.Restart, Reason: reasonTookOver})
-		return api.RejoinResult{ID: n.self.String(), Name: n.cfg.Name}, nil
+		return n.resume(ctx)
 	}
 	return n.leaveHalt(ctx, reasonTookOver, func(ctx context.Context, next *transport.Identity) (join.Response, error) {
 		return n.requestAdmission(ctx, next, n.contacts())
 	})
+}
+
+// resume ends the halt under the same key, unless another machine answers with that key.
+func (n *stoppedNode) resume(ctx context.Context) (none api.RejoinResult, _ error) {
+	ident, err := transport.LoadIdentity(n.home.IdentityDir())
+	if err != nil {
+		return none, err
+	}
+	if n.originalAnswers(ctx, ident) {
+		return none, n.explainRefusal(join.ErrOriginalRunning)
+	}
+	// A refused attempt to leave the halt must not continue. A rejoin from before the halt must.
+	if why, _ := pendingRejoin(n.home); why == reasonSeparated || why == reasonTookOver {
+		if err := endRejoin(n.home); err != nil {
+			return none, err
+		}
+	}
+	if err := endHalt(n.home); err != nil {
+		return none, err
+	}
+	n.request(&cluster.FatalError{Remedy: cluster.Restart, Reason: "you chose to resume it"})
+	return api.RejoinResult{ID: n.self.String(), Name: n.cfg.Name}, nil
+}
+
+// originalAnswers reports whether this node's key answers at an address of its original. A halted node
+// does not listen, so that is another machine.
+func (n *stoppedNode) originalAnswers(ctx context.Context, ident *transport.Identity) bool {
+	for _, address := range n.original().Addresses {
+		dialCtx, cancel := context.WithTimeout(ctx, originalTimeout)
+		c, err := transport.DialKey(dialCtx, ident, address, n.self, transport.ProtoJoin)
+		cancel()
+		if err == nil {
+			_ = c.Close()
+			return true
+		}
+	}
+	return false
 }
 
 // admitFunc asks the cluster to admit a new key. It may be called repeatedly.
@@ -229,6 +270,8 @@ func (n *stoppedNode) explainRefusal(err error) error {
 		why = &reason.Reason{Code: reason.CopyOriginalRunning, Nodes: []string{n.cfg.Name}}
 	case errors.Is(err, join.ErrRemoved):
 		why = &reason.Reason{Code: reason.CopyNotMember}
+	case errors.Is(err, join.ErrUnknownToken): // it took the request for one with an invite
+		why = &reason.Reason{Code: reason.CopyNeedsUpgrade}
 	case errors.Is(err, join.ErrBadRequest), errors.Is(err, transport.ErrIncompatible):
 		return cluster.JoinError(string(n.home), err)
 	}
@@ -238,10 +281,13 @@ func (n *stoppedNode) explainRefusal(err error) error {
 // dropOriginalsRoles forgets what belongs to the original alone: its buckets, which must have one
 // writer, and its entry in the address book, which by now holds the copy's addresses too.
 func (n *stoppedNode) dropOriginalsRoles() error {
-	for _, name := range []string{home.RemotesFile, home.RemotesDir} {
-		if err := os.RemoveAll(n.home.Path(name)); err != nil {
-			return err
-		}
+	// The file may be the last one with the buckets' recovery keys.
+	err := os.Rename(n.home.Path(home.RemotesFile), n.home.Path(home.RemotesFile+"."+n.self.Short()))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.RemoveAll(n.home.Path(home.RemotesDir)); err != nil {
+		return err
 	}
 	return n.addresses.Forget(n.self)
 }

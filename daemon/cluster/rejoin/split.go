@@ -14,7 +14,7 @@ import (
 
 // Rejoin handles api.OpRejoin on a running node, which then leaves its side of a split for the other.
 func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.RejoinResult, _ error) {
-	if r.Name != "" || r.TakeOver {
+	if r != (api.RejoinRequest{}) {
 		return none, reason.Errorf(reason.InvalidRequest, "rejoin: this machine has not halted as a copy of another; run this on the copy")
 	}
 	j.mu.Lock()

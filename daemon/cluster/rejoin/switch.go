@@ -83,6 +83,9 @@ func archiveNode(h home.Dir) error {
 	if err := os.MkdirAll(string(to), 0o700); err != nil {
 		return err
 	}
+	if err := dropSharedKey(h, to); err != nil {
+		return fmt.Errorf("delete the key of this copy's original: %w", err)
+	}
 	obsolete := []string{
 		h.Path(home.MappingsFile), h.Path(home.PendingFoldersFile), h.Path(home.IntroductionFile),
 		h.AddressBookFile(), h.Path(home.NextIdentityDir), h.Path(home.CopyFile),
@@ -107,6 +110,39 @@ func archiveNode(h home.Dir) error {
 		Cluster: c.Cluster, Name: c.Name, First: c.First, Members: c.Members,
 		Listen: "127.0.0.1:0", Advertise: c.Advertise,
 	})
+}
+
+// dropSharedKey deletes the key of a halted copy, which could admit machines in the name of its original.
+// The archive gets an unrelated key instead, and stays halted.
+func dropSharedKey(h, archive home.Dir) error {
+	if r, halted := haltedCopy(h); halted {
+		ident, err := transport.LoadIdentity(archive.IdentityDir())
+		if errors.Is(err, fs.ErrNotExist) {
+			ident, err = createIdentity(archive.IdentityDir())
+		}
+		if err != nil {
+			return err
+		}
+		if err := home.WriteJSON(archive.Path(home.CopyFile), copyRecord{Node: ident.ID(), Reason: r.Reason}); err != nil {
+			return err
+		}
+	}
+	_, err := os.Lstat(archive.Path(home.CopyFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(h.IdentityDir())
+}
+
+func createIdentity(dir string) (*transport.Identity, error) {
+	ident, err := transport.NewIdentity()
+	if err != nil {
+		return nil, err
+	}
+	return ident, transport.SaveIdentity(dir, ident)
 }
 
 // forgetFolders removes all folders from the local store.

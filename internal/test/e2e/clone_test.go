@@ -14,7 +14,10 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -81,6 +84,10 @@ func TestCloneJoinsAsNewMachine(t *testing.T) {
 			waitNotice(t, ctx, clone, "lockstep rejoin --name")
 			lockstep(t, ctx, clone, 5, "status", "--check")
 			waitNotice(t, ctx, other, fmt.Sprintf("a copy of %q", original.Name))
+
+			if tt.nodes == 1 {
+				checkFails(t, ctx, clone, 1, []string{"still running"}, "rejoin", "--take-over")
+			}
 
 			writeFile(t, clone, "new", []byte("clone"))
 			writeFile(t, other, "later", []byte("other"))
@@ -149,8 +156,34 @@ func TestCloneTakesOver(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{"lockstep join TOKEN"}, "rejoin", "--name", "old")
 	invite, err := api.OpInvite.Call(ctx, b.Client(), api.InviteRequest{})
 	must(t, err)
+	shared, err := transport.LoadIdentity(home.Dir(a.Home).IdentityDir())
+	must(t, err)
 	lockstep(t, ctx, a, 0, "join", invite.Token, "--name", "old")
 	waitSynced(t, ctx, c, b)
+	archived, err := transport.LoadIdentity(home.Dir(rejoin.PreviousHomes(home.Dir(a.Home))[0]).IdentityDir())
+	must(t, err)
+	if archived.ID() == shared.ID() {
+		t.Error("the halted machine has archived the key that it shared")
+	}
+}
+
+// A machine that was wrongly told that it is a copy resumes, even if it is the only voter.
+func TestMistakenHaltResumes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a := c.Nodes[0]
+	must(t, a.Stop(ctx))
+	ident, err := transport.LoadIdentity(home.Dir(a.Home).IdentityDir())
+	must(t, err)
+	must(t, home.WriteJSON(home.Dir(a.Home).Path(home.CopyFile), map[string]any{"node": ident.ID(), "reason": "it is a copy"}))
+	writeFile(t, a, "f", []byte("written while halted"))
+	must(t, a.Start(ctx))
+	waitNotice(t, ctx, a, "--resume")
+	lockstep(t, ctx, a, 0, "rejoin", "--resume")
+	lockstep(t, ctx, a, 0, "wait", "--all", "--timeout", "60s")
+	checkContents(t, c.Nodes[1], map[string]string{"f": "written while halted"})
 }
 
 // waitConnected waits until n is connected to all other members.

@@ -57,7 +57,8 @@ func TestRecoverWhileAway(t *testing.T) {
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
 	writeFile(t, a, "thesis", []byte("final"))
-	lockstep(t, ctx, a, 0, "wait", "--copies", "2", "--timeout", "60s")
+	lockstep(t, ctx, a, 0, "wait", "--timeout", "60s") // The second keeper may be the laptop.
+	must(t, harness.WaitTree(ctx, snapshot(t, a), b))
 	lockstep(t, ctx, a, 0, "tag", "submitted", folderName)
 	must(t, laptop.Start(ctx))
 	waitNotice(t, ctx, laptop, "the cluster has split")

@@ -111,6 +111,13 @@ function TakeOverDialog() {
   <//>`;
 }
 
+function ResumeDialog() {
+  const resume = () => call("rejoin", { resume: true }).then(() => notify("This machine is starting again"));
+  return html`<${Dialog} title="Resume syncing?" submit="Resume" action=${resume}>
+    <p>Choose this only if the machine was never copied. Switch on one of your other machines first.</p>
+  <//>`;
+}
+
 // remedy returns {actions, hint, paths} for a problem. A hint replaces the daemon's, which is
 // written for the command line.
 function remedy(problem, status) {
@@ -187,6 +194,7 @@ function remedy(problem, status) {
           actions: [
             html`<button onClick=${() => openDialog(JoinCopyDialog, {})}>Join as a new machine</button>`,
             html`<button onClick=${() => openDialog(TakeOverDialog, {})}>Replace the original</button>`,
+            html`<button onClick=${() => openDialog(ResumeDialog, {})}>It was never copied</button>`,
           ],
         };
       }
