@@ -99,7 +99,7 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	res, err := api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
-		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket?", revisions, res.Name)); err == nil {
+		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket, and all that this machine's checkpoints keep of it?", revisions, res.Name)); err == nil {
 			res, err = api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}

@@ -327,11 +327,17 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		source += ":" + printable(res.Path)
 	}
 	n, target := plural(res.Changes, "path", "paths"), api.FormatRevision(res.Target)
+	unchanged := res.Revision == 0
+	if res.DryRun {
+		unchanged = res.Changes == 0
+	}
 	switch {
 	case res.Local:
 		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this node and queued to sync\nundo: lockstep rollback %s@%s\n",
 			source, target, n, source, api.FormatRevision(res.Previous))
-	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
+	case unchanged && res.Purged > 0:
+		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s: the content of every file that differs was purged\n", source, target)
+	case unchanged:
 		_, err = fmt.Fprintf(a.out.stdout, "%s already matches revision %s; nothing to do\n", source, target)
 	case res.DryRun:
 		if err := preview.table.print(a.out.stdout); err != nil {

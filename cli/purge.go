@@ -66,11 +66,15 @@ func runPurge(ctx context.Context, a *app, path string, r api.PurgeRequest) erro
 	r.Target = target
 	r.DryRun = r.DryRun || ask
 	res, err := api.OpPurge.Call(ctx, svc, r)
-	if err == nil && ask && res.Versions > 0 {
+	if err == nil && ask && res.Versions+res.CheckpointVersions > 0 {
 		if err := printPurge(a, a.out.stderr, res); err != nil {
 			return err
 		}
-		if err := a.prompt.confirmDestruction(ctx, "purge", "Erase this content from history?"); err != nil {
+		question := "Erase this content from history?"
+		if res.CheckpointVersions > 0 {
+			question = fmt.Sprintf("Erase this content, including %s that only checkpoints still have?", plural(res.CheckpointVersions, "version", "versions"))
+		}
+		if err := a.prompt.confirmDestruction(ctx, "purge", question); err != nil {
 			return err
 		}
 	}
@@ -93,24 +97,21 @@ func purgeName(p api.PurgePath) string { return p.Folder + ":" + printable(p.Pat
 func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 	name, versions := purgeName(res.PurgePath), plural(res.Versions, "version", "versions")
 	switch {
+	case res.Versions == 0 && res.CheckpointVersions > 0:
+		_, err = fmt.Fprintf(w, "the history of %s has no versions to purge, but this machine's checkpoints do\n", name)
 	case res.Versions == 0 && !res.DryRun:
 		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; any data of pruned versions will be erased\n", name)
 	case res.Versions == 0:
 		_, err = fmt.Fprintf(w, "nothing to purge in the history of %s; would erase any data of pruned versions\n", name)
 	case res.DryRun:
-		t := newTable("VERSIONS", "PATH")
-		t.right = map[int]bool{0: true}
-		for _, p := range res.List {
-			t.add(count(p.Versions), printable(p.Path))
-		}
-		if more := res.Paths - len(res.List); more > 0 {
-			t.add("", fmt.Sprintf("and %d more", more))
-		}
-		if err = t.print(w); err == nil {
+		if err = printPurgePaths(w, res.List, res.Paths); err == nil {
 			_, err = fmt.Fprintf(w, "would purge %s: %s, %s\n", name, versions, size(res.Bytes))
 		}
 	default:
 		_, err = fmt.Fprintf(w, "purged %s: %s, %s\n", name, versions, size(res.Bytes))
+	}
+	if err == nil && res.CheckpointVersions > 0 {
+		err = printCheckpointVersions(w, res)
 	}
 	if err == nil {
 		err = printRemaining(w, res.Remaining, res.DryRun)
@@ -122,6 +123,31 @@ func printPurge(a *app, w io.Writer, res api.PurgeResult) (err error) {
 		fmt.Fprintf(a.out.stderr, "warning: %s is not purged; it was moved from this path or is a conflict copy, and still exists\n", purgeName(p))
 	}
 	return err
+}
+
+// printPurgePaths prints the first of total paths.
+func printPurgePaths(w io.Writer, list []api.PurgePath, total int) error {
+	t := newTable("VERSIONS", "PATH")
+	t.right = map[int]bool{0: true}
+	for _, p := range list {
+		t.add(count(p.Versions), printable(p.Path))
+	}
+	if more := total - len(list); more > 0 {
+		t.add("", fmt.Sprintf("and %d more", more))
+	}
+	return t.print(w)
+}
+
+// printCheckpointVersions lists the versions that only this machine's checkpoints have.
+func printCheckpointVersions(w io.Writer, res api.PurgeResult) error {
+	format := "erased %s that only checkpoints still had:\n"
+	if res.DryRun {
+		format = "warning: this would erase %s that only checkpoints still have, possibly the last copy; see `lockstep checkpoints`:\n"
+	}
+	if _, err := fmt.Fprintf(w, format, plural(res.CheckpointVersions, "version", "versions")); err != nil {
+		return err
+	}
+	return printPurgePaths(w, res.CheckpointList, res.CheckpointPaths)
 }
 
 // printRemaining says which machines and buckets hold content that was purged or, in a dry run, would be.

@@ -13,7 +13,7 @@ type ActionKind string
 // Kinds of Action. Each comment names the details that are set.
 const (
 	ActionPurge         ActionKind = "purge"          // Folder, Path, Versions
-	ActionPrune         ActionKind = "prune"          // Folder, Revision; New is the policy. One prune may be many actions.
+	ActionPrune         ActionKind = "prune"          // Folder, Pruned; New is the policy. One prune may be many actions.
 	ActionTagRemove     ActionKind = "tag-remove"     // Folder, Tag
 	ActionRetention     ActionKind = "retention"      // Folder, Old, New
 	ActionCopies        ActionKind = "copies"         // Folder, Old, New
@@ -50,8 +50,8 @@ type Action struct {
 	Path     id.Path `json:"path,omitempty"`
 	Versions int     `json:"versions,omitempty"`
 	Tag      string  `json:"tag,omitempty"`
-	// Revision is the newest that a prune drops, or 0 if it only finishes an earlier prune.
-	Revision id.Revision `json:"revision,omitempty"`
+	// Pruned lists what a prune drops, in ascending order. It is empty if it only finishes an earlier prune.
+	Pruned []RevisionRange `json:"-"`
 	// Old and New are the values of a folder option. They are empty if it is not set.
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`

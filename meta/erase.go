@@ -18,6 +18,54 @@ type Erasure struct {
 	Path id.Path
 	// Number is the value of Folder.Purges afterwards. The first record of View.Purges has number 1.
 	Number uint64
+	// Revision is the folder's head at the time of the purge.
+	Revision id.Revision
+}
+
+// VersionKey identifies a version in any copy of the state. A position alone does not, because an
+// abandoned history may have other content there.
+type VersionKey struct {
+	Position
+	Hash id.Digest
+}
+
+func keyOf(x history.Record) VersionKey {
+	return VersionKey{Position: Position{Revision: x.Revision, ID: x.ID}, Hash: x.Hash}
+}
+
+// Selection is what to erase from old copies of the state.
+type Selection struct {
+	Folder id.Folder
+	// Destroy selects the whole folder instead of Versions.
+	Destroy  bool
+	Versions map[VersionKey]bool
+}
+
+// Select returns the versions of a plan that was made from v.
+func (v *View) Select(f id.Folder, plan PurgePlan) (Selection, error) {
+	s := Selection{Folder: f, Versions: make(map[VersionKey]bool, len(plan.Versions))}
+	t := v.paths(f)
+	for _, p := range plan.Versions {
+		s.Versions[keyOf(t.Tree.At(p.ID, p.Revision))] = true
+	}
+	return s, t.Close()
+}
+
+// AlsoPurged calls fn for the other versions in v, an old copy of the state, that the purge e would
+// cover. The purge has yet to erase the planned versions from the current state.
+func (v *View) AlsoPurged(current *View, e Erasure, planned Selection, fn func(VersionKey, id.Path)) error {
+	f, exists, err := v.Folder(e.Folder)
+	if err != nil || !exists || f.Destroyed() {
+		return err
+	}
+	t := v.paths(e.Folder)
+	err = v.erasedVersions(current, e, planned.Versions, func(x history.Record) error {
+		if !planned.Versions[keyOf(x)] {
+			fn(keyOf(x), t.Locate(x.ID, x.Revision).Path)
+		}
+		return nil
+	})
+	return errors.Join(err, t.Close())
 }
 
 // HasErased reports whether v, an old copy of the state, still refers to content that e has erased
@@ -31,48 +79,48 @@ func (v *View) HasErased(current *View, e Erasure) (bool, error) {
 		return true, nil
 	}
 	errFound := errors.New("found")
-	err = v.erasedVersions(current, e, func(history.Record) error { return errFound })
+	err = v.erasedVersions(current, e, nil, func(history.Record) error { return errFound })
 	if errors.Is(err, errFound) {
 		return true, nil
 	}
 	return false, err
 }
 
-// Erase durably repeats e on m, which must be an old copy of the state that applies no log.
-func (m *Machine) Erase(current *View, e Erasure) error {
+// Erase durably erases s from m, which must be an old copy of the state that applies no log.
+func (m *Machine) Erase(s Selection) error {
 	db, release := m.dbs.Acquire()
 	defer release()
 	v := m.View()
 	defer v.Close()
-	if found, err := v.HasErased(current, e); err != nil || !found {
+	f, exists, err := v.Folder(s.Folder)
+	if err != nil || !exists || f.Destroyed() {
 		return err
 	}
-	f, _, err := v.Folder(e.Folder)
+	found, err := v.findSelected(s)
 	if err != nil {
 		return err
 	}
-	b := db.NewBatch()
-	if e.Path == "" {
+	switch {
+	case s.Destroy:
 		f.Removed = true
 		f.Restorable = false
-		b.Set(folderKey(keyFolder, f.ID), packRow(f.row()))
-	} else {
+	case len(found) > 0:
 		f.Purges++ // Readers look for purged versions only if this is not zero.
-		b.Set(folderKey(keyFolder, f.ID), packRow(f.row()))
-		tree := history.Open(db, f.ID, 0) // It only builds keys.
-		err = v.erasedVersions(current, e, func(x history.Record) error {
-			tree.Purge(b, x)
-			if b.Len() < maxBatch {
-				return nil
-			}
-			full := b
-			b = db.NewBatch()
-			return full.Commit(false)
-		})
+	default:
+		return nil
 	}
-	if err != nil {
-		b.Discard()
-		return err
+	b := db.NewBatch()
+	b.Set(folderKey(keyFolder, f.ID), packRow(f.row()))
+	tree := history.Open(db, f.ID, 0) // It only builds keys.
+	for _, x := range found {
+		tree.Purge(b, x)
+		if b.Len() < maxBatch {
+			continue
+		}
+		if err := b.Commit(false); err != nil {
+			return err
+		}
+		b = db.NewBatch()
 	}
 	if err := b.Commit(false); err != nil {
 		return err
@@ -80,10 +128,26 @@ func (m *Machine) Erase(current *View, e Erasure) error {
 	return db.Flush()
 }
 
+// findSelected returns the versions of s that have content in v.
+func (v *View) findSelected(s Selection) (found []history.Record, err error) {
+	t := v.paths(s.Folder)
+	for key := range s.Versions {
+		if x := t.Tree.At(key.ID, key.Revision); keyOf(x) == key && hasContent(x) {
+			found = append(found, x)
+		}
+	}
+	return found, t.Close()
+}
+
 // erasedVersions calls fn for the versions in v that a purge covers. It follows the rules of PlanPurge,
 // but finds files in both states, because either may have pruned them or not know their later names.
-// Content that the current state retains for the same file is left out.
-func (v *View) erasedVersions(current *View, e Erasure, fn func(history.Record) error) error {
+// Content that the current state retains for the same file is left out, unless it is planned to go.
+func (v *View) erasedVersions(current *View, e Erasure, planned map[VersionKey]bool, fn func(history.Record) error) error {
+	pruned, err := current.PrunedRanges(e.Folder)
+	if err != nil {
+		return err
+	}
+	_, placesForgotten := prunedSet(pruned).find(e.Revision)
 	copies := map[entry.ID][]entry.ID{}
 	for _, state := range []*View{v, current} {
 		err := state.Conflicts(e.Folder, func(x Conflict) error {
@@ -104,7 +168,9 @@ func (v *View) erasedVersions(current *View, e Erasure, fn func(history.Record) 
 			continue
 		}
 		seen[i] = true
-		if now.Head(i).IsLive() && !now.Path(i).Within(e.Path) {
+		// The purge spared what lived elsewhere at its time. A later rename changes nothing.
+		place := now.Tree.At(i, e.Revision)
+		if !placesForgotten && place.IsLive() && !now.PathOf(place.Location, e.Revision).Within(e.Path) {
 			continue
 		}
 		queue = append(queue, copies[i]...)
@@ -112,7 +178,7 @@ func (v *View) erasedVersions(current *View, e Erasure, fn func(history.Record) 
 		queue = slices.AppendSeq(queue, now.EverIn(i))
 		retained := map[id.Digest]bool{}
 		for x := range now.Records(i, ^id.Revision(0)) {
-			if hasContent(x) {
+			if hasContent(x) && !planned[keyOf(x)] {
 				retained[x.Hash] = true
 			}
 		}

@@ -41,7 +41,7 @@ func (t *txn) prune(e logEntry, c PruneCmd) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if sweep, _ := unswept.split(c.SweepUntil); !sweep.empty() || !slices.Equal(before, after) {
-		if err := t.announce(e, Action{Kind: ActionPrune, Folder: c.Folder, Revision: NewestPruned(before, after), New: c.Policy}); err != nil {
+		if err := t.announce(e, Action{Kind: ActionPrune, Folder: c.Folder, Pruned: NewlyPruned(before, after), New: c.Policy}); err != nil {
 			return Outcome{}, err
 		}
 	}

@@ -45,16 +45,27 @@ func (d prunedSet) firstNew(run RevisionRange) (first id.Revision, ok bool) {
 	return first, first <= run.Last
 }
 
-// NewestPruned compares two results of View.PrunedRanges. It returns the newest revision that is only
-// in after, or 0.
-func NewestPruned(before, after []RevisionRange) id.Revision {
-	for _, run := range slices.Backward(after) {
-		newest, _ := prunedSet(before).nearest(run.Last)
-		if newest >= run.First {
-			return newest
+// NewlyPruned compares two results of View.PrunedRanges. It returns the revisions that are only in
+// after, in ascending order.
+func NewlyPruned(before, after []RevisionRange) (added []RevisionRange) {
+	for _, run := range after {
+		for len(before) > 0 && before[0].Last < run.First {
+			before = before[1:]
+		}
+		for _, old := range before {
+			if old.First > run.Last {
+				break
+			}
+			if old.First > run.First {
+				added = append(added, RevisionRange{First: run.First, Last: old.First - 1})
+			}
+			run.First = old.Last + 1
+		}
+		if run.First <= run.Last {
+			added = append(added, run)
 		}
 	}
-	return 0
+	return added
 }
 
 // mergeRanges sorts ranges, merges those that overlap or touch, and discards empty ones.

@@ -308,6 +308,8 @@ type RollbackResult struct {
 	// Local is true if the files were edited on this node, as happens without a quorum. Revision is
 	// then the newest revision afterwards, which may be queued.
 	Local bool `json:"local,omitempty"`
+	// Purged counts the files that differ, but are skipped because their content was purged.
+	Purged int `json:"purged,omitempty"`
 	// Counts is the number of changes by action. It is set only in a dry run.
 	Counts map[string]uint64 `json:"counts,omitempty"`
 	// Notice is set if a different revision was used than the one requested, for example

@@ -29,6 +29,11 @@ type PurgeResult struct {
 	// Paths counts the names that the purged versions had. List has the first ones.
 	Paths int         `json:"paths"`
 	List  []PurgePath `json:"list"`
+	// CheckpointVersions counts further versions, which are gone from history and which the purge
+	// erases from this machine's checkpoints. CheckpointPaths and CheckpointList are like Paths and List.
+	CheckpointVersions uint64      `json:"checkpoint_versions"`
+	CheckpointPaths    int         `json:"checkpoint_paths"`
+	CheckpointList     []PurgePath `json:"checkpoint_list"`
 	// Current counts the existing files whose current content is kept.
 	Current int `json:"current"`
 	// Identical lists other files, in any folder, that keep some of the same content in history.

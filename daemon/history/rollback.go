@@ -67,6 +67,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
+	res.Purged = purged
 	res.Notice = s.notePurged(res.Notice, purged)
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)

@@ -96,6 +96,12 @@ func (m *Manager) Offer(f id.Folder) meta.Offer {
 	return meta.OfferAuto
 }
 
+// KeepsFull reports whether f is set to history=full on this node, whether or not its engine has started.
+func KeepsFull(db *local.DB, f id.Folder) bool {
+	set, err := db.Settings(f)
+	return err == nil && set.History != "" && set.History != HistoryThin
+}
+
 // keyOnly is the setting that selects the paths a node syncs.
 const keyOnly = "only"
 

@@ -374,6 +374,11 @@ func TestLocalCommandsRelease(t *testing.T) {
 	f.expectHeld(a, second)
 	f.expectHeld(b, first)
 
+	again, err := api.OpPurge.Call(ctx, a.api(), api.PurgeRequest{Target: docs(second.name), KeepCurrent: true, DryRun: true})
+	if err != nil || again.Versions != 0 || again.CheckpointVersions != 1 {
+		t.Errorf("the preview of a purge that another machine has done: %+v, %v", again, err)
+	}
+
 	if _, err := api.OpGC.Call(ctx, a.api(), api.GCRequest{Now: true, Plan: stale.Plan}); err == nil {
 		t.Error("gc dropped a checkpoint that was not in the preview")
 	}

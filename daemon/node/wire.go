@@ -120,8 +120,10 @@ func (n *node) wireCluster() error {
 	n.changes = status.NewNotifier()
 	n.alerts = alerts.Open(alerts.Options{
 		Home: n.home, Self: n.self, Machine: n.machine, Changed: n.changes.Notify, Now: time.Now, Log: n.log,
-		Proposed: func(f id.Folder, hash id.Digest) bool { return propose.Queued(n.local, f, hash) },
+		Proposed:  func(f id.Folder, hash id.Digest) bool { return propose.Queued(n.local, f, hash) },
+		KeepsFull: func(f id.Folder) bool { return manager.KeepsFull(n.local, f) },
 	})
+	remote.ObserveSnapshots(n.machine, n.local, n.log)
 	session := id.NewSession()
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Session: session, Members: n.members, Addresses: n.addresses,

@@ -35,11 +35,31 @@ func (p Policy) coversRule(r Rule, s span) bool {
 	return false
 }
 
-// KeepsAll reports whether p retains every revision that was superseded age ago.
-func (p Policy) KeepsAll(age time.Duration) bool {
-	if p.Everything() {
+// Superseded describes a revision other than the head.
+type Superseded struct {
+	// Saved and NextSaved are the times at which it and the next revision were saved.
+	Saved, NextSaved time.Time
+	// Age is the time since the next revision was committed.
+	Age time.Duration
+	// Newer counts the later revisions that are not pruned.
+	Newer uint64
+}
+
+// Keeps reports whether a rule of p retains x. Unlike Plan it does not need the whole history, and
+// so it misses a revision that stands in for the pruned last one of its period.
+func (p Policy) Keeps(x Superseded) bool {
+	if p.Everything() || x.Newer < uint64(p.last) {
 		return true
 	}
-	all := p.spans[All]
-	return all.unit != 0 && age < all.duration()
+	for rule := range numRules {
+		s := p.spans[rule]
+		inSpan := s.unit == forever || x.Age < s.duration()
+		if s.unit == 0 || !inSpan {
+			continue
+		}
+		if rule == All || bucket(rule, x.Saved.UnixNano()) != bucket(rule, x.NextSaved.UnixNano()) {
+			return true
+		}
+	}
+	return false
 }

@@ -34,6 +34,10 @@ var alertMessages = table{
 		text: "{author} shortened the retention of {folder} {when}",
 		hint: "see `lockstep checkpoints` for what was pruned, and restore the policy with `lockstep folder set {folder} retention={detail:plain}`",
 	},
+	reason.KeeperEnded: {
+		text: "{author} stopped this machine from keeping the history of {folder} {when}, although it is set to history=full",
+		hint: hintCheckpoints,
+	},
 	reason.CopiesLowered: {
 		text: "{author} lowered the copies of {folder} from {total} to {count} {when}",
 		hint: "to undo that, run `lockstep folder set {folder} copies={total}`",

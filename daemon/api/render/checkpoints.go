@@ -8,7 +8,7 @@ var checkpointCauses = table{
 	reason.CheckpointPrune:     {text: "{nodes} pruned old revisions of {folder}"},
 	reason.CheckpointDestroy:   {text: "{nodes} destroyed the folder {folder}"},
 	reason.CheckpointKeeperEnd: {text: "{nodes} stopped this machine from keeping the history of {folder}"},
-	reason.CheckpointRemoved:   {text: "{nodes} removed or replaced this machine"},
+	reason.CheckpointRemoved:   {text: "{nodes} removed or replaced a machine"},
 	reason.CheckpointRecover:   {text: "{nodes} recovered the cluster without its other machines"},
 	reason.CheckpointSnapshot:  {text: "this machine caught up by replacing its history with that of another"},
 	reason.CheckpointRejoin:    {text: "this machine set its history aside to rejoin the cluster"},

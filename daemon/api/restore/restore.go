@@ -38,7 +38,7 @@ type Options struct {
 	// KeepPath makes Dest stand for the folder's root, so that the source is written at its own path
 	// within Dest. Symlinks on that path are not followed.
 	KeepPath bool
-	// Home is the absolute path of the node's home directory. Dest must be outside it.
+	// Home is the absolute path of the node's home directory. Nothing is written inside it.
 	Home string
 	// Force allows replacing existing files and symlinks.
 	Force bool
@@ -130,6 +130,10 @@ func (w *restorer) open(info api.TreeInfo) error {
 	if w.rootInfo, err = os.Lstat(resolved); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+	w.home = homeBelow(w.rootInfo, w.opts.Home)
+	if w.insideHome(w.to) {
+		return api.Errorf(api.CodeFailed, "restore to %q: %v", filepath.Join(resolved, string(w.to)), errInsideHome).WithHint("choose another destination")
+	}
 	if w.fs, err = vfs.OpenReal(resolved); err != nil {
 		return fmt.Errorf("restore to %q: %w", resolved, err)
 	}
@@ -175,9 +179,42 @@ func (w *restorer) checkDestination(resolved string) error {
 		return err
 	}
 	if resolved == home || strings.HasPrefix(resolved, home+string(filepath.Separator)) {
-		return api.Errorf(api.CodeFailed, "restore to %q: the destination is inside the node's home directory", resolved).WithHint("choose another destination")
+		return api.Errorf(api.CodeFailed, "restore to %q: %v", resolved, errInsideHome).WithHint("choose another destination")
 	}
 	return nil
+}
+
+var errInsideHome = errors.New("the destination is inside the node's home directory")
+
+// homeBelow describes the home directory if root is one of its ancestors. Otherwise it returns nil.
+func homeBelow(root os.FileInfo, home string) os.FileInfo {
+	info, err := os.Stat(home)
+	if err != nil {
+		return nil
+	}
+	resolved, _ := filepath.EvalSymlinks(home) // It exists.
+	for _, dir := range []string{home, resolved} {
+		for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			if parent, err := os.Stat(filepath.Dir(dir)); err == nil && os.SameFile(parent, root) {
+				return info
+			}
+		}
+	}
+	return nil
+}
+
+// insideHome reports whether p is the home directory or inside it. It compares files and not names,
+// because a filesystem may ignore case.
+func (w *restorer) insideHome(p id.Path) bool {
+	if w.home == nil {
+		return false
+	}
+	for ; p != ""; p = p.Dir() {
+		if info, err := os.Stat(filepath.Join(w.root, string(p))); err == nil && os.SameFile(info, w.home) {
+			return true
+		}
+	}
+	return false
 }
 
 // ResolvePath is like filepath.EvalSymlinks for an absolute path whose last components may not

@@ -48,7 +48,8 @@ type restorer struct {
 	to          id.Path // destination of source within fs; empty if source becomes its root
 	root        string  // absolute path of fs
 	rootInfo    os.FileInfo
-	createdRoot bool // root did not exist before
+	home        os.FileInfo // the node's home directory, if it is below root
+	createdRoot bool        // root did not exist before
 	info        api.TreeInfo
 	res         Result
 
@@ -166,6 +167,10 @@ func (w *restorer) restoreEntry(x *staged) error {
 	}
 	if err := x.path.Check(); err != nil {
 		w.recordProblem(x, err)
+		return nil
+	}
+	if w.insideHome(x.path) {
+		w.recordProblem(x, errInsideHome)
 		return nil
 	}
 	var existing vfs.Stat

@@ -11,6 +11,7 @@
 package checkpoint
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -56,6 +57,11 @@ type Position struct {
 	Purges uint64    `json:"purges,omitempty"`
 }
 
+// Stamp identifies c and the actions that it covers.
+func (c Checkpoint) Stamp() string {
+	return fmt.Sprintln(c.Name, len(c.Actions), c.Unlisted, c.LastAction.UnixNano())
+}
+
 // holdsAll reports whether a new checkpoint of the given folders would add nothing to c.
 func (c Checkpoint) holdsAll(kept map[id.Folder]Position) bool {
 	for f, p := range kept {
@@ -68,6 +74,7 @@ func (c Checkpoint) holdsAll(kept map[id.Folder]Position) bool {
 
 // with returns c after it has covered one more action at the time now.
 func (c Checkpoint) with(a meta.Action, now time.Time) Checkpoint {
+	a.Pruned = nil // It can be large, and is not stored.
 	if now.After(c.LastAction) {
 		c.LastAction = now
 	}
@@ -102,7 +109,8 @@ func endangers(a meta.Action, self id.Node, kept map[id.Folder]Position) bool {
 	case meta.ActionKeeperResign, meta.ActionKeeperDrop:
 		return keepsFolder && a.Node == self
 	case meta.ActionNodeRemove, meta.ActionNodeReplace:
-		return len(kept) > 0 && a.Node == self
+		// That deletes the records that the node writes, and a snapshot can make it the writer of any.
+		return len(kept) > 0
 	case meta.ActionRecover, meta.ActionSnapshot:
 		return len(kept) > 0
 	}

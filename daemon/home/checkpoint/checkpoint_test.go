@@ -146,10 +146,18 @@ func TestEveryDestructiveActionIsHeldBack(t *testing.T) {
 	}
 }
 
+// A forged snapshot can make any member the writer of this node's keeper record.
+func TestRemovalOfAnotherMemberIsHeldBack(t *testing.T) {
+	k := newKeeper(t)
+	k.do(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: k.admit().Node}})
+	if !k.holds("one") {
+		t.Error("no checkpoint was taken")
+	}
+}
+
 func TestNoCheckpointWithoutDanger(t *testing.T) {
 	k := newKeeper(t)
 	k.Prune(2, 2) // The head is never pruned.
-	k.do(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: k.admit().Node}})
 	k.do(meta.FolderCmd{Op: meta.FolderSet, ID: k.Folder, Options: map[string]string{meta.OptionCopies: "1"}})
 	if all := k.checkpoints.List(); len(all) > 0 {
 		t.Fatalf("checkpoints: %+v", all)
@@ -254,7 +262,9 @@ func TestReaderOutlastsDrop(t *testing.T) {
 	k.Prune(1, 1)
 	name := k.checkpoints.List()[0].Name
 	_, release, err := k.checkpoints.Open(name)
-	k.must(errors.Join(err, k.checkpoints.Drop(name)))
+	k.must(err)
+	_, err = k.checkpoints.Drop(k.checkpoints.List())
+	k.must(err)
 	if _, _, err := k.checkpoints.Open(name); !errors.Is(err, checkpoint.ErrNotFound) {
 		t.Errorf("opening a dropped checkpoint: %v", err)
 	}
@@ -268,6 +278,66 @@ func TestReaderOutlastsDrop(t *testing.T) {
 	}
 }
 
+// preview returns the folder's first purge, of p, and what it would erase from the checkpoints.
+func (k *keeper) preview(p id.Path) (meta.Erasure, meta.Selection) {
+	v := k.view()
+	head, err := v.Head(k.Folder)
+	k.must(err)
+	plan, err := v.PlanPurge(k.Folder, p)
+	k.must(err)
+	selected, err := v.Select(k.Folder, plan)
+	k.must(err)
+	e := meta.Erasure{Folder: k.Folder, Path: p, Number: 1, Revision: head.Revision}
+	for key := range k.checkpoints.AlsoPurged(v, e, selected) {
+		selected.Versions[key] = true
+	}
+	return e, selected
+}
+
+func (k *keeper) holdOn(e meta.Erasure) checkpoint.Hold {
+	holds, err := k.checkpoints.HoldsOn(k.view(), []meta.Erasure{e})
+	k.must(err)
+	return holds[0]
+}
+
+func TestHoldSurvivesRename(t *testing.T) {
+	k := newKeeper(t)
+	erasure, _ := k.preview("f")
+	k.do(k.purgeCommand("f"))
+	k.Commit("mv f g")
+	if !k.holdOn(erasure).Held() {
+		t.Error("the purge counts as finished, but a checkpoint has the content")
+	}
+}
+
+func TestDropSparesUnseenActions(t *testing.T) {
+	k := newKeeper(t)
+	k.Commit("put f three")
+	k.Prune(1, 1)
+	seen := k.checkpoints.List()
+	k.clock = k.clock.Add(time.Second)
+	k.Prune(2, 2) // The same checkpoint covers this.
+	k.Commit("put f four")
+	k.do(k.purgeCommand("f"))
+	if names, err := k.checkpoints.Drop(seen); err != nil || len(names) > 0 || len(k.checkpoints.List()) != 2 {
+		t.Errorf("dropped %q, %v", names, err)
+	}
+}
+
+func TestWaiverCoversOneCommand(t *testing.T) {
+	k := newKeeper(t)
+	k.Commit("put f three")
+	own := meta.PruneCmd{Folder: k.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}}
+	body, err := meta.EncodeCommand(own)
+	k.must(err)
+	defer k.checkpoints.Waive(body.Hash)()
+	k.Do(own)
+	k.Prune(2, 2)
+	if k.holds("one") || !k.holds("two") {
+		t.Errorf("checkpoints: %+v", k.checkpoints.List())
+	}
+}
+
 func TestReleaseErasesOnlyItsContent(t *testing.T) {
 	k := newKeeper(t)
 	k.Commit("put draft secret", "put moved elsewhere")
@@ -278,24 +348,24 @@ func TestReleaseErasesOnlyItsContent(t *testing.T) {
 	k.Commit("mv draft d/key", "mv moved d/moved")
 	k.Commit("mv d/moved out")
 	k.clock = k.clock.Add(time.Minute)
+	erasure, selected := k.preview("d")
 	proposal := k.do(k.purgeCommand("d")).Entry
-	erasure := meta.Erasure{Folder: k.Folder, Path: "d", Number: 1}
-	hold, err := k.checkpoints.HoldOn(k.view(), erasure)
-	if want := k.checkpoints.List()[0]; err != nil || hold.Checkpoint != want.Name || !hold.Until.Equal(want.Expires) {
-		t.Errorf("the hold is %+v, %v; want that of %+v", hold, err, want)
+	if hold, want := k.holdOn(erasure), k.checkpoints.List()[0]; hold.Checkpoint != want.Name || !hold.Until.Equal(want.Expires) {
+		t.Errorf("the hold is %+v; want that of %+v", hold, want)
 	}
 
-	k.must(k.checkpoints.Release(k.view(), erasure, []id.Digest{proposal}))
+	k.Commit("mv out d/trap") // The release covers only what the preview did.
+	k.must(k.checkpoints.Release(selected, []id.Digest{proposal}))
 	k.checkpoints = k.reopen()
 	for text, want := range map[string]bool{"secret": false, "redacted": true, "elsewhere": true, "one": true} {
 		if k.holds(text) != want {
 			t.Errorf("%q is held: %v", text, !want)
 		}
 	}
-	if hold, err := k.checkpoints.HoldOn(k.view(), erasure); err != nil || hold.Held() || len(k.checkpoints.List()) != 1 {
-		t.Errorf("afterwards the hold is %+v, %v, and the checkpoints are %+v", hold, err, k.checkpoints.List())
+	if hold := k.holdOn(erasure); hold.Held() || len(k.checkpoints.List()) != 1 {
+		t.Errorf("afterwards the hold is %+v, and the checkpoints are %+v", hold, k.checkpoints.List())
 	}
-	k.must(k.checkpoints.Release(k.view(), meta.Erasure{Folder: k.Folder}, nil))
+	k.must(k.checkpoints.Release(meta.Selection{Folder: k.Folder, Destroy: true}, nil))
 	if k.holds("one") || k.checkpoints.Keeps(k.Folder) {
 		t.Error("a folder that was destroyed on this node is still held")
 	}

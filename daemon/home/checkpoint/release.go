@@ -17,19 +17,30 @@ import (
 // releasedFile exists from when checkpoints release content until a collection has freed it.
 const releasedFile = "released"
 
-// Drop deletes the named checkpoints, skipping those that do not exist. One that is being read is
-// no longer listed, but keeps its content until its readers are done. Only a local command may call Drop.
-func (s *Store) Drop(names ...string) error {
+// Drop deletes checkpoints from List, except those that have covered an action since, and returns
+// their names. One that is being read is no longer listed, but keeps its content until its readers
+// are done. Only a local command may call Drop.
+func (s *Store) Drop(listed []Checkpoint) (names []string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, name := range names {
-		if it := s.find(name); it != nil {
-			if err := s.drop(it); err != nil {
-				return err
-			}
+	for _, c := range listed {
+		it := s.find(c.Name)
+		if it == nil || it.Stamp() != c.Stamp() {
+			continue
 		}
+		if err := s.drop(it); err != nil {
+			return names, err
+		}
+		names = append(names, c.Name)
 	}
-	return nil
+	return names, nil
+}
+
+// Waive lets the command with the given hash be applied without a checkpoint, until cancel is called.
+// Only a local command may call Waive.
+func (s *Store) Waive(proposal id.Digest) (cancel func()) {
+	s.waived.Store(proposal, true)
+	return func() { s.waived.Delete(proposal) }
 }
 
 // Expire drops the checkpoints that have expired by now, which must not be later than the true time.
@@ -146,25 +157,54 @@ func (h Hold) Outlasts(other Hold) bool {
 	return h.Until.IsZero() || h.Until.After(other.Until)
 }
 
-// HoldOn reports how long checkpoints keep content that e has erased from the current state. It may
-// open each checkpoint that precedes e.
-func (s *Store) HoldOn(current *meta.View, e meta.Erasure) (longest Hold, err error) {
+// HoldsOn reports how long checkpoints keep content that each of the erasures has removed from the
+// current state. It opens each checkpoint at most once.
+func (s *Store) HoldsOn(current *meta.View, erasures []meta.Erasure) ([]Hold, error) {
+	longest := make([]Hold, len(erasures))
 	holdOf := func(c Checkpoint) Hold { return Hold{Checkpoint: c.Name, Until: c.Expires} }
-	mayExtend := func(c Checkpoint) bool {
-		p, kept := c.Kept[e.Folder]
-		takenAfter := kept && p.Purges >= e.Number
-		return !takenAfter && holdOf(c).Outlasts(longest)
+	mayExtend := func(c Checkpoint) (indexes []int) {
+		for i, e := range erasures {
+			p, kept := c.Kept[e.Folder]
+			takenAfter := kept && p.Purges >= e.Number
+			if !takenAfter && holdOf(c).Outlasts(longest[i]) {
+				indexes = append(indexes, i)
+			}
+		}
+		return indexes
 	}
-	err = s.eachRoot(mayExtend, func(c Checkpoint, m *meta.Machine) error {
+	wanted := func(c Checkpoint) bool { return len(mayExtend(c)) > 0 }
+	err := s.eachRoot(wanted, func(c Checkpoint, m *meta.Machine) error {
 		v := m.View()
 		defer v.Close()
-		found, err := v.HasErased(current, e)
-		if found {
-			longest = holdOf(c)
+		for _, i := range mayExtend(c) {
+			found, err := v.HasErased(current, erasures[i])
+			if err != nil {
+				return err
+			}
+			if found {
+				longest[i] = holdOf(c)
+			}
 		}
-		return err
+		return nil
 	})
 	return longest, err
+}
+
+// AlsoPurged returns the versions that only checkpoints have and that the purge e would cover, with
+// their paths. planned is what it will erase from the current state. An unreadable checkpoint is skipped.
+func (s *Store) AlsoPurged(current *meta.View, e meta.Erasure, planned meta.Selection) map[meta.VersionKey]id.Path {
+	found := map[meta.VersionKey]id.Path{}
+	for _, c := range s.List() {
+		err := s.withState(c.Name, func(m *meta.Machine) error {
+			v := m.View()
+			defer v.Close()
+			return v.AlsoPurged(current, e, planned, func(key meta.VersionKey, p id.Path) { found[key] = p })
+		})
+		if err != nil {
+			s.opts.Log.Warn("cannot search a checkpoint for versions to purge", "error", err)
+		}
+	}
+	return found
 }
 
 // withState calls fn with the state in a checkpoint, unless it has been dropped.
@@ -183,24 +223,24 @@ func (s *Store) withState(name string, fn func(*meta.Machine) error) error {
 	return nil
 }
 
-// Release makes the checkpoints stop holding what e has erased from the current state. They keep
-// everything else. proposals identifies the commands that carried e out; a checkpoint that covers no
+// Release makes the checkpoints stop holding what the user has selected. They keep everything else.
+// proposals identifies the commands that erased it from the current state; a checkpoint that covers no
 // other action is dropped.
 //
 // Only the handler of a local command may call Release, because the author of a log entry can be forged.
-func (s *Store) Release(current *meta.View, e meta.Erasure, proposals []id.Digest) error {
+func (s *Store) Release(selected meta.Selection, proposals []id.Digest) error {
 	var failures []error // One unreadable checkpoint does not keep the content in the others.
 	for _, c := range s.List() {
-		failures = append(failures, s.releaseFrom(c.Name, current, e, proposals))
+		failures = append(failures, s.releaseFrom(c.Name, selected, proposals))
 	}
 	return errors.Join(failures...)
 }
 
-func (s *Store) releaseFrom(name string, current *meta.View, e meta.Erasure, proposals []id.Digest) error {
+func (s *Store) releaseFrom(name string, selected meta.Selection, proposals []id.Digest) error {
 	if err := s.forgetActions(name, proposals); err != nil {
 		return err
 	}
-	err := s.withState(name, func(m *meta.Machine) error { return m.Erase(current, e) })
+	err := s.withState(name, func(m *meta.Machine) error { return m.Erase(selected) })
 	if err != nil {
 		return err
 	}
@@ -209,15 +249,15 @@ func (s *Store) releaseFrom(name string, current *meta.View, e meta.Erasure, pro
 	s.releases++
 	s.notify()
 	it := s.find(name)
-	if it == nil || e.Path != "" {
+	if it == nil || !selected.Destroy {
 		return nil
 	}
 	c := it.Checkpoint
-	if _, kept := c.Kept[e.Folder]; !kept {
+	if _, kept := c.Kept[selected.Folder]; !kept {
 		return nil
 	}
 	c.Kept = maps.Clone(c.Kept)
-	delete(c.Kept, e.Folder)
+	delete(c.Kept, selected.Folder)
 	return s.update(it, c)
 }
 

@@ -48,6 +48,8 @@ type Options struct {
 type Store struct {
 	opts Options
 	dir  string
+	// waived has the hashes of the commands that need no checkpoint.
+	waived sync.Map
 
 	mu       sync.Mutex
 	items    []*item // ordered by Taken
@@ -303,6 +305,9 @@ func (s *Store) Protect(m *meta.Machine, live *store.Store, self id.Node) {
 		return
 	}
 	m.Observe(meta.Observer{Before: func(a meta.Action, v *meta.View) error {
+		if _, waived := s.waived.Load(a.Proposal); waived {
+			return nil
+		}
 		kept, err := keptFolders(v, self)
 		if err != nil || !endangers(a, self, kept) {
 			return err

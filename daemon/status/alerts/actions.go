@@ -1,7 +1,9 @@
 package alerts
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -23,8 +25,8 @@ func losesHistory(code reason.Code) bool {
 
 // describeAction returns the cause of the alert for an action that is about to be applied to v, or
 // nil if the action is routine or harmless.
-func describeAction(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
-	r, err := judge(a, v, now)
+func (s *Service) describeAction(a meta.Action, v *meta.View) (*reason.Reason, error) {
+	r, err := s.judge(a, v, s.opts.Now())
 	if err != nil || r == nil {
 		return nil, err
 	}
@@ -37,12 +39,12 @@ func describeAction(a meta.Action, v *meta.View, now time.Time) (*reason.Reason,
 }
 
 // judge returns the code and details for describeAction.
-func judge(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
+func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
 	switch a.Kind {
 	case meta.ActionPurge:
 		return purged(a.Path), nil
 	case meta.ActionPrune:
-		early, err := prunedEarly(v, a.Folder, a.Revision, a.New, now)
+		early, err := prunedEarly(v, a.Folder, a.Pruned, now, policyOf(a.New))
 		if err != nil || !early {
 			return nil, err
 		}
@@ -60,6 +62,10 @@ func judge(a meta.Action, v *meta.View, now time.Time) (*reason.Reason, error) {
 	case meta.ActionFolderDestroy:
 		f, _, err := v.Folder(a.Folder)
 		return destroyed(f, now), err
+	case meta.ActionKeeperResign, meta.ActionKeeperDrop:
+		if s.mustKeep(a.Folder, a.Node) {
+			return reason.New(reason.KeeperEnded), nil
+		}
 	case meta.ActionNodeRemove:
 		started, err := v.HasStarted(a.Node)
 		if err != nil || !started { // Joins that never finished are removed automatically.
@@ -114,18 +120,55 @@ func destroyed(f meta.Folder, now time.Time) *reason.Reason {
 // maxClockSkew is how far the clock of a machine that prunes or expires history may be ahead.
 const maxClockSkew = time.Hour
 
-// prunedEarly reports whether a revision is from the time in which a policy keeps every revision.
-// It does not check the other rules, because that would take all of the folder's history. A revision of
-// 0 means that none is pruned.
-func prunedEarly(v *meta.View, f id.Folder, revision id.Revision, policy string, now time.Time) (bool, error) {
-	if revision == 0 {
+// prunedEarly reports whether all the policies keep one of the dropped revisions. v may be from before
+// or after the prune. It reads only the commits of those revisions and their successors.
+func prunedEarly(v *meta.View, f id.Folder, dropped []meta.RevisionRange, now time.Time, policies ...retention.Policy) (bool, error) {
+	if len(dropped) == 0 {
 		return false, nil
 	}
-	next, found, err := v.Commit(f, revision+1)
-	if err != nil || !found {
+	// This is exact for the newest of them, which a rule that counts revisions would keep first.
+	newer, err := retainedAfter(v, f, dropped[len(dropped)-1].Last)
+	if err != nil {
 		return false, err
 	}
-	return policyOf(policy).KeepsAll(now.Sub(next.Time) + maxClockSkew), nil
+	errKept := errors.New("kept")
+	for _, run := range slices.Backward(dropped) {
+		next, found, err := v.Commit(f, run.Last+1)
+		if err != nil || !found {
+			return false, err
+		}
+		err = v.Commits(f, run.Last, run.First, func(c meta.Commit) error {
+			x := retention.Superseded{Saved: c.SavedAt(), NextSaved: next.SavedAt(), Age: now.Sub(next.Time) + maxClockSkew, Newer: newer}
+			next = c
+			if slices.ContainsFunc(policies, func(p retention.Policy) bool { return !p.Keeps(x) }) {
+				return nil
+			}
+			return errKept
+		})
+		if errors.Is(err, errKept) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// retainedAfter counts the revisions after r that are not pruned.
+func retainedAfter(v *meta.View, f id.Folder, r id.Revision) (uint64, error) {
+	head, err := v.Head(f)
+	if err != nil || head.Revision <= r {
+		return 0, err
+	}
+	pruned, err := v.PrunedRanges(f)
+	retained := head.Revision - r
+	for _, run := range pruned {
+		if run.Last > r {
+			retained -= run.Last - max(r, run.First-1)
+		}
+	}
+	return uint64(retained), err
 }
 
 // policyOf interprets a value of meta.OptionRetention. Nothing is pruned if it is unset or invalid.

@@ -35,6 +35,8 @@ type Options struct {
 	// Proposed reports whether this node has queued the command with the given hash. Unlike the
 	// author of a log entry, a hostile leader cannot forge that.
 	Proposed func(folder id.Folder, hash id.Digest) bool
+	// KeepsFull reports whether this node's own settings ask it to keep all history of a folder.
+	KeepsFull func(id.Folder) bool
 	// Changed is called when the list has changed. It must not block.
 	Changed func()
 	Now     func() time.Time
@@ -212,7 +214,7 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 		s.beforeSnapshot, err = takeInventory(v)
 		return err
 	}
-	cause, err := describeAction(a, v, s.opts.Now())
+	cause, err := s.describeAction(a, v)
 	if err != nil {
 		return err
 	}
@@ -230,6 +232,12 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	return nil
 }
 
+// mustKeep reports whether n is this node and wants to remain a keeper of f. The keeper record does not
+// tell, because it can be forged.
+func (s *Service) mustKeep(f id.Folder, n id.Node) bool {
+	return n == s.opts.Self && s.opts.KeepsFull(f)
+}
+
 // observeSnapshot reports what the snapshot in v has taken away.
 func (s *Service) observeSnapshot(v *meta.View) error {
 	before := s.beforeSnapshot
@@ -241,7 +249,7 @@ func (s *Service) observeSnapshot(v *meta.View) error {
 	if err != nil {
 		return err
 	}
-	found, err := before.losses(v, s.opts.Now())
+	found, err := before.losses(v, s.opts.Now(), s.mustKeep)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

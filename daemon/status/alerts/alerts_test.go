@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/retention"
 )
 
 const day = 24 * time.Hour
@@ -46,8 +47,9 @@ func newWorld(t *testing.T) *world {
 func (w *world) open() {
 	w.service = Open(Options{
 		Home: w.dir, Self: nodeB, Machine: w.Machine, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
-		Proposed: func(id.Folder, id.Digest) bool { return false },
-		Now:      func() time.Time { return w.Now },
+		Proposed:  func(id.Folder, id.Digest) bool { return false },
+		KeepsFull: func(id.Folder) bool { return true },
+		Now:       func() time.Time { return w.Now },
 	})
 }
 
@@ -130,6 +132,28 @@ func TestActions(t *testing.T) {
 			w.Do(meta.PruneCmd{Folder: w.Folder, Policy: "all=30d", Drop: []meta.RevisionRange{{First: 1, Last: 1}}})
 		}
 	}
+	// Revisions 1 and 2 are from one day, 3 is from the next, and 4 is the head.
+	history := func(policy string) func(*world) {
+		return func(w *world) {
+			w.set(meta.OptionRetention, policy)
+			w.Commit("put d/0 evening")
+			w.Now = w.Now.Add(day)
+			w.Commit("put d/0 morning")
+			w.Commit("put d/0 noon")
+			w.Now = w.Now.Add(40 * day)
+		}
+	}
+	prune := func(policy string, first, last id.Revision) func(*world) {
+		return func(w *world) {
+			w.Do(meta.PruneCmd{Folder: w.Folder, Policy: policy, Drop: []meta.RevisionRange{{First: first, Last: last}}})
+		}
+	}
+	keeper := func(w *world) {
+		b := meta.Envelope{Node: nodeB, Session: id.Session{2}}
+		w.Apply(b, meta.Session{})
+		b.Sequence = 1
+		w.Apply(b, meta.KeeperCmd{Op: meta.KeeperOffer, Folder: w.Folder, Keeper: meta.Keeper{ID: nodeB, Offer: meta.OfferFull}})
+	}
 	nothing := func(*world) {}
 	for _, tt := range []struct {
 		name         string
@@ -144,6 +168,14 @@ func TestActions(t *testing.T) {
 		{"longer", withPolicy, func(w *world) { w.set(meta.OptionRetention, "all=1y") }, "", false},
 		{"early prune", withPolicy, pruneAfter(day), "pruned revisions of docs", true},
 		{"routine prune", withPolicy, pruneAfter(30 * day), "", false},
+		{"daily revision", history(retention.Default), prune(retention.Default, 1, 3), "pruned revisions of docs", true},
+		{"thinning", history(retention.Default), prune(retention.Default, 3, 3), "", false},
+		{"expired day", history("daily=30d"), prune("daily=30d", 1, 3), "", false},
+		{"among the last", history("last=2"), prune("last=2", 1, 3), "pruned revisions of docs", true},
+		{"before the last", history("last=2"), prune("last=2", 1, 2), "", false},
+		{"keeper", keeper, func(w *world) {
+			w.command(meta.KeeperCmd{Op: meta.KeeperResign, Folder: w.Folder, Keeper: meta.Keeper{ID: nodeB}})
+		}, "stopped this machine from keeping the history of docs", false},
 		{"fewer copies", nothing, func(w *world) { w.set(meta.OptionCopies, "1") }, "`lockstep folder set docs copies=2`", false},
 		{"more copies", nothing, func(w *world) { w.set(meta.OptionCopies, "3") }, "", false},
 		{"remove folder", nothing, remove, "`lockstep folder restore docs`", false},

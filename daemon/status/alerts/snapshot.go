@@ -17,12 +17,12 @@ type inventory struct {
 }
 
 type folderInventory struct {
-	record meta.Folder
-	head   meta.Commit
-	tags   []meta.Tag
-	pruned []meta.RevisionRange
-	purges []meta.Purge
-	copies int
+	record      meta.Folder
+	head        meta.Commit
+	tags        []meta.Tag
+	pruned      []meta.RevisionRange
+	purges      []meta.Purge
+	replication meta.Replication
 }
 
 func takeInventory(v *meta.View) (inventory, error) {
@@ -71,15 +71,14 @@ func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err 
 	if out.purges, err = v.Purges(f.ID); err != nil {
 		return out, err
 	}
-	replication, err := v.Replication(f.ID)
-	out.copies = replication.Copies
+	out.replication, err = v.Replication(f.ID)
 	return out, err
 }
 
 // losses returns an alert for everything in the inventory that v lacks or protects less. Where the
 // state does not record who did it, the alert has no author, and its time is now. The alerts
 // are valid even if there is an error.
-func (before inventory) losses(v *meta.View, now time.Time) ([]alert, error) {
+func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]alert, error) {
 	var out []alert
 	add := func(f id.Folder, cause *reason.Reason) {
 		if len(cause.Nodes) == 0 {
@@ -90,7 +89,7 @@ func (before inventory) losses(v *meta.View, now time.Time) ([]alert, error) {
 	names, namesErr := v.NodeNames()
 	failures := []error{namesErr}
 	for _, f := range before.folders {
-		causes, err := f.losses(v, names, now)
+		causes, err := f.losses(v, names, now, mustKeep)
 		if err != nil { // The folder was readable before.
 			failures = append(failures, err)
 			causes = []*reason.Reason{reason.New(reason.HistoryReplaced)}
@@ -111,7 +110,7 @@ func (before inventory) losses(v *meta.View, now time.Time) ([]alert, error) {
 }
 
 // losses is like inventory.losses for one folder. Some of the results may be nil.
-func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now time.Time) ([]*reason.Reason, error) {
+func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]*reason.Reason, error) {
 	f, exists, err := v.Folder(before.record.ID)
 	if err != nil {
 		return nil, err
@@ -135,7 +134,7 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 	newPolicy := f.Options[meta.OptionRetention]
 	out := []*reason.Reason{
 		retentionShortened(oldPolicy, newPolicy),
-		copiesLowered(before.copies, f.Options[meta.OptionCopies]),
+		copiesLowered(before.replication.Copies, f.Options[meta.OptionCopies]),
 	}
 	if f.Removed && !before.record.Removed {
 		out = append(out, &reason.Reason{Code: reason.RemovedEverywhere, Nodes: nameOf(f.RemovedBy, names), Time: f.RemovedAt})
@@ -145,6 +144,11 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 		cause.Nodes = nameOf(p.Node, names)
 		cause.Time = p.Time
 		out = append(out, cause)
+	}
+	for _, k := range before.replication.Keepers {
+		if k.Active && !after.replication.Keeper(k.ID).Active && mustKeep(f.ID, k.ID) {
+			out = append(out, reason.New(reason.KeeperEnded))
+		}
 	}
 	for _, tag := range before.tags {
 		current, _, err := v.Tag(f.ID, tag.Name)
@@ -157,11 +161,10 @@ func (before folderInventory) losses(v *meta.View, names map[id.Node]string, now
 	}
 
 	// It is not known which of the two policies applied to a prune.
-	newest := meta.NewestPruned(before.pruned, after.pruned)
-	for _, policy := range []string{oldPolicy, newPolicy} {
-		if early, err := prunedEarly(v, f.ID, newest, policy, now); err != nil || !early {
-			return out, err
-		}
+	dropped := meta.NewlyPruned(before.pruned, after.pruned)
+	early, err := prunedEarly(v, f.ID, dropped, now, policyOf(oldPolicy), policyOf(newPolicy))
+	if err != nil || !early {
+		return out, err
 	}
 	return append(out, reason.New(reason.HistoryPruned)), nil
 }

@@ -42,7 +42,8 @@ func TestRepository(t *testing.T) {
 		"round trip": testRoundTrip, "access": testAccess, "takeover": testTakeover, "failed upload": testFailedUpload,
 		"damage": testDamage, "snapshots": testSnapshots, "collect": testCollect,
 		"outdated writer": testOutdatedWriter, "failed deletion": testFailedDeletion, "checksum": testChecksum,
-		"expiry": testExpiry, "used again": testUsedAgain, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
+		"expiry": testExpiry, "used again": testUsedAgain,
+		"new epoch": testNewEpoch, "used by other writer": testUsedByOtherWriter, "expire all": testExpireAll,
 		"flood": testFlood, "recovered from old": testRecoveredFromOld, "name without time": testNameWithoutTime,
 	} {
 		t.Run(name, func(t *testing.T) {

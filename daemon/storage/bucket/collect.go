@@ -67,6 +67,9 @@ type CollectOptions struct {
 	ExpireAll bool
 	// Exhaustive leaves no unneeded object and no expired snapshot at all, however little that frees.
 	Exhaustive bool
+	// Epoch must change whenever objects may have come back into use without Reuse or Put. The wait of
+	// all unused objects then starts over.
+	Epoch uint64
 }
 
 // Collected is the result of a collection.
@@ -115,6 +118,9 @@ func (r *Repository) Collect(ctx context.Context, o CollectOptions, mark func(ke
 			return err
 		}
 		res.Snapshot = snapshots.newest()
+		if err := r.index.enterEpoch(o.Epoch, res.Snapshot); err != nil {
+			return err
+		}
 		if res.notedFrom, err = r.index.follow(res.Snapshot, res.Snapshot); err != nil {
 			return err
 		}

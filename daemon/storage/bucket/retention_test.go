@@ -99,6 +99,22 @@ func testUsedAgain(f *fixture) {
 	f.read(all[2:], 1, 1)
 }
 
+// A Raft snapshot can bring a version back without Reuse.
+func testNewEpoch(f *fixture) {
+	all := blobs(1)
+	f.save("first", all...)
+	f.save("hidden")
+	f.expire()
+
+	f.now = f.now.Add(6 * day)
+	f.save("back")
+	f.save("hidden again")
+	f.now = f.now.Add(2 * day)
+	_, err := f.collectWith(CollectOptions{Cutoff: f.now.Add(-week), Exhaustive: true, Epoch: 1})
+	f.must(err)
+	f.read(all, 0, 0)
+}
+
 // What one writer has found unused, another may use.
 func testUsedByOtherWriter(f *fixture) {
 	all := blobs(1)

@@ -62,11 +62,27 @@ func (x *index) follow(newest, next uint64) (notedFrom uint64, err error) {
 	b := x.db.NewBatch()
 	if newest > known {
 		notedFrom = newest
-		b.DeleteRange([]byte(keyUnused), kv.PrefixEnd([]byte(keyUnused)))
-		b.Set([]byte(keyNotedFrom), encodeRow(notedFrom))
+		deleteNotes(b, newest)
 	}
 	b.Set([]byte(keyKnown), encodeRow(next))
 	return notedFrom, b.Commit(true)
+}
+
+// enterEpoch deletes all notes if they are from another epoch. newest is the newest snapshot's number.
+func (x *index) enterEpoch(epoch, newest uint64) error {
+	noted, _, err := x.number([]byte(keyEpoch))
+	if err != nil || noted == epoch {
+		return err
+	}
+	b := x.db.NewBatch()
+	deleteNotes(b, newest)
+	b.Set([]byte(keyEpoch), encodeRow(epoch))
+	return b.Commit(true)
+}
+
+func deleteNotes(b *kv.Batch, newest uint64) {
+	b.DeleteRange([]byte(keyUnused), kv.PrefixEnd([]byte(keyUnused)))
+	b.Set([]byte(keyNotedFrom), encodeRow(newest))
 }
 
 // rewrite calls fn for each row with the prefix, and commits what it adds to b in parts.

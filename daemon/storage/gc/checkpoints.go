@@ -2,7 +2,6 @@ package gc
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -98,47 +97,41 @@ func (c *Collector) collectReleased(ctx context.Context) error {
 func dropPlan(all []checkpoint.Checkpoint) string {
 	var text []byte
 	for _, c := range all {
-		text = fmt.Appendln(text, c.Name, len(c.Actions), c.Unlisted, c.LastAction.UnixNano())
+		text = append(text, c.Stamp()...)
 	}
 	return id.Sum(text).String()
 }
 
-// checkDropPlan fails if r would drop a checkpoint that the user has not seen. It returns the current plan.
-func (c *Collector) checkDropPlan(r api.GCRequest) (string, error) {
-	if !r.Now {
-		return "", nil
+// dropCheckpoints drops the checkpoints, and sets res.Plan and res.Dropped. It fails if they are not
+// those that the user has seen.
+func (c *Collector) dropCheckpoints(ctx context.Context, r api.GCRequest, res *api.GCResult) (err error) {
+	if err := c.marker.CheckReady(ctx); err != nil { // Dropping them would free nothing.
+		return err
 	}
-	plan := dropPlan(c.checkpoints.List())
-	if r.Plan != "" && r.Plan != plan {
-		return "", reason.Errorf(reason.CheckpointsChanged, "gc: this machine's checkpoints have changed since the preview")
+	all := c.checkpoints.List()
+	res.Plan = dropPlan(all)
+	if r.Plan != "" && r.Plan != res.Plan {
+		return reason.Errorf(reason.CheckpointsChanged, "gc: this machine's checkpoints have changed since the preview")
 	}
-	return plan, nil
+	if !r.DryRun {
+		res.Dropped, err = c.checkpoints.Drop(all)
+		return err
+	}
+	for _, x := range all {
+		res.Dropped = append(res.Dropped, x.Name)
+	}
+	return nil
 }
 
-// dropCheckpoints drops the checkpoints that have expired and, with r.Now, all others. It returns the
-// names of the latter.
-func (c *Collector) dropCheckpoints(ctx context.Context, r api.GCRequest) (names []string, err error) {
-	if r.Now {
-		if err := c.marker.CheckReady(ctx); err != nil { // Dropping them would free nothing.
-			return nil, err
-		}
-		for _, x := range c.checkpoints.List() {
-			names = append(names, x.Name)
-		}
-	}
-	if r.DryRun {
-		return names, nil
-	}
-	if err := c.checkpoints.Drop(names...); err != nil {
-		return nil, err
-	}
+// expireAndWait drops the checkpoints that have expired, and waits briefly for the readers of all dropped ones.
+func (c *Collector) expireAndWait(ctx context.Context) error {
 	if _, err := c.expire(); err != nil {
-		return names, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, readerWait)
 	defer cancel()
 	c.checkpoints.WaitDropped(ctx) // expiryLoop frees what slower readers leave.
-	return names, nil
+	return nil
 }
 
 // heldBack describes the space that checkpoints keep a collection from freeing, or returns nil.

@@ -32,7 +32,7 @@ func TestClockAhead(t *testing.T) {
 			t.Errorf("%s: would prune %d, notice %q, error %v", when, res.Pruned, res.Notice, err)
 		}
 		result := api.GCResult{DryRun: true}
-		if err := fx.applyPolicies(context.Background(), &result); err != nil || (result.Notice == "") != (res.Notice == "") || len(result.Retention) != due {
+		if err := fx.applyPolicies(context.Background(), &result, nil); err != nil || (result.Notice == "") != (res.Notice == "") || len(result.Retention) != due {
 			t.Errorf("%s: gc: %+v, %v", when, result, err)
 		}
 		if list, err := fx.duePolicies(time.Now()); err != nil || len(list) != due {

@@ -102,11 +102,12 @@ func New(o Options) *Collector {
 
 // GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
 // is lost, unless r.AcceptLoss is set and no member has a copy.
-// With r.DestroyRemoved it calls destroyRemoved first. With r.Now it drops all checkpoints, including
-// those that its own pruning causes.
+// With r.DestroyRemoved it calls destroyRemoved first. With r.Now it drops the checkpoints that exist
+// at the start, and its own pruning causes none.
 func (c *Collector) GC(ctx context.Context, r api.GCRequest, destroyRemoved func() error) (api.GCResult, error) {
 	res, err := c.freeSpace(ctx, r, destroyRemoved)
-	if err != nil || r.Now {
+	wouldDropAll := r.Now && r.DryRun
+	if err != nil || wouldDropAll || len(c.checkpoints.List()) == 0 {
 		return res, err
 	}
 	res.HeldBack, err = c.heldBack(ctx)
@@ -118,25 +119,31 @@ func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemov
 		return res, err
 	}
 	defer c.running.Release(1)
-	if res.Plan, err = c.checkDropPlan(r); err != nil {
-		return res, err
-	}
-	if r.DestroyRemoved && !r.DryRun {
-		if err := destroyRemoved(); err != nil {
-			return res, err
-		}
-	}
 	res.DryRun = r.DryRun
 	if !r.DryRun {
 		if err := c.pruner.catchUp(ctx); err != nil {
 			return res, err
 		}
 	}
-	if err := c.pruner.applyPolicies(ctx, &res); err != nil {
+	var waive waiver
+	if r.Now {
+		if err := c.dropCheckpoints(ctx, r, &res); err != nil {
+			return res, err
+		}
+		waive = c.checkpoints.Waive
+	}
+	if r.DestroyRemoved && !r.DryRun {
+		if err := destroyRemoved(); err != nil {
+			return res, err
+		}
+	}
+	if err := c.pruner.applyPolicies(ctx, &res, waive); err != nil {
 		return res, err
 	}
-	if res.Dropped, err = c.dropCheckpoints(ctx, r); err != nil {
-		return res, err
+	if !r.DryRun {
+		if err := c.expireAndWait(ctx); err != nil {
+			return res, err
+		}
 	}
 	if !r.DryRun {
 		if _, err := c.updateClones(ctx); err != nil {

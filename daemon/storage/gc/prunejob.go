@@ -34,12 +34,17 @@ type pruneJob struct {
 	plan       retention.Plan
 	res        api.RetentionResult
 	maxChanges uint64 // pruneChanges, except in tests
+	waive      waiver
 }
+
+// waiver is checkpoint.Store.Waive for a prune that must cause no checkpoint on this node, and otherwise nil.
+type waiver func(proposal id.Digest) (cancel func())
 
 // applyPolicy prunes the revisions that f's policy does not retain. For a dry run, or a folder
 // that is not on this node, it only reports the plan. Several members may run it concurrently.
-func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (api.RetentionResult, error) {
+func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool, waive waiver) (api.RetentionResult, error) {
 	job, err := p.plan(ctx, f, "", nil)
+	job.waive = waive
 	if err == nil && !dry && p.folders.Engine(f) != nil {
 		err = job.apply(ctx)
 	}
@@ -236,6 +241,13 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 	}
 	c.Folder = job.folder.ID
 	c.Policy = job.folder.Options[retention.Option]
+	if job.waive != nil {
+		body, err := meta.EncodeCommand(c)
+		if err != nil {
+			return err
+		}
+		defer job.waive(body.Hash)()
+	}
 	out, err := e.Submit(ctx, c)
 	if err == nil && out.Kind == meta.Refused {
 		return fmt.Errorf("prune folder %q: %s", job.folder.Name, out.Reason)

@@ -98,7 +98,7 @@ func (p *Pruner) Retention(ctx context.Context, r api.RetentionRequest, emit fun
 
 // applyPolicies applies every folder's policy and records the outcome in res. A failure only
 // retains more history, so it does not stop the collection.
-func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult) error {
+func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult, waive waiver) error {
 	v := p.machine.View()
 	all, err := v.Folders()
 	if err = errors.Join(err, v.Close()); err != nil {
@@ -108,7 +108,7 @@ func (p *Pruner) applyPolicies(ctx context.Context, res *api.GCResult) error {
 		if f.Removed {
 			continue
 		}
-		got, err := p.applyPolicy(ctx, f.ID, res.DryRun)
+		got, err := p.applyPolicy(ctx, f.ID, res.DryRun, waive)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -166,7 +166,7 @@ func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 		if !p.responsibleFor(f.ID) {
 			continue
 		}
-		res, err := p.applyPolicy(ctx, f.ID, false)
+		res, err := p.applyPolicy(ctx, f.ID, false, nil)
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil

@@ -9,9 +9,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// commitAndRelease commits the commands that carry out e, and then releases its content from this
+// commitAndRelease commits the commands, and then releases what was selected beforehand from this
 // node's checkpoints. Only the handlers of API requests may call it.
-func (s *Service) commitAndRelease(ctx context.Context, action string, e meta.Erasure, commands ...meta.Command) error {
+func (s *Service) commitAndRelease(ctx context.Context, action string, selected meta.Selection, commands ...meta.Command) error {
 	var proposals []id.Digest
 	for _, cmd := range commands {
 		// A hostile leader could put another command's hash in the outcome.
@@ -24,12 +24,29 @@ func (s *Service) commitAndRelease(ctx context.Context, action string, e meta.Er
 		}
 		proposals = append(proposals, body.Hash)
 	}
-	v := s.opts.Machine.View()
-	defer v.Close()
-	if err := s.opts.Checkpoints.Release(v, e, proposals); err != nil {
+	if err := s.opts.Checkpoints.Release(selected, proposals); err != nil {
 		return fmt.Errorf("%s: it is committed, but this machine's checkpoints may still hold the content: %w", action, err)
 	}
 	return nil
+}
+
+// selectVersions returns all that a purge of p erases from this node's checkpoints: the versions of its
+// plan, and those that only checkpoints have. It also counts the latter by path.
+func (s *Service) selectVersions(v *meta.View, f id.Folder, p id.Path, plan meta.PurgePlan) (meta.Selection, map[id.Path]int, error) {
+	selected, err := v.Select(f, plan)
+	if err != nil {
+		return selected, nil, err
+	}
+	head, err := v.Head(f)
+	if err != nil {
+		return selected, nil, err
+	}
+	onlyHeld := map[id.Path]int{}
+	for key, path := range s.opts.Checkpoints.AlsoPurged(v, meta.Erasure{Folder: f, Path: p, Revision: head.Revision}, selected) {
+		selected.Versions[key] = true
+		onlyHeld[path]++
+	}
+	return selected, onlyHeld, nil
 }
 
 // holds describes which of a folder's unfinished purges this node's checkpoints hold back. The
@@ -44,7 +61,7 @@ type holds struct {
 }
 
 // holdsOn examines the purges of f after the first done.
-func (s *Service) holdsOn(ctx context.Context, f meta.Folder, done uint64) (holds, error) {
+func (s *Service) holdsOn(f meta.Folder, done uint64) (holds, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
 	records, err := v.Purges(f.ID)
@@ -54,26 +71,23 @@ func (s *Service) holdsOn(ctx context.Context, f meta.Folder, done uint64) (hold
 	var pending []meta.Erasure
 	for i, p := range records {
 		if number := uint64(i + 1); number > done && number <= f.Purges {
-			pending = append(pending, meta.Erasure{Folder: f.ID, Path: p.Path, Number: number})
+			pending = append(pending, meta.Erasure{Folder: f.ID, Path: p.Path, Number: number, Revision: p.Revision})
 		}
 	}
 	if f.Destroyed() {
 		pending = append(pending, meta.Erasure{Folder: f.ID, Number: f.Purges})
 	}
+	all, err := s.opts.Checkpoints.HoldsOn(v, pending)
+	if err != nil {
+		return holds{}, err
+	}
 	h := holds{clearUpTo: f.Purges, clear: f.Purges}
-	for _, e := range pending {
-		if ctx.Err() != nil {
-			return holds{}, context.Cause(ctx)
-		}
-		hold, err := s.opts.Checkpoints.HoldOn(v, e)
-		if err != nil {
-			return holds{}, err
-		}
+	for i, hold := range all {
 		if !hold.Held() {
 			continue
 		}
 		h.clear--
-		h.clearUpTo = min(h.clearUpTo, e.Number-1)
+		h.clearUpTo = min(h.clearUpTo, pending[i].Number-1)
 		if hold.Outlasts(h.longest) {
 			h.longest = hold
 		}

@@ -114,7 +114,7 @@ func (e *eraser) erase(ctx context.Context, all []meta.Folder) (waiting error) {
 		if f.Purges == done[f.ID] {
 			continue
 		}
-		h, err := e.holdsOn(ctx, f, done[f.ID])
+		h, err := e.holdsOn(f, done[f.ID])
 		e.publish(f.ID, peers.FolderErasure{
 			Known: f.Purges, Erased: min(done[f.ID], f.Purges), Held: h.longest.Held(), Until: h.longest.Until,
 		})

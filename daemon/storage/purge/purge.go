@@ -7,6 +7,7 @@
 package purge
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -118,7 +119,12 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if len(plan.Versions) == 0 && len(plan.Elsewhere) > 0 {
 		return res, reason.Errorf(reason.PurgeCopyExists, "purge: %q was renamed or copied to %q, which still exists", string(p), string(plan.Elsewhere[0]))
 	}
-	res = describe(f, p, plan)
+	selected, onlyHeld, err := s.selectVersions(v, f.ID, p, plan)
+	if err != nil {
+		return res, err
+	}
+	res = describe(f, p, plan, onlyHeld)
+	res.Plan = planHash(selected, res.CheckpointVersions)
 	if r.Plan != "" && r.Plan != res.Plan {
 		return res, reason.Errorf(reason.PurgePreviewStale, "purge: %q has changed since the preview", string(p))
 	}
@@ -136,7 +142,7 @@ func (s *Service) Purge(ctx context.Context, r api.PurgeRequest) (res api.PurgeR
 	if len(commands) == 0 { // The packs and checkpoints may still hold pruned versions.
 		commands = append(commands, meta.PurgeCmd{Folder: f.ID, Path: p})
 	}
-	return res, s.commitAndRelease(ctx, "purge", meta.Erasure{Folder: f.ID, Path: p}, commands...)
+	return res, s.commitAndRelease(ctx, "purge", selected, commands...)
 }
 
 func purgePath(folder string, p id.Path, versions int) api.PurgePath {
@@ -153,18 +159,30 @@ func appendPaths(list []api.PurgePath, folder string, versions map[id.Path]int) 
 	return list
 }
 
-func describe(f meta.Folder, p id.Path, plan meta.PurgePlan) api.PurgeResult {
-	var selected []byte
-	for _, x := range plan.Versions {
-		selected = append(binary.AppendUvarint(selected, uint64(x.Revision)), x.ID[:]...)
+// planHash identifies the selected versions, and how many of them only checkpoints have.
+func planHash(selected meta.Selection, onlyHeld uint64) string {
+	keys := [][]byte{binary.AppendUvarint(nil, onlyHeld)}
+	for x := range selected.Versions {
+		keys = append(keys, slices.Concat(binary.AppendUvarint(nil, uint64(x.Revision)), x.ID[:], x.Hash[:]))
 	}
+	slices.SortFunc(keys, bytes.Compare)
+	return id.Sum(slices.Concat(keys...)).String()
+}
+
+// describe summarizes a plan. onlyHeld counts the versions that only checkpoints have, by path.
+func describe(f meta.Folder, p id.Path, plan meta.PurgePlan, onlyHeld map[id.Path]int) api.PurgeResult {
 	elsewhere := map[id.Path]int{}
 	for _, p := range plan.Elsewhere {
 		elsewhere[p] = 0
 	}
 	res := api.PurgeResult{
-		PurgePath: purgePath(f.Name, p, len(plan.Versions)), Plan: id.Sum(selected).String(), Current: len(plan.Current),
+		PurgePath: purgePath(f.Name, p, len(plan.Versions)), Current: len(plan.Current),
 		Paths: len(plan.Paths), List: appendPaths(nil, f.Name, plan.Paths), OutsidePath: appendPaths(nil, f.Name, elsewhere),
+	}
+	res.CheckpointPaths = len(onlyHeld)
+	res.CheckpointList = appendPaths(nil, f.Name, onlyHeld)
+	for _, versions := range onlyHeld {
+		res.CheckpointVersions += uint64(versions)
 	}
 	for _, size := range plan.Contents {
 		res.Bytes += size

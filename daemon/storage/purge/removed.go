@@ -119,7 +119,7 @@ func (s *Service) destroy(ctx context.Context, f meta.Folder) error {
 	if err := s.catchUp(ctx, action, nil); err != nil { // Do not leave the command queued without a quorum.
 		return err
 	}
-	return s.commitAndRelease(ctx, action, meta.Erasure{Folder: f.ID}, destroyCommand(f))
+	return s.commitAndRelease(ctx, action, meta.Selection{Folder: f.ID, Destroy: true}, destroyCommand(f))
 }
 
 // destroyExpired is like destroy, but leaves the content in the checkpoints, since another node may

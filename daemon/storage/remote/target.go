@@ -244,6 +244,10 @@ func (t *target) collect(ctx context.Context) error {
 		return ctx.Err()
 	}
 	before, _ := r.state()
+	var epoch uint64 // It must not be newer than the view.
+	if _, err := t.opts.Local.ReadNote(epochNote, &epoch); err != nil {
+		return fmt.Errorf("collect garbage: %w", err)
+	}
 	return t.exclusive(ctx, func(v *meta.View) error {
 		if err := t.renewSnapshot(ctx, v); err != nil {
 			return err
@@ -253,6 +257,7 @@ func (t *target) collect(ctx context.Context) error {
 			return err
 		}
 		o := t.planCollection(before.DropAt)
+		o.Epoch = epoch
 		res, err := t.repo.Collect(ctx, o, func(keep func(chunks.File) error) error { return mark(ctx, v, keep) })
 		if err != nil {
 			return fmt.Errorf("collect garbage: %w", err)

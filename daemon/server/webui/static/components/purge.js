@@ -24,7 +24,7 @@ export function PurgeDialog({ folder, path }) {
   async function purge() {
     try {
       const result = await call("purge", { ...request, plan: preview.data.plan });
-      notify(`Purged ${count(result.versions, "version")}. The content is not erased everywhere yet.`);
+      notify(`Purged ${count(result.versions + result.checkpoint_versions, "version")}. The content is not erased everywhere yet.`);
       erasures.set(erasures.value + 1);
     } catch (error) {
       preview.reload();
@@ -42,6 +42,11 @@ export function PurgeDialog({ folder, path }) {
         ${plan.list.map((item) => html`<li>${display(pathOf(item))}</li>`)}
         ${plan.paths > plan.list.length && html`<li class="muted">and ${number(plan.paths - plan.list.length)} more</li>`}
       </ul>
+      ${plan.checkpoint_versions > 0 &&
+      html`<${Notice}>
+        This also erases ${count(plan.checkpoint_versions, "version")} that only this machine's checkpoints still have,
+        possibly the last copy: ${names(plan.checkpoint_list)}${plan.checkpoint_paths > plan.checkpoint_list.length ? " and more" : ""}.
+      <//>`}
       ${plan.current > 0 && html`<${Notice}>The current content is kept. To purge it too, delete the file first.<//>`}
       ${plan.identical.length > 0 && html`<${Notice}>Identical content remains in ${names(plan.identical)}.<//>`}
       ${plan.outside_path.length > 0 && html`<${Notice}>Moved files and conflict copies that still exist are not purged: ${names(plan.outside_path)}.<//>`}`;
@@ -133,7 +138,7 @@ function DestroyDialog({ folder }) {
     erasures.set(erasures.value + 1);
   }
   return html`<${Dialog} title="Destroy ${folder.name}?" submit="Destroy" danger action=${destroy}>
-    <p>This erases its history, and you cannot undo it. No current files are deleted. The content does not disappear everywhere at once:</p>
+    <p>This erases its history, and you cannot undo it. That includes all that this machine's checkpoints keep of it. No current files are deleted. The content does not disappear everywhere at once:</p>
     <${Loaded} from=${preview}>${(plan) => html`<${Remaining} of=${plan} />`}<//>
   <//>`;
 }

@@ -62,7 +62,9 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   }
   const describe = (plan) =>
     plan.result.changes === 0
-      ? html`<p>Nothing would change, because ${name} already matches that revision.</p>`
+      ? plan.result.purged
+        ? html`<p>Nothing would change, because every file that differs was purged. <${Sentence} text=${plan.result.notice} /></p>`
+        : html`<p>Nothing would change, because ${name} already matches that revision.</p>`
       : html`<p>
             <${Sentence} text=${plan.result.notice} />This changes ${count(plan.result.changes, "item")} on every
             machine. You can undo it.
