@@ -42,6 +42,37 @@ components:
           format: date-time
           type: string
       type: object
+    AdmittedNode:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+        invited:
+          format: date-time
+          type: string
+        invited_by:
+          type: string
+        name:
+          type: string
+      type: object
+    Alert:
+      additionalProperties: false
+      properties:
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        hint:
+          type: string
+        id:
+          format: int64
+          minimum: 0
+          type: integer
+        message:
+          type: string
+        urgent:
+          type: boolean
+      type: object
     BlockedPath:
       additionalProperties: false
       properties:
@@ -82,6 +113,81 @@ components:
         result:
           $ref: "#/components/schemas/UndeleteResult"
       type: object
+    Checkpoint:
+      additionalProperties: false
+      properties:
+        causes:
+          items:
+            $ref: "#/components/schemas/CheckpointCause"
+          type:
+            - array
+            - "null"
+        error:
+          type: string
+        expires:
+          format: date-time
+          type:
+            - string
+            - "null"
+        folders:
+          items:
+            $ref: "#/components/schemas/CheckpointFolder"
+          type:
+            - array
+            - "null"
+        name:
+          type: string
+        size:
+          format: int64
+          type:
+            - integer
+            - "null"
+        taken:
+          format: date-time
+          type: string
+      type: object
+    CheckpointCause:
+      additionalProperties: false
+      properties:
+        count:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        kind:
+          type: string
+        node:
+          type: string
+        why:
+          type: string
+      type: object
+    CheckpointFolder:
+      additionalProperties: false
+      properties:
+        head_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        head_time:
+          format: date-time
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        path:
+          type: string
+        synced:
+          type: boolean
+      type: object
+    CheckpointsRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        sizes:
+          type: boolean
+      type: object
     ClusterMember:
       additionalProperties: false
       properties:
@@ -96,6 +202,8 @@ components:
         connection:
           $ref: "#/components/schemas/Connection"
         id:
+          type: string
+        invited_by:
           type: string
         last_seen:
           format: date-time
@@ -138,6 +246,10 @@ components:
             - "null"
         removed:
           type: boolean
+        removed_by:
+          type: string
+        split:
+          $ref: "#/components/schemas/Reason"
         stale:
           type: boolean
         superseded:
@@ -435,6 +547,25 @@ components:
         path:
           type: string
       type: object
+    DismissRequest:
+      additionalProperties: false
+      properties:
+        ids:
+          items:
+            format: int64
+            minimum: 0
+            type: integer
+          type:
+            - array
+            - "null"
+      type: object
+    DismissResult:
+      additionalProperties: false
+      properties:
+        dismissed:
+          format: int64
+          type: integer
+      type: object
     DoctorReport:
       additionalProperties: false
       properties:
@@ -467,6 +598,22 @@ components:
           type:
             - array
             - "null"
+      type: object
+    FileSpace:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        stored_bytes:
+          format: int64
+          type: integer
+        versions:
+          format: int64
+          type: integer
       type: object
     FileVersion:
       additionalProperties: false
@@ -586,12 +733,17 @@ components:
           type: integer
         dry_run:
           type: boolean
+        from_backup:
+          type: boolean
         id:
           type: string
         missing:
           $ref: "#/components/schemas/PlanPaths"
         name:
           type: string
+        outdated:
+          format: int64
+          type: integer
         restored:
           format: int64
           type: integer
@@ -772,11 +924,19 @@ components:
           type: string
         dry_run:
           type: boolean
+        edited:
+          format: int64
+          type: integer
+        from_backup:
+          type: boolean
         id:
           type: string
         name:
           type: string
         restored:
+          format: int64
+          type: integer
+        undone:
           format: int64
           type: integer
       type: object
@@ -815,6 +975,29 @@ components:
           type:
             - array
             - "null"
+      type: object
+    FolderSpace:
+      additionalProperties: false
+      properties:
+        compression_saved_bytes:
+          format: int64
+          type: integer
+        dedup_saved_bytes:
+          format: int64
+          type: integer
+        history_bytes:
+          format: int64
+          type: integer
+        name:
+          type: string
+        removed:
+          type: boolean
+        stored_bytes:
+          format: int64
+          type: integer
+        working_bytes:
+          format: int64
+          type: integer
       type: object
     FolderStatus:
       additionalProperties: false
@@ -983,6 +1166,27 @@ components:
           format: date-time
           type: string
       type: object
+    Holder:
+      additionalProperties: false
+      properties:
+        bucket:
+          type: boolean
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        machine:
+          type: string
+        name:
+          type: string
+        state:
+          type: string
+        summary:
+          type: string
+        until:
+          format: date-time
+          type: string
+      type: object
     IgnoreRules:
       additionalProperties: false
       properties:
@@ -1005,6 +1209,8 @@ components:
         expires:
           format: date-time
           type: string
+        id:
+          type: string
         role:
           type: string
         token:
@@ -1018,6 +1224,17 @@ components:
         ttl_ns:
           format: int64
           type: integer
+      type: object
+    InviteRevokeRequest:
+      additionalProperties: false
+      properties:
+        all:
+          type: boolean
+        invite:
+          type: string
+      type: object
+    InvitesRequest:
+      additionalProperties: false
       type: object
     Keeper:
       additionalProperties: false
@@ -1037,6 +1254,16 @@ components:
         url:
           description: Relative to the UI's address. It needs no token.
           type: string
+      type: object
+    ListCheckpoint:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Checkpoint"
+          type: array
+        more:
+          type: boolean
       type: object
     ListConflict:
       additionalProperties: false
@@ -1115,6 +1342,16 @@ components:
         items:
           items:
             $ref: "#/components/schemas/LogEntry"
+          type: array
+        more:
+          type: boolean
+      type: object
+    ListOpenInvite:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/OpenInvite"
           type: array
         more:
           type: boolean
@@ -1373,6 +1610,12 @@ components:
     NodeRemoveResult:
       additionalProperties: false
       properties:
+        admitted:
+          items:
+            $ref: "#/components/schemas/AdmittedNode"
+          type:
+            - array
+            - "null"
         dry_run:
           type: boolean
         files_at_risk:
@@ -1391,6 +1634,9 @@ components:
           type: string
         name:
           type: string
+        open_invites:
+          format: int64
+          type: integer
         voter:
           type: boolean
         voters:
@@ -1462,6 +1708,22 @@ components:
           format: double
           type: number
         version:
+          type: string
+      type: object
+    OpenInvite:
+      additionalProperties: false
+      properties:
+        created:
+          format: date-time
+          type: string
+        expires:
+          format: date-time
+          type: string
+        id:
+          type: string
+        node:
+          type: string
+        role:
           type: string
       type: object
     PathChange:
@@ -1546,13 +1808,40 @@ components:
             - array
             - "null"
       type: object
+    PlannedEntry:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        kind:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        size:
+          format: int64
+          type: integer
+      type: object
     Purge:
       additionalProperties: false
       properties:
+        advice:
+          type: string
+        destroyed:
+          type: boolean
         erased:
+          type: boolean
+        erased_everywhere:
           type: boolean
         folder:
           type: string
+        holders:
+          items:
+            $ref: "#/components/schemas/Holder"
+          type:
+            - array
+            - "null"
         node:
           type: string
         path:
@@ -1600,8 +1889,23 @@ components:
     PurgeResult:
       additionalProperties: false
       properties:
+        advice:
+          type: string
         bytes:
           format: int64
+          type: integer
+        checkpoint_list:
+          items:
+            $ref: "#/components/schemas/PurgePath"
+          type:
+            - array
+            - "null"
+        checkpoint_paths:
+          format: int64
+          type: integer
+        checkpoint_versions:
+          format: int64
+          minimum: 0
           type: integer
         current:
           format: int64
@@ -1610,6 +1914,12 @@ components:
           type: boolean
         folder:
           type: string
+        holders:
+          items:
+            $ref: "#/components/schemas/Holder"
+          type:
+            - array
+            - "null"
         identical:
           items:
             $ref: "#/components/schemas/PurgePath"
@@ -1693,6 +2003,22 @@ components:
           format: int64
           type: integer
       type: object
+    RejoinRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        take_over:
+          type: boolean
+      type: object
+    RejoinResult:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+      type: object
     Remote:
       additionalProperties: false
       properties:
@@ -1720,6 +2046,8 @@ components:
     RemovedFolder:
       additionalProperties: false
       properties:
+        advice:
+          type: string
         dry_run:
           type: boolean
         expires:
@@ -1729,6 +2057,12 @@ components:
           format: int64
           minimum: 0
           type: integer
+        holders:
+          items:
+            $ref: "#/components/schemas/Holder"
+          type:
+            - array
+            - "null"
         id:
           type: string
         name:
@@ -1850,6 +2184,103 @@ components:
           minimum: 0
           type: integer
       type: object
+    RestoreRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        rev:
+          $ref: "#/components/schemas/Rev"
+          description: The default is the head.
+        target:
+          $ref: "#/components/schemas/Target"
+        to:
+          description: "The directory that stands for the folder's root: an absolute path, or one that starts with ~."
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      type: object
+    RestoreResponse:
+      additionalProperties: false
+      properties:
+        notice:
+          type: string
+        result:
+          $ref: "#/components/schemas/Result"
+        synced:
+          description: Whether the directory is a synced folder. Only there are files that differ replaced, because they can be kept in .lockstep/reverted.
+          type: boolean
+      type: object
+    Result:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        directories:
+          format: int64
+          minimum: 0
+          type: integer
+        displaced_dirs:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        dry_run:
+          type: boolean
+        failed:
+          format: int64
+          minimum: 0
+          type: integer
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        folder:
+          type: string
+        list:
+          items:
+            $ref: "#/components/schemas/PlannedEntry"
+          type:
+            - array
+            - "null"
+        path:
+          type: string
+        path_b64:
+          type: string
+        problems:
+          items:
+            $ref: "#/components/schemas/BlockedPath"
+          type:
+            - array
+            - "null"
+        replaced:
+          format: int64
+          minimum: 0
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        symlinks:
+          format: int64
+          minimum: 0
+          type: integer
+        to:
+          type: string
+        unchanged:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
     Rev:
       additionalProperties: false
       properties:
@@ -1930,6 +2361,9 @@ components:
         previous:
           format: int64
           minimum: 0
+          type: integer
+        purged:
+          format: int64
           type: integer
         revision:
           format: int64
@@ -2069,6 +2503,31 @@ components:
         more:
           type: boolean
       type: object
+    Space:
+      additionalProperties: false
+      properties:
+        folders:
+          items:
+            $ref: "#/components/schemas/FolderSpace"
+          type:
+            - array
+            - "null"
+        largest:
+          items:
+            $ref: "#/components/schemas/FileSpace"
+          type:
+            - array
+            - "null"
+        packs_bytes:
+          format: int64
+          type: integer
+      type: object
+    SpaceRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+      type: object
     StatusMessages:
       additionalProperties: false
       properties:
@@ -2112,6 +2571,12 @@ components:
     StatusResponse:
       additionalProperties: false
       properties:
+        alerts:
+          items:
+            $ref: "#/components/schemas/Alert"
+          type:
+            - array
+            - "null"
         change:
           format: int64
           minimum: 0
@@ -2188,12 +2653,16 @@ components:
     TagsRequest:
       additionalProperties: false
       properties:
+        checkpoint:
+          type: string
         folder:
           type: string
       type: object
     Target:
       additionalProperties: false
       properties:
+        checkpoint:
+          type: string
         folder:
           type: string
         local:
@@ -2356,6 +2825,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Count a folder's revisions by time
+  /api/v1/alerts/dismiss:
+    post:
+      operationId: alerts-dismiss
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DismissRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DismissResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Dismiss alerts on this machine
+  /api/v1/checkpoints:
+    post:
+      operationId: checkpoints
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CheckpointsRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListCheckpoint"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the checkpoints in which this node holds back erased history
   /api/v1/compare:
     post:
       operationId: compare
@@ -2563,7 +3078,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Approve a held mass deletion
+      summary: Approve a held mass deletion, or send the state of a folder that was restored from a backup
   /api/v1/folder/destroy:
     post:
       operationId: folder-destroy
@@ -2678,7 +3193,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Error"
           description: Error
-      summary: Undo held deletions and local-only changes
+      summary: Undo held deletions and local-only changes, or let a folder that was restored from a backup catch up
   /api/v1/folder/rm:
     post:
       operationId: folder-rm
@@ -2840,6 +3355,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Create a single-use token for joining the cluster
+  /api/v1/invite/ls:
+    post:
+      operationId: invite-ls
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/InvitesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListOpenInvite"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the invites that can still be used
+  /api/v1/invite/revoke:
+    post:
+      operationId: invite-revoke
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/InviteRevokeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListOpenInvite"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Make one or all invites unusable
   /api/v1/link:
     post:
       operationId: link
@@ -3042,6 +3603,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List past purges
+  /api/v1/rejoin:
+    post:
+      operationId: rejoin
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RejoinRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RejoinResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Bring this machine back into its cluster
+  /api/v1/restore:
+    post:
+      operationId: restore
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RestoreRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RestoreResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Write a path at a revision to a directory on this machine, or preview that
   /api/v1/rollback:
     post:
       operationId: rollback
@@ -3088,6 +3695,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Get a commit and its changes
+  /api/v1/space:
+    post:
+      operationId: space
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SpaceRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Space"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Report disk usage
   /api/v1/status:
     post:
       operationId: status
