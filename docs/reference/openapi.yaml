@@ -2008,6 +2008,8 @@ components:
       properties:
         name:
           type: string
+        resume:
+          type: boolean
         take_over:
           type: boolean
       type: object
