@@ -71,7 +71,7 @@ func TestReadCheckpoint(t *testing.T) {
 	check(api.OpTag.Call(ctx, victim, api.TagRequest{Name: "good", Target: docs(""), Rev: api.Rev{Kind: api.RevHead}}))
 	good := api.Rev{Kind: api.RevTag, Text: "good"}
 	commitEach(t, ctx, api.NewClient(string(a.home)), file, []byte("encrypted"))
-	settle()
+	check(api.OpWait.Call(ctx, victim, api.WaitRequest{All: true, Copies: 2, Timeout: time.Minute})) // Only keepers take checkpoints.
 	check(api.OpPurge.Call(ctx, attacker, api.PurgeRequest{Target: docs("dir"), KeepCurrent: true}))
 	check(nil, a.quorum.Barrier(ctx))
 	check(api.OpGC.Call(ctx, victim, api.GCRequest{}))
