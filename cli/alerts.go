@@ -91,7 +91,9 @@ func writeAlerts(w *strings.Builder, alerts []api.Alert) {
 			label += " (urgent)"
 		}
 		wrapPhrase(w, "", 2, label+": "+oneLine(alert.Message))
-		wrapPhrase(w, "  ", 2, oneLine(alert.Hint))
+		if alert.Hint != "" {
+			wrapPhrase(w, "  ", 2, oneLine(alert.Hint))
+		}
 	}
 	fmt.Fprintln(w, "dismiss alerts on this machine with `lockstep alerts dismiss`")
 }

@@ -71,7 +71,7 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 	if err != nil {
 		return "", err
 	}
-	list, err := api.OpCheckpoints.Call(ctx, svc, api.CheckpointsRequest{})
+	list, err := api.OpCheckpoints.Call(ctx, svc, api.CheckpointsRequest{Sizes: true})
 	if err != nil {
 		return "", err
 	}
@@ -95,6 +95,8 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 	return preview.Plan, a.prompt.confirmDestruction(ctx, "gc --now", question)
 }
 
+const hintHeldBack = "see `lockstep checkpoints`, and if you need nothing from there, free it with `lockstep gc --now`"
+
 // printHeldBack says what checkpoints hold back, and how to free it.
 func printHeldBack(w io.Writer, held *api.HeldBack) error {
 	if held == nil {
@@ -104,8 +106,7 @@ func printHeldBack(w io.Writer, held *api.HeldBack) error {
 	if !held.Until.IsZero() {
 		until = "until " + formatTime(held.Until)
 	}
-	_, err := fmt.Fprintf(w, "checkpoints hold back %s of that %s; see `lockstep checkpoints`, or free it with `lockstep gc --now`\n",
-		size(held.Bytes), until)
+	_, err := fmt.Fprintf(w, "checkpoints hold back %s of that %s; %s\n", size(held.Bytes), until, hintHeldBack)
 	return err
 }
 
@@ -175,7 +176,11 @@ func runGC(ctx context.Context, a *app, r api.GCRequest) error {
 	if err == nil {
 		err = printHeldBack(a.out.stdout, res.HeldBack)
 	}
-	if err == nil && res.Kept > 0 {
+	switch {
+	case err != nil:
+	case res.Erasing:
+		_, err = fmt.Fprintln(a.out.stdout, "this machine is still erasing purged content; `lockstep purge --list` shows when it is gone")
+	case res.Kept > 0:
 		_, err = fmt.Fprintf(a.out.stdout, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
 	}
 	return err
@@ -217,6 +222,12 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	}
 	if _, err := fmt.Fprintf(a.out.stdout, "total stored on this node: %s\n", size(s.Packs)); err != nil {
 		return err
+	}
+	if s.Checkpoints > 0 {
+		count := plural(uint64(s.Checkpoints), "checkpoint", "checkpoints")
+		if _, err := fmt.Fprintf(a.out.stdout, "that includes any space held back by %s; %s\n", count, hintHeldBack); err != nil {
+			return err
+		}
 	}
 	return printLargest(a.out.stdout, s.Largest)
 }

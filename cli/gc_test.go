@@ -57,6 +57,10 @@ func TestGC(t *testing.T) {
 	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.HasPrefix(got, "dropped checkpoint one\n") || !req.Now {
 		t.Errorf("gc --now --yes: %q", got)
 	}
+	res.Erasing = true
+	if got := w.run(t, 0, "gc", "--now", "--yes"); !strings.Contains(got, "lockstep purge --list") {
+		t.Errorf("gc --now does not say that erasing continues: %q", got)
+	}
 	api.OpGC.Handle(w.fake, func(context.Context, api.GCRequest) (api.GCResult, error) {
 		return api.GCResult{}, api.Errorf(api.CodeTimeout, "not caught up")
 	})

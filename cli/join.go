@@ -79,7 +79,7 @@ func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResul
 	case api.JoinUnchanged:
 		fmt.Fprintln(j.out.stderr, "this node has already joined that cluster, so the token was not used")
 	case api.JoinReconnected:
-		fmt.Fprintln(j.out.stderr, "this node is still a member of that cluster and will reconnect to it")
+		fmt.Fprintln(j.out.stderr, "this machine has joined that cluster before, and will reconnect to it")
 	case api.JoinNewMember:
 		if len(res.Folders) > 0 {
 			fmt.Fprintf(j.out.stderr, "this machine's folders will be merged into the cluster: %s\n", strings.Join(res.Folders, ", "))

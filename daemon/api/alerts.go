@@ -9,7 +9,7 @@ type Alert struct {
 	ID uint64 `json:"id"`
 	// Cause says who did what and when.
 	Cause *reason.Reason `json:"cause"`
-	// Message is the text of Cause, and Hint describes the way back.
+	// Message is the text of Cause, and Hint describes the way back from the current state. It is empty if none is needed.
 	Message string `json:"message"`
 	Hint    string `json:"hint"`
 	// Urgent is true if history is being lost, and this machine did not ask for that. An urgent

@@ -15,6 +15,8 @@ type Space struct {
 	Largest []FileSpace `json:"largest"`
 	// Packs is the total size of the pack files.
 	Packs int64 `json:"packs_bytes"`
+	// Checkpoints counts this node's checkpoints. What only they hold is in Packs, but not in Folders.
+	Checkpoints int `json:"checkpoints"`
 }
 
 // FileSpace is the room that the older versions of a path take on this node. The path may no longer exist.
@@ -138,6 +140,8 @@ type GCResult struct {
 	// Dropped names the checkpoints that Now dropped. Plan identifies them for GCRequest.Plan.
 	Dropped []string `json:"dropped_checkpoints"`
 	Plan    string   `json:"plan,omitempty"`
+	// Erasing is true if, after Now, this node has yet to finish erasing purged or destroyed content.
+	Erasing bool `json:"erasing,omitempty"`
 	// HeldBack is set if checkpoints keep space from being freed.
 	HeldBack *HeldBack `json:"held_back,omitempty"`
 }

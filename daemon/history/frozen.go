@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 // frozenSource is the source of a history that does not change: a checkpoint, or that of a stopped node.
 // It depends neither on the current history nor on the cluster.
 type frozenSource struct {
+	machine    *meta.Machine
 	checkpoint string // empty for a stopped node's history
 	local      *local.DB
 	readable   []meta.Folder
@@ -36,7 +38,7 @@ func newFrozenSource(checkpoint string, m *meta.Machine, db *local.DB) (_ *froze
 	if err != nil {
 		return nil, err
 	}
-	return &frozenSource{checkpoint: checkpoint, local: db, readable: readableFolders(all), names: names}, nil
+	return &frozenSource{checkpoint: checkpoint, machine: m, local: db, readable: readableFolders(all), names: names}, nil
 }
 
 // readableFolders returns the folders that still have a history, sorted by name. That includes removed
@@ -121,7 +123,10 @@ func (s *frozenSource) nodeName(n id.Node) string {
 	if name, ok := s.names[n]; ok || n.IsZero() {
 		return name
 	}
-	return n.Short()
+	v := s.machine.View()
+	defer v.Close()
+	removal, _, _ := v.Removal(n) // On error, the ID will do.
+	return cmp.Or(removal.Name, n.Short())
 }
 
 func (s *frozenSource) hasLeader() bool { return false }

@@ -63,7 +63,7 @@ func (s liveSource) folders(v *meta.View) ([]meta.Folder, error) {
 	return slices.DeleteFunc(all, func(f meta.Folder) bool { return f.Removed }), err
 }
 
-func (s liveSource) nodeName(n id.Node) string { return s.members.Name(n) }
+func (s liveSource) nodeName(n id.Node) string { return s.members.NameInHistory(n) }
 
 func (s liveSource) hasLeader() bool { return !s.quorum.Leader().IsZero() }
 

@@ -21,6 +21,11 @@ const tagStoreTimeout = time.Minute
 // Tag creates or removes a tag. Tagged revisions are never pruned, and what this node has saved in
 // them is stored before the tag is set.
 func (s *Service) Tag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
+	tag, err := s.changeTag(ctx, r)
+	return tag, s.pointToCheckpoints(err)
+}
+
+func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, error) {
 	var none api.Tag
 	if err := id.CheckName(r.Name); err != nil {
 		return none, reason.Errorf(reason.InvalidRequest, "tag: %w", err)

@@ -52,6 +52,14 @@ func TestRemoveMemberCommittingDuringHandover(t *testing.T) {
 			t.Errorf("%s was not packed: %v", text, err)
 		}
 	}
+	authors := map[string]bool{}
+	_, err := api.OpLog.Call(ctx, b.api(), api.LogRequest{Target: docs("")}, func(e api.LogEntry) error {
+		authors[e.Commit.Node] = true
+		return nil
+	})
+	if err != nil || !authors["n0"] {
+		t.Errorf("the log does not name the removed machine: %v, %v", authors, err)
+	}
 }
 
 // Versions that a node overwrites during its demotion are preserved on the remaining members.

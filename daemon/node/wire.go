@@ -214,7 +214,7 @@ func (n *node) wireStorage() (err error) {
 		Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers, Folders: n.folders, Clock: n.clock, Log: n.log,
 	})
-	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders)
+	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders, n.checkpoints)
 	n.forecast = &gc.Forecast{Local: n.local, PackDirs: n.chunks.PackDirs, Path: n.packDirPath, Log: n.log}
 	n.collector = gc.New(gc.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,

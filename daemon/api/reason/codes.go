@@ -267,6 +267,7 @@ const (
 // Where purged content remains. Detail names the machine or bucket.
 const (
 	ContentRemains         Code = "content_remains"           // Nodes
+	ContentRemainsInBucket Code = "content_remains_in_bucket" // Nodes
 	HolderErasing          Code = "holder_erasing"            // Detail
 	HolderHolds            Code = "holder_holds"              // Detail, Time
 	HolderWillHold         Code = "holder_will_hold"          // Detail, Time
@@ -396,6 +397,17 @@ const (
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
 	UrgentAlert        Code = "urgent_alert"        // Folder, Cause
+)
+
+// Values of Reason.Since. Folder, Revision and Detail are those of the alert.
+const (
+	SinceUndone          Code = "since_undone"
+	SincePolicyRestored  Code = "since_policy_restored"
+	SinceTagMoved        Code = "since_tag_moved"
+	SinceOthersCommitted Code = "since_others_committed"
+	SincePruned          Code = "since_pruned"
+	SinceRemoved         Code = "since_removed"
+	SinceDestroyed       Code = "since_destroyed"
 )
 
 // Notices in the results of commands.

@@ -4,6 +4,8 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
 const hintCheckpoints = "if that was not intended, run `lockstep checkpoints` soon on the machines that store history"
 
+const hintEraseNow = "if it was intended, `lockstep gc --now` on {nodes:all} erases it without the delay"
+
 // alertMessages describes destructive actions and mass rewrites, and the way back from each.
 var alertMessages = table{
 	reason.UrgentAlert:  {text: "urgent alert: {cause}"},
@@ -52,8 +54,29 @@ var alertMessages = table{
 	},
 	reason.MachineRemoved: {
 		text: "{author} removed the machine {detail:quoted} {when}",
-		hint: "to add it again, run `lockstep invite`",
+		hint: "if that was not intended, add it again with `lockstep invite`",
 	},
+
+	reason.SinceUndone: {text: "that has since been undone"},
+	reason.SincePolicyRestored: {
+		text: "the policy has since been put back",
+		hint: "see `lockstep checkpoints` for anything that was pruned meanwhile",
+	},
+	reason.SinceTagMoved: {
+		text: "it exists again, so it was moved from revision {revision}",
+		hint: "to move it back, run `lockstep tag --delete {detail:plain} {folder}` and then `lockstep tag {detail:plain} {folder}@{revision}`",
+	},
+	reason.SinceOthersCommitted: {
+		text: "other machines have also made changes since revision {revision}",
+		hint: "if that was not intended, stop that machine and run `lockstep rollback {folder}@{revision}`; " +
+			"that undoes the other machines' changes too, so first check `lockstep rollback {folder}@{revision} --dry-run`",
+	},
+	reason.SincePruned: {text: "revision {revision} has since been pruned", hint: hintCheckpoints},
+	reason.SinceRemoved: {
+		text: "the folder has since been removed",
+		hint: "if that was not intended, first run `lockstep folder restore {folder}`",
+	},
+	reason.SinceDestroyed: {text: "the folder has since been destroyed", hint: hintCheckpoints},
 }
 
 // author names the machine that caused r.

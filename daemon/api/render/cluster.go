@@ -148,7 +148,12 @@ var clusterMessages = table{
 
 	reason.ContentRemains: {
 		text: "the content is not erased everywhere yet",
-		hint: "to erase it without the delay, run `lockstep gc --now` on {nodes:all}",
+		hint: "if this was not intended, get the content back with `lockstep checkpoints` on {nodes:all}; " + hintEraseNow,
+	},
+	reason.ContentRemainsInBucket: {
+		text: "the content is not erased everywhere yet",
+		hint: "if this was not intended, get the content back with `lockstep checkpoints` on {nodes:all}, " +
+			"or from a bucket with `lockstep remote recover --before`; " + hintEraseNow,
 	},
 	reason.HolderErasing:          {text: "{detail} erases it in the background"},
 	reason.HolderHolds:            {text: "{detail} keeps it until {time:date}"},

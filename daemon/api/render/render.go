@@ -40,19 +40,26 @@ func Message(r *reason.Reason) string {
 		return ""
 	}
 	m, ok := messages[r.Code]
-	switch {
-	case !ok:
+	if !ok {
 		return string(r.Code)
-	case m.one != "" && cmp.Or(r.Count, len(r.Nodes)) == 1:
-		return expand(m.one, r)
 	}
-	return expand(m.text, r)
+	template := m.text
+	if m.one != "" && cmp.Or(r.Count, len(r.Nodes)) == 1 {
+		template = m.one
+	}
+	if r.Since != nil {
+		return expand(template, r) + " (" + Message(r.Since) + ")"
+	}
+	return expand(template, r)
 }
 
 // Hint returns the advice for r, or else for its cause. It returns "" if there
 // is none.
 func Hint(r *reason.Reason) string {
 	for ; r != nil; r = r.Cause {
+		if r.Since != nil {
+			return Hint(r.Since)
+		}
 		if hint := messages[r.Code].hint; hint != "" {
 			return expand(hint, r)
 		}

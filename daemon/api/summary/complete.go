@@ -72,14 +72,18 @@ func CompleteWhy(w *api.WhyResult, now time.Time) {
 // CompleteRemaining fills in the fields of r that are derived from its other fields.
 func CompleteRemaining(r *api.Remaining) {
 	var delaying []string
+	code := reason.ContentRemains
 	for i, h := range r.Holders {
 		r.Holders[i].Summary = render.Message(h.Cause)
 		if h.State != api.HolderErasing && !slices.Contains(delaying, h.Machine) {
 			delaying = append(delaying, h.Machine)
 		}
+		if h.State != api.HolderErasing && h.Bucket {
+			code = reason.ContentRemainsInBucket
+		}
 	}
 	if len(delaying) > 0 {
-		r.Advice = render.Hint(&reason.Reason{Code: reason.ContentRemains, Nodes: delaying})
+		r.Advice = render.Hint(&reason.Reason{Code: code, Nodes: delaying})
 	}
 }
 

@@ -266,7 +266,7 @@ func (n *stoppedNode) Status(context.Context, api.StatusRequest) (api.Status, er
 		Freshness: api.Freshness{LeaderContactS: -1},
 	}
 	for _, f := range n.folders {
-		f.Error = "the node is not running"
+		f.Error = "this machine has stopped syncing"
 		st.Folders = append(st.Folders, f)
 	}
 	summary.CompleteStatus(&st, time.Now())

@@ -144,14 +144,17 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// List returns the current alerts, oldest first, without their text.
+// List returns the current alerts, oldest first, without their text. Each says what has happened since.
 func (s *Service) List() []api.Alert {
+	v := s.opts.Machine.View()
+	defer v.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state.expire(s.opts.Now())
 	out := []api.Alert{}
 	for _, a := range s.state.Alerts {
 		cause := &a.Cause
+		cause.Since, _ = a.since(v) // Failures of the store are reported elsewhere.
 		if a.Folded > 0 {
 			cause = &reason.Reason{Code: reason.AlertsFolded, Folder: cause.Folder, Count: a.Folded, Cause: cause}
 		}
@@ -227,7 +230,7 @@ func (s *Service) observe(a meta.Action, v *meta.View) error {
 	}
 	s.dirty = true
 	if cause != nil {
-		s.add(alert{Folder: a.Folder, Cause: *cause, Urgent: losesHistory(cause.Code) && !own})
+		s.add(alert{Folder: a.Folder, Index: a.Index, Cause: *cause, Urgent: losesHistory(cause.Code) && !own})
 	}
 	return nil
 }

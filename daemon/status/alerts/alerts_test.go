@@ -227,6 +227,7 @@ func TestActions(t *testing.T) {
 func (w *world) install(from *historytest.Fixture) {
 	w.Now = from.Now
 	w.must(w.Machine.BeforeSnapshot(from.Machine.AppliedIndex()))
+	w.service.opts.Machine = from.Machine
 	v := from.Machine.View()
 	defer v.Close()
 	w.must(w.service.observeSnapshot(v))

@@ -25,6 +25,10 @@ type alert struct {
 	Author id.Node       `json:"author,omitzero"` // only for a mass rewrite
 	Cause  reason.Reason `json:"cause"`
 	Urgent bool          `json:"urgent,omitempty"`
+	// Index is that of the log entry with the action, if that is known.
+	Index uint64 `json:"index,omitempty"`
+	// OthersCommitted is true if rolling back a mass rewrite would also undo changes by other machines.
+	OthersCommitted bool `json:"others_committed,omitempty"`
 	// Noticed is the local time. The time in Cause comes from another machine, and may be false.
 	Noticed time.Time `json:"noticed"`
 	// Folded counts the earlier alerts of this kind that this one has replaced for lack of room.

@@ -70,8 +70,9 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		if err := tree.Err(); err != nil {
 			return err
 		}
+		s.noteCommit(f.ID, commit)
 		if b.isMassRewrite() && commit.Node != s.opts.Self {
-			if err := s.reportRewrite(v, f, commit.Node, b); err != nil {
+			if err := s.reportRewrite(v, f, commit, b); err != nil {
 				return err
 			}
 			b.Reported = true
@@ -106,8 +107,20 @@ func (s *Service) setCursor(f id.Folder, c cursor) {
 	s.dirty = true
 }
 
-// reportRewrite adds or updates the alert for a burst, unless that was dismissed.
-func (s *Service) reportRewrite(v *meta.View, f meta.Folder, author id.Node, b burst) error {
+// noteCommit marks the mass rewrites by other machines whose rollback would undo c.
+func (s *Service) noteCommit(f id.Folder, c meta.Commit) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, a := range s.state.Alerts {
+		if a.isRewriteOf(f) && a.Author != c.Node && a.base() < c.Revision {
+			s.state.Alerts[i].OthersCommitted = true
+		}
+	}
+}
+
+// reportRewrite adds or updates the alert for the burst whose newest commit is last, unless that was dismissed.
+func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b burst) error {
+	author := last.Node
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.IndexFunc(s.state.Alerts, func(a alert) bool { return a.isRewriteOf(f.ID) && a.Author == author && a.base() == b.Base })
@@ -122,7 +135,15 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, author id.Node, b b
 	if err != nil {
 		return err
 	}
-	s.add(alert{Folder: f.ID, Author: author, Cause: reason.Reason{
+	others := false
+	err = v.Commits(f.ID, last.Revision, b.Base+1, func(c meta.Commit) error {
+		others = others || c.Node != author
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	s.add(alert{Folder: f.ID, Author: author, OthersCommitted: others, Cause: reason.Reason{
 		Code: reason.FilesRewritten, Folder: safeName(f.Name), Nodes: nameOf(author, names), Time: b.Start,
 		Count: b.count(), Total: b.Files, Revision: uint64(b.Base),
 	}})
@@ -161,5 +182,5 @@ func (a alert) isRewriteOf(f id.Folder) bool {
 	return a.Cause.Code == reason.FilesRewritten && a.Folder == f
 }
 
-// base returns the revision before a mass rewrite.
+// base returns the revision before a mass rewrite, or that of a deleted tag.
 func (a alert) base() id.Revision { return id.Revision(a.Cause.Revision) }

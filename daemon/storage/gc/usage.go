@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -28,14 +29,15 @@ const (
 // Usage computes disk usage per folder. Each query reads the folder's whole history and all of its
 // manifests. It is safe for concurrent use.
 type Usage struct {
-	machine *meta.Machine
-	chunks  *chunks.Store
-	folders *manager.Manager
+	machine     *meta.Machine
+	chunks      *chunks.Store
+	folders     *manager.Manager
+	checkpoints *checkpoint.Store
 }
 
 // NewUsage returns a Usage.
-func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Manager) *Usage {
-	return &Usage{machine: m, chunks: c, folders: f}
+func NewUsage(m *meta.Machine, c *chunks.Store, f *manager.Manager, checkpoints *checkpoint.Store) *Usage {
+	return &Usage{machine: m, chunks: c, folders: f, checkpoints: checkpoints}
 }
 
 // Space reports the disk usage of the named folder. By default it covers all folders on this
@@ -63,6 +65,7 @@ func (u *Usage) Space(ctx context.Context, r api.SpaceRequest) (out api.Space, e
 	if r.Folder != "" && len(out.Folders) == 0 {
 		return out, reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
+	out.Checkpoints = len(u.checkpoints.List())
 	out.Largest = largest.report()
 	out.Packs, err = u.chunks.PackBytes()
 	return out, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -186,7 +187,7 @@ func (e *eraser) checkArchives(ctx context.Context, f meta.Folder) (err error) {
 // GC collects garbage. With r.DestroyRemoved it first destroys the removed folders, so that no node frees
 // content that the cluster still counts on.
 func (s *Service) GC(ctx context.Context, r api.GCRequest) (api.GCResult, error) {
-	return s.opts.Collector.GC(ctx, r, func() error {
+	res, err := s.opts.Collector.GC(ctx, r, func() error {
 		all, err := s.folders()
 		for _, f := range all {
 			if f.Restorable && err == nil {
@@ -195,4 +196,11 @@ func (s *Service) GC(ctx context.Context, r api.GCRequest) (api.GCResult, error)
 		}
 		return err
 	})
+	if err != nil || !r.Now || r.DryRun {
+		return res, err
+	}
+	all, err := s.folders()
+	done := s.erased()
+	res.Erasing = slices.ContainsFunc(all, func(f meta.Folder) bool { return f.Purges != done[f.ID] })
+	return res, err
 }

@@ -51,6 +51,9 @@ func TestRemaining(t *testing.T) {
 		if h := got.Holders[0]; h.State != c.state || !h.Until.Equal(c.until) || !strings.Contains(h.Summary, c.text) {
 			t.Errorf("%s: got %+v", name, h)
 		}
+		if strings.Contains(got.Advice, "gc --now") != strings.Contains(got.Advice, "get the content back") {
+			t.Errorf("%s: the advice lacks the way back: %q", name, got.Advice)
+		}
 		if advised := strings.Contains(got.Advice, "`lockstep gc --now` on \"b\""); advised == (c.state == api.HolderErasing) {
 			t.Errorf("%s: the advice is %q", name, got.Advice)
 		}

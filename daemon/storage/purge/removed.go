@@ -60,13 +60,14 @@ func (s *Service) findRemoved(ctx context.Context, action string, r api.RemovedF
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
-	all = slices.DeleteFunc(all, func(f meta.Folder) bool {
-		named := f.Name == r.Name || f.ID.String() == r.Name
-		return !f.Restorable || !named
-	})
+	all = slices.DeleteFunc(all, func(f meta.Folder) bool { return f.Name != r.Name && f.ID.String() != r.Name })
+	destroyed := slices.ContainsFunc(all, meta.Folder.Destroyed)
+	all = slices.DeleteFunc(all, func(f meta.Folder) bool { return !f.Restorable })
 	switch {
 	case err != nil:
 		return f, res, err
+	case len(all) == 0 && destroyed && len(s.opts.Checkpoints.List()) > 0:
+		return f, res, reason.Errorf(reason.MayBeInCheckpoint, "%s: the folder %q was destroyed", action, r.Name)
 	case len(all) == 0:
 		return f, res, reason.Errorf(reason.UnknownRemovedFolder, "%s: there is no removed folder %q", action, r.Name)
 	case len(all) > 1:

@@ -1,25 +1,32 @@
 // Alerts about destructive actions and mass rewrites, each with the way back.
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
+import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 import { Button, openDialog } from "./actions.js";
 import { Notice, Sentence } from "./basic.js";
 import { RollbackDialog } from "./restore.js";
 
-// Further alerts are shown on request, so that they do not fill a phone's screen.
+// Further alerts are shown on request, so that they do not fill a phone's screen. Mass rewrites are always shown.
 const SHOWN = 2;
 
 const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) => id) });
 
+const isRewrite = (alert) => alert.cause.code === "files_rewritten";
+
 function Alert({ alert, status }) {
-  const { code, folder, revision } = alert.cause;
-  const canRollBack = code === "files_rewritten" && status.folders.some(({ name }) => name === folder);
+  const { folder, revision } = alert.cause;
+  const inCheckpoints = alert.hint.includes("lockstep checkpoints");
+  const hasTimeline = isRewrite(alert) && status.folders.some(({ name }) => name === folder);
+  const canRollBack = hasTimeline && !inCheckpoints;
   const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
   const actions = html`${canRollBack && html`<button onClick=${rollBack}>Review rollback</button>`}
+    ${hasTimeline && html`<a class="button" href=${folderURL(folder)}>Open timeline</a>`}
+    ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
     <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
   return html`<${Notice} tone=${alert.urgent ? "bad" : "warn"} actions=${actions}>
     <strong><${Sentence} text=${alert.message} /></strong>
-    <p><${Sentence} text=${alert.hint} /></p>
+    ${alert.hint && html`<p><${Sentence} text=${alert.hint} /></p>`}
   <//>`;
 }
 
@@ -29,11 +36,12 @@ export function Alerts({ status, only }) {
   const alerts = (status.alerts ?? [])
     .filter(({ cause }) => !only || cause.folder === only)
     .sort((a, b) => b.urgent - a.urgent || b.id - a.id);
-  const shown = expanded ? alerts : alerts.slice(0, SHOWN);
+  const first = alerts.filter((alert, i) => i < SHOWN || isRewrite(alert));
+  const shown = expanded ? alerts : first;
   const hidden = alerts.length - shown.length;
   return html`${shown.map((alert) => html`<${Alert} key=${alert.id} alert=${alert} status=${status} />`)}
   ${
-    alerts.length > SHOWN &&
+    alerts.length > first.length &&
     html`<div class="inline">
       <button aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>
         ${expanded ? "Show fewer alerts" : `Show ${count(hidden, "more alert")}`}

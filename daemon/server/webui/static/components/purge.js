@@ -10,7 +10,7 @@ import { Badge, Card, Field, Loaded, Notice, Sentence } from "./basic.js";
 /** erasures counts this page's purges and destructions, which create no revision. */
 export const erasures = new Store(0);
 
-/** Remaining says which machines and buckets hold purged content, and how to erase it there. */
+/** Remaining says which machines and buckets hold purged content, and how to get it back or erase it there. */
 function Remaining({ of }) {
   return html`<ul class="changes" aria-label="Where the content remains">
       ${of.holders.map((holder) => html`<li>${holder.summary}</li>`)}
@@ -82,6 +82,7 @@ function purgeRow(purge) {
       <p class="muted">${what} · ${dateTime(purge.time)} · ${purge.node}</p>
       ${!purge.erased_everywhere && html`<${Remaining} of=${purge} />`}
     </div>
+    ${purge.destroyed && !purge.erased && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
     ${purge.erased && html`<${Badge} label=${purge.erased_everywhere ? "Erased everywhere" : "Erased on this machine"} />`}
   </li>`;
 }

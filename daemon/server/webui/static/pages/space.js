@@ -1,7 +1,7 @@
 // What a folder's history takes on this machine.
 import { Card, Empty, Loaded } from "../components/basic.js";
 import { call } from "../lib/api.js";
-import { bytes, number } from "../lib/format.js";
+import { bytes, count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
@@ -9,12 +9,17 @@ import { html } from "../lib/view.js";
 
 export function Space({ folder: { name } }) {
   const space = useLoad((signal) => call("space", { folder: name }, signal));
-  const describe = ({ folders, largest }) =>
+  const describe = ({ folders, largest, checkpoints }) =>
     html`<p class="padded">
         The history of ${name} takes <strong>${bytes(folders[0].stored_bytes)}</strong> on this machine, beside
         ${" "}${bytes(folders[0].working_bytes)} of current files. To keep less, change
         ${" "}<a href=${folderURL(name, "settings")}>History to keep</a>.
       </p>
+      ${checkpoints > 0 &&
+      html`<p class="padded">
+        This machine also has <a href="#/checkpoints">${count(checkpoints, "checkpoint")}</a>, which can hold back the
+        space of erased history. If you need nothing from there, free it with <code>lockstep gc --now</code>.
+      </p>`}
       <${LargestFiles} folder=${name} files=${largest} />`;
   return html`<${Card} title="Files whose history takes the most room"><${Loaded} from=${space}>${describe}<//><//>`;
 }

@@ -1,0 +1,83 @@
+package alerts
+
+import (
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// since returns the value of reason.Reason.Since for an alert, given the current state v. It is nil
+// while the alert's own hint is right.
+func (a alert) since(v *meta.View) (*reason.Reason, error) {
+	switch a.Cause.Code {
+	case reason.FilesRewritten, reason.TagDeleted, reason.RetentionShortened, reason.CopiesLowered, reason.RemovedEverywhere:
+	default:
+		return nil, nil // The hint does not depend on the state.
+	}
+	applied, err := v.AppliedIndex()
+	if err != nil || applied < a.Index { // An action is reported before it takes effect.
+		return nil, err
+	}
+	code, err := a.outcome(v)
+	if err != nil || code == "" {
+		return nil, err
+	}
+	return &reason.Reason{Code: code, Folder: a.Cause.Folder, Revision: a.Cause.Revision, Detail: a.Cause.Detail}, nil
+}
+
+// outcome returns the code for since, or "" if there is none.
+func (a alert) outcome(v *meta.View) (reason.Code, error) {
+	f, exists, err := v.Folder(a.Folder)
+	switch {
+	case err != nil:
+		return "", err
+	case !exists, f.Destroyed():
+		return reason.SinceDestroyed, nil
+	case f.Removed && a.Cause.Code == reason.RemovedEverywhere:
+		return "", nil
+	case f.Removed:
+		return reason.SinceRemoved, nil
+	}
+
+	switch a.Cause.Code {
+	case reason.RemovedEverywhere:
+		return reason.SinceUndone, nil
+	case reason.CopiesLowered:
+		if copiesLowered(a.Cause.Total, f.Options[meta.OptionCopies]) != nil {
+			return "", nil
+		}
+		return reason.SinceUndone, nil
+	case reason.RetentionShortened:
+		if retentionShortened(a.Cause.Detail, f.Options[meta.OptionRetention]) != nil {
+			return "", nil
+		}
+		pruned, err := v.PrunedRanges(f.ID)
+		if len(pruned) > 0 { // The shorter policy may have done its harm.
+			return reason.SincePolicyRestored, err
+		}
+		return reason.SinceUndone, err
+	}
+	return a.revisionOutcome(v)
+}
+
+// revisionOutcome is like outcome for an alert whose hint names a revision.
+func (a alert) revisionOutcome(v *meta.View) (reason.Code, error) {
+	retained, _, _, err := v.Retained(a.Folder, a.base())
+	switch {
+	case err != nil:
+		return "", err
+	case !retained:
+		return reason.SincePruned, nil
+	case a.OthersCommitted:
+		return reason.SinceOthersCommitted, nil
+	case a.Cause.Code != reason.TagDeleted:
+		return "", nil
+	}
+	tag, exists, err := v.Tag(a.Folder, a.Cause.Detail)
+	switch {
+	case err != nil || !exists:
+		return "", err
+	case tag.Revision == a.base():
+		return reason.SinceUndone, nil
+	}
+	return reason.SinceTagMoved, nil
+}
