@@ -1993,6 +1993,8 @@ components:
         seconds:
           format: int64
           type: integer
+        since:
+          $ref: "#/components/schemas/Reason"
         time:
           format: date-time
           type: string
@@ -2508,6 +2510,9 @@ components:
     Space:
       additionalProperties: false
       properties:
+        checkpoints:
+          format: int64
+          type: integer
         folders:
           items:
             $ref: "#/components/schemas/FolderSpace"
