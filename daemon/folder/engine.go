@@ -300,6 +300,12 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	}
 	l.notedRevision = generation.Revision
 	e.ws.Probe()
+	if generation.Time == 0 { // Even the earliest backup gets a generation.
+		e.noteChange()
+		if err := e.advanceGeneration(); err != nil {
+			return err
+		}
+	}
 	if err := e.puller.Recover(ctx); err != nil {
 		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
 	}

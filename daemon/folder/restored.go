@@ -132,7 +132,7 @@ func (e *Engine) catchUpMoved(ctx context.Context) error {
 	if err := e.checkRestored(); err != nil {
 		return err
 	}
-	backup, err := e.backup()
+	backup, err := e.backup(ctx)
 	if errors.Is(err, ErrNothingHeld) {
 		return nil
 	}
@@ -144,15 +144,21 @@ func (e *Engine) catchUpMoved(ctx context.Context) error {
 }
 
 // backup describes the directory. It returns ErrNothingHeld unless that was restored.
-func (e *Engine) backup() (recovery.Backup, error) {
+func (e *Engine) backup(ctx context.Context) (recovery.Backup, error) {
 	err := e.checkGeneration()
 	if err == nil {
 		return recovery.Backup{}, ErrNothingHeld
 	}
-	if restored, ok := errors.AsType[*workspace.RestoredError](err); ok {
-		return recovery.Backup{Generation: restored.Found, Only: e.opts.Only}, nil
+	restored, ok := errors.AsType[*workspace.RestoredError](err)
+	if !ok {
+		return recovery.Backup{}, err
 	}
-	return recovery.Backup{}, err
+	backup := recovery.Backup{Generation: restored.Found, Only: e.opts.Only}
+	if backup.Generation.Revision != 0 {
+		return backup, nil
+	}
+	backup.Generation.Revision, err = recovery.EstimateRevision(ctx, e.ws)
+	return backup, err
 }
 
 // AwaitsChoice reports whether the engine has halted because its directory was restored from a backup,
@@ -195,7 +201,7 @@ func (e *Engine) haltedBackup(ctx context.Context) (recovery.Backup, error) {
 	if err := e.opts.Caught(ctx); err != nil {
 		return recovery.Backup{}, err
 	}
-	return e.backup()
+	return e.backup(ctx)
 }
 
 // CatchUp undoes what the restore has sent and moves the outdated files aside, so that the next engine

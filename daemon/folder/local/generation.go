@@ -19,6 +19,9 @@ type Generation struct {
 	// Interrupted is when the running folder found that it was being restored, or zero. Only the
 	// local store has it.
 	Interrupted time.Time `json:"interrupted,omitzero"`
+	// PlainMarker is the modification time that the folder's marker had before it was first stamped, in
+	// Unix nanoseconds, or 0. Only the local store has it.
+	PlainMarker int64 `json:"plain_marker,omitempty"`
 }
 
 // Generation returns what SetGeneration stored, or zero.

@@ -24,7 +24,7 @@ const (
 
 // RestoredError means that a folder's directory is older than its synced tree.
 type RestoredError struct {
-	// Found is the directory's generation. It is zero if the directory has none.
+	// Found is the directory's generation. It is zero if the backup had none.
 	Found local.Generation
 }
 
@@ -48,6 +48,8 @@ func (w *Workspace) CheckGeneration(f vfs.FS) error {
 		return fmt.Errorf("read the folder's generation: %w", err)
 	case found.Time < stored.Time:
 		return &RestoredError{Found: found}
+	case w.isMarkerRestored(f, stored.PlainMarker):
+		return &RestoredError{}
 	}
 	return nil
 }
@@ -55,15 +57,15 @@ func (w *Workspace) CheckGeneration(f vfs.FS) error {
 // AdvanceGeneration starts a generation in which the directory has the given revision. It returns a
 // *RestoredError instead if CheckGeneration does. Calls must not be concurrent.
 func (w *Workspace) AdvanceGeneration(onDisk id.Revision) error {
-	return w.startGeneration(onDisk, w.CheckGeneration)
+	return w.startGeneration(onDisk, false)
 }
 
 // ResetGeneration is like AdvanceGeneration, but accepts a directory that was restored.
 func (w *Workspace) ResetGeneration(onDisk id.Revision) error {
-	return w.startGeneration(onDisk, func(vfs.FS) error { return nil })
+	return w.startGeneration(onDisk, true)
 }
 
-func (w *Workspace) startGeneration(onDisk id.Revision, check func(vfs.FS) error) error {
+func (w *Workspace) startGeneration(onDisk id.Revision, acceptRestored bool) error {
 	f, err := w.Open()
 	if err != nil {
 		return err
@@ -74,19 +76,32 @@ func (w *Workspace) startGeneration(onDisk id.Revision, check func(vfs.FS) error
 	if openErr == nil {
 		defer current.Close()
 	}
-	if err := check(f); err != nil {
-		return err
+	if !acceptRestored {
+		if err := w.CheckGeneration(f); err != nil {
+			return err
+		}
 	}
 	stored, err := w.Local.Generation(w.ID)
 	if err != nil {
 		return err
 	}
-	next := local.Generation{Time: max(time.Now().UnixNano(), stored.Time+1), Revision: onDisk}
+	next := local.Generation{Time: max(time.Now().UnixNano(), stored.Time+1), Revision: onDisk, PlainMarker: stored.PlainMarker}
+	if stored.PlainMarker == 0 {
+		if original, err := w.stampMarker(f); err == nil {
+			next.PlainMarker = original
+		} else {
+			w.Log.Debug("cannot stamp the folder's marker", "error", err)
+		}
+	} else if acceptRestored {
+		if _, err := w.stampMarker(f); err != nil {
+			return fmt.Errorf("write the folder's marker: %w", err)
+		}
+	}
 	nameIsDurable := stored.Time != 0 // Otherwise an earlier call may have been interrupted.
 	if openErr == nil && nameIsDurable && canOverwrite(current) {
-		err = writeGeneration(current, next)
+		err = overwrite(current, formatGeneration(next))
 	} else {
-		err = replaceGeneration(f, next)
+		err = replace(f, generationPath, formatGeneration(next))
 	}
 	if err != nil {
 		return fmt.Errorf("write the folder's generation: %w", err)
@@ -102,27 +117,27 @@ func canOverwrite(h vfs.Handle) bool {
 	return err == nil && st.Nlink <= 1
 }
 
-func writeGeneration(h vfs.Handle, g local.Generation) error {
-	if _, err := h.WriteAt([]byte(formatGeneration(g)), 0); err != nil {
+func overwrite(h vfs.Handle, text string) error {
+	if _, err := h.WriteAt([]byte(text), 0); err != nil {
 		return err
 	}
 	return h.Sync()
 }
 
-func replaceGeneration(f vfs.FS, g local.Generation) error {
-	const temporary = generationPath + ".tmp"
+func replace(f vfs.FS, p id.Path, text string) error {
+	temporary := p + ".tmp"
 	_ = f.Unlink(temporary) // Create reports one that is in the way.
 	h, err := f.Create(temporary, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(writeGeneration(h, g), h.Close()); err != nil {
+	if err := errors.Join(overwrite(h, text), h.Close()); err != nil {
 		return err
 	}
-	if err := f.Rename(temporary, generationPath, vfs.Replace); err != nil {
+	if err := f.Rename(temporary, p, vfs.Replace); err != nil {
 		return err
 	}
-	return f.SyncDir(generationPath.Dir())
+	return f.SyncDir(p.Dir())
 }
 
 func formatGeneration(g local.Generation) string {

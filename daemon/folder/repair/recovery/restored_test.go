@@ -4,10 +4,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/test/foldertest"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 )
 
@@ -42,6 +44,22 @@ func TestRestoredGenerationIsNotOverwritten(t *testing.T) {
 		}
 		f.Must(ws.ResetGeneration(2))
 		f.Must(ws.CheckGeneration(f.Disk))
+	})
+}
+
+func TestMarkerThatIsWrittenAnewIsNotMistakenForRestore(t *testing.T) {
+	withFolder(t, "f=1", func(t *testing.T, f *folder) {
+		ws := f.Workspace
+		for range 2 {
+			time.Sleep(time.Minute)
+			f.Must(f.Disk.Unlink(foldertest.Marker))
+			h, err := f.Disk.Create(foldertest.Marker, 0o600)
+			f.Must(err)
+			_, err = h.WriteAt([]byte(ws.ID.String()+"\n"), 0)
+			f.Must(errors.Join(err, h.Close()))
+			f.Must(ws.AdvanceGeneration(1))
+			f.Must(ws.CheckGeneration(f.Disk))
+		}
 	})
 }
 
