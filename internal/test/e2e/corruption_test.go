@@ -241,8 +241,10 @@ func TestCorruptSnapshot(t *testing.T) {
 			lockstep(t, ctx, a, 0, "wait", "--timeout", "1m")
 		})
 	}
-	for _, n := range c.Nodes[1:] { // These nodes catch up from the snapshot.
+	// These nodes catch up from the snapshot. Together they would have a quorum, and would not follow the recovery.
+	for _, n := range c.Nodes[1:] {
 		must(t, n.Start(ctx))
+		waitContent(t, ctx, treePath(n, "f"), "after "+corruptions[len(corruptions)-1].name)
 	}
 	waitSynced(t, ctx, c, a)
 }

@@ -114,12 +114,19 @@ func TestPurgeErasesEveryDisk(t *testing.T) {
 
 func TestPurgeOfPrunedFile(t *testing.T) {
 	t.Parallel()
+	t.Run("in a pack", func(t *testing.T) { purgePrunedFile(t, "pruned versions", withoutCheckpoints) })
+	t.Run("in a checkpoint", func(t *testing.T) { purgePrunedFile(t, "1 version that only checkpoints still had") })
+}
+
+// purgePrunedFile checks that purge prints want and erases a file of which history has no version left.
+func purgePrunedFile(t *testing.T, want string, options ...func(*harness.Options)) {
+	t.Parallel()
 	ctx := testContext(t, time.Minute)
-	n := startCluster(t, ctx, 1).Nodes[0]
+	n := startCluster(t, ctx, 1, options...).Nodes[0]
 	secret := randomBytes(1, 48)
 	writeFile(t, n, "innocent", randomBytes(2, 1<<20))
 	writeFile(t, n, "key", secret)
-	lockstep(t, ctx, n, 0, "wait")
+	lockstep(t, ctx, n, 0, "wait", "--copies", "1")
 	must(t, os.Remove(treePath(n, "key")))
 	for i := range 2 {
 		writeFile(t, n, fmt.Sprint(i), []byte("later"))
@@ -127,7 +134,7 @@ func TestPurgeOfPrunedFile(t *testing.T) {
 	}
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
 	runGC(t, ctx, n)
-	if out := lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes").Stdout; !strings.Contains(out, "pruned versions") {
+	if out := lockstep(t, ctx, n, 0, "purge", folderName+":key", "--yes").Stdout; !strings.Contains(out, want) {
 		t.Fatalf("the file was not pruned: %s", out)
 	}
 	checkErased(t, ctx, n, 1, secret)

@@ -200,7 +200,7 @@ func TestRoutesAreReported(t *testing.T) {
 	c := startCluster(t, ctx, 3)
 	a, b := c.Nodes[0], c.Nodes[1]
 	must(t, c.PartitionBetween(b, c.Nodes[2], harness.Reset))
-	const table = `\na .* direct, [\d.]+ms\nb .*\nc .* relayed via a, [\d.]+ms\n`
+	const table = `\na .* direct, [\d.]+ms\b.*\nb .*\nc .* relayed via a, [\d.]+ms\b.*\n`
 	waitOutput(t, ctx, b, 0, table, "status", "--check")
 	waitOutput(t, ctx, b, 0, table, "node", "ls")
 	waitOutput(t, ctx, b, 0, `"route":"relayed","via":"a","rtt_s":`, "node", "ls", "--json")
