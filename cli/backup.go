@@ -25,7 +25,7 @@ func newBackupCommand(a *app) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Back up this node and all history to one file",
+		Short: "Back up this machine's identity and all history to one file",
 		Long: `Write a consistent backup of this node to FILE, or to stdout if FILE is "-". It
 contains the history of every folder, the contents of every version and the
 node's identity. Local changes are committed first, and syncing continues during
@@ -65,11 +65,28 @@ func runBackup(ctx context.Context, a *app, name string, force bool) error {
 	if err != nil {
 		return err
 	}
+	warnIfSynced(ctx, a.out, svc, f.path)
 	res, err := streamBackup(ctx, a.out, svc, f)
 	if err = errors.Join(err, f.finish(err == nil)); err != nil {
 		return err
 	}
 	return reportBackup(a.out, a.out.stdout, f.path, res)
+}
+
+// warnIfSynced warns if a backup at path would be inside a synced folder.
+func warnIfSynced(ctx context.Context, out *printer, svc api.Service, path string) {
+	folders, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	if err != nil {
+		return // The backup matters more than the warning, and reports its own errors.
+	}
+	for _, f := range folders {
+		if f.Path != "" && isBelow(path, f.Path) {
+			out.notice(
+				fmt.Sprintf("warning: the backup is inside the synced folder %q", f.Name),
+				"unless it is ignored, this machine's secret key will sync and stay in history",
+				"move the file out of the folder, and erase its copies with `lockstep purge`")
+		}
+	}
 }
 
 func streamBackup(ctx context.Context, out *printer, svc api.Service, w io.Writer) (api.BackupResult, error) {
@@ -207,7 +224,7 @@ func newRestoreBackupCommand(a *app) *cobra.Command {
 	var n nodeOptions
 	cmd := &cobra.Command{
 		Use:   "restore-backup FILE",
-		Short: "Recreate a node from a backup",
+		Short: "Recreate a machine from a backup file",
 		Long: `Create a node in an empty home directory from a file written by
 "lockstep backup", or from stdin if FILE is "-". The node is created only after
 the whole backup has been verified. The exit code is 5 if the backup is damaged

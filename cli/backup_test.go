@@ -63,3 +63,22 @@ func TestBackupFile(t *testing.T) {
 		t.Errorf("stdout has %q", out)
 	}
 }
+
+func TestBackupWarnsInsideSyncedFolder(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	synced := t.TempDir()
+	api.OpFolders.Handle(w.fake, func(context.Context, api.FoldersRequest) ([]api.Folder, error) {
+		return []api.Folder{{Name: "elsewhere"}, {Name: "docs", Path: synced}}, nil
+	})
+	api.OpBackup.Handle(w.fake, func(_ context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (api.BackupResult, error) {
+		_, err := io.WriteString(start(api.BackupInfo{}), "secret")
+		return api.BackupResult{}, err
+	})
+	if w.run(t, 0, "backup", filepath.Join(synced, "it")); !strings.Contains(w.err.String(), `inside the synced folder "docs"`) {
+		t.Errorf("no warning: %q", w.err.String())
+	}
+	if w.run(t, 0, "backup", filepath.Join(t.TempDir(), "it")); w.err.Len() > 0 {
+		t.Errorf("needless warning: %q", w.err.String())
+	}
+}

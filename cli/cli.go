@@ -96,14 +96,11 @@ func newRootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lockstep",
 		Short: "Sync folders between machines, with version history",
-		Long: `Lockstep syncs folders between your machines and keeps their history. Each
-machine runs a node, and the nodes form a cluster. Every change is committed as
-a numbered revision that you can inspect, restore or roll back.
+		Long: `Lockstep syncs folders between your machines and keeps their history. Every
+change becomes a numbered revision that you can look at or take back.
 
   Start syncing:    lockstep up PATH
   Add a machine:    run the join command that "lockstep up" prints
-  Use a browser:    lockstep ui
-  Troubleshoot:     lockstep doctor
   See it in action: lockstep demo`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -116,7 +113,7 @@ a numbered revision that you can inspect, restore or roll back.
 	root.SetOut(a.out.stdout)
 	root.SetErr(a.out.stderr)
 	f := root.PersistentFlags()
-	f.StringVar(&a.env.homeFlag, "home", "", "use `DIR` as the node's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
+	f.StringVar(&a.env.homeFlag, "home", "", "use `DIR` as Lockstep's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
 	f.BoolVar(&a.out.json, "json", false, "print the result as JSON")
 	addGroup := func(id, title string, cmds ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
@@ -128,15 +125,17 @@ a numbered revision that you can inspect, restore or roll back.
 	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newStopCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newAlertsCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
-	addGroup("history", "History:",
-		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newRestoreCommand(a),
-		newUndeleteCommand(a), newCommitCommand(a), newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a),
+	addGroup("history", "Reading history:",
+		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a),
 		newCheckpointsCommand(a))
-	addGroup("cluster", "Nodes and cluster:",
+	addGroup("marking", "Marking history:", newCommitCommand(a), newTagCommand(a), newTagsCommand(a))
+	addGroup("back", "Getting files back:", newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
+	addGroup("cluster", "Machines:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
-		newServiceCommand(a), newNodeCommand(a), newRemoteCommand(a), newConfigCommand(a))
-	addGroup("maintenance", "Maintenance and recovery:",
-		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
+		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
+	addGroup("maintenance", "Storage and backups:",
+		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRemoteCommand(a))
+	addGroup("recovery", "After losing a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
 	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())
@@ -144,6 +143,8 @@ a numbered revision that you can inspect, restore or roll back.
 	a.complete.addTo(root)
 	patchBashCompletion(root)
 	improveArgErrors(root)
+	root.SetFlagErrorFunc(explainRenamedFlag)
+	addHelp(root)
 	return requireSubcommand(root)
 }
 

@@ -17,7 +17,7 @@ func newConfigCommand(a *app) *cobra.Command {
 	var sample bool
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show this node's settings",
+		Short: "Show this machine's settings",
 		Long: `Show the settings that the daemon will use when it next starts, and where each
 comes from: config.toml in the node's home directory, the node's saved state, or
 the defaults. An invalid config.toml is reported with its line number.`,
@@ -150,7 +150,7 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 func newPathsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "paths",
-		Short: "Show where this node stores its settings, data and logs",
+		Short: "Show where this machine stores its settings, data and logs",
 		Args:  cobra.NoArgs,
 		RunE:  func(*cobra.Command, []string) error { return runPaths(a) },
 	}

@@ -24,7 +24,7 @@ func newConflictsResolveCommand(a *app) *cobra.Command {
 	var o resolveOptions
 	cmd := &cobra.Command{
 		Use:   "resolve ID (--keep current|other|both | --with FILE)",
-		Short: "Resolve a conflict on all nodes",
+		Short: "Resolve a conflict on all machines",
 		Long: `Resolve a conflict on all nodes, in one commit:
 
   --keep current  keep the file as it is and delete the conflict copy

@@ -14,7 +14,7 @@ func newDemoCommand(a *app) *cobra.Command {
 	var o demo.Options
 	cmd := &cobra.Command{
 		Use:   "demo [DIR]",
-		Short: "Try Lockstep with three temporary nodes on this machine",
+		Short: "Try Lockstep with three simulated machines",
 		Long: `Start three temporary nodes and sync a copy of DIR, or some sample files,
 between them. The demo then shows an edit, a deletion, a rename, a conflict, a
 rollback and recovery from a crash. It checks each step by comparing the files

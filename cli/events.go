@@ -15,7 +15,7 @@ func newEventsCommand(a *app) *cobra.Command {
 	var noFollow bool
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Stream this node's events as JSON",
+		Short: "Stream this machine's events as JSON",
 		Long: `Print events as they occur, one JSON object per line, until interrupted. Events
 report commits, folder states, conflicts, blocked paths and changes to the cluster.
 

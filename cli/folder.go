@@ -50,7 +50,7 @@ func newFolderLsCommand(a *app) *cobra.Command {
 	var removed bool
 	cmd := &cobra.Command{
 		Use:   "ls",
-		Short: "List the cluster's folders and their paths on this node",
+		Short: "List the cluster's folders and their paths on this machine",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return runFolderLs(cmd.Context(), a, removed) },
 	}
@@ -150,7 +150,7 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 func newFolderPauseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause NAME",
-		Short: "Pause syncing a folder on this node",
+		Short: "Pause syncing a folder on this machine",
 		Long: `Stop sending and receiving a folder's changes on this node until you run
 "lockstep folder resume". The folder stays paused across restarts. Other nodes
 keep syncing.`,

@@ -39,7 +39,7 @@ func newFolderRestoreCommand(a *app) *cobra.Command {
 	var as string
 	cmd := &cobra.Command{
 		Use:   "restore NAME",
-		Short: "Undo the removal of a folder from all nodes",
+		Short: "Undo the removal of a folder from all machines",
 		Long: `Bring back a folder within 30 days of "lockstep folder rm --everywhere", with
 its history, tags and settings. NAME may also be an ID from
 "lockstep folder ls --removed".

@@ -173,3 +173,37 @@ func emptySection(text string) error {
 	}
 	return nil
 }
+
+// The short help stays short, "help all" omits nothing, and both name only commands that exist.
+func TestCommandLists(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	root := newRootCommand(newApp(w.Deps))
+	short := w.run(t, 0, "--help")
+	all := w.run(t, 0, "help", "all")
+	var named []string
+	for _, group := range everydayCommands {
+		named = append(named, group.names...)
+	}
+	if len(named) > 16 {
+		t.Errorf("--help lists %d commands", len(named))
+	}
+	for _, way := range waysBack {
+		named = append(named, way.command)
+	}
+	for _, name := range named {
+		if cmd, _, err := root.Find(strings.Fields(name)); err != nil || cmd.CommandPath() != "lockstep "+name {
+			t.Errorf("the help names %q, which is not a command", name)
+		}
+	}
+	for _, cmd := range visibleCommands(root)[1:] {
+		if !strings.Contains(all, cmd.Short) {
+			t.Errorf("help all omits %s", cmd.CommandPath())
+		}
+	}
+	for line := range strings.SplitSeq(short+all, "\n") {
+		if displayWidth(line) > 80 {
+			t.Errorf("wider than 80 columns: %q", line)
+		}
+	}
+}

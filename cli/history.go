@@ -20,16 +20,18 @@ type logCmdOptions struct {
 	limit        int
 	before       uint64
 	linearizable bool
+	hashes       bool
 }
 
 func newLogCommand(a *app) *cobra.Command {
 	var o logCmdOptions
 	cmd := &cobra.Command{
 		Use:   "log [PATH]",
-		Short: "List the history of a folder or path",
-		Long: `List a folder's commits or a path's versions, newest first. Renames are
+		Short: "List the changes to a file, directory or folder",
+		Long: `List a folder's revisions or a path's versions, newest first. Each revision
+names its first five changes; "lockstep show" lists them all. Renames are
 followed, and deleted paths still have a log. For a directory, the log covers
-everything in it. You can omit PATH if this node syncs only one folder.
+everything in it. You can omit PATH if this machine syncs only one folder.
 
 Saves that wait for a quorum have a name such as queued~hq3k2m9x1a instead of a
 number. If a revision was committed late, the log also shows when it was saved.
@@ -54,6 +56,7 @@ a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 	f.Uint64Var(&o.before, "before", 0, "list only revisions with a number below `N`")
 	f.StringArrayVar(&o.match, "match", nil, "list only paths that match `PATTERN` (repeatable)")
 	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader for an up-to-date result")
+	f.BoolVar(&o.hashes, "hashes", false, "also print the hash of each revision or file version")
 	addCheckpointFlag(cmd, &o.checkpoint)
 	return cmd
 }
@@ -63,7 +66,7 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if err != nil {
 		return err
 	}
-	r := api.LogRequest{Limit: o.limit, Before: o.before, Linearizable: o.linearizable}
+	r := api.LogRequest{Limit: o.limit, Before: o.before, Linearizable: o.linearizable, Sample: logSample}
 	for _, m := range o.match {
 		r.Match = append(r.Match, api.RawPath(m))
 	}
@@ -92,26 +95,34 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		}
 		return out.close()
 	}
-	var t *table
+	return printLog(ctx, a, svc, r, o.hashes)
+}
+
+// printLog prints a folder's revisions as they arrive, or a path's versions as a table.
+func printLog(ctx context.Context, a *app, svc api.Service, r api.LogRequest, withHashes bool) error {
+	var versions *table
+	shortened := false
 	fresh, err := api.OpLog.Call(ctx, svc, r, func(e api.LogEntry) error {
-		if t == nil {
-			t = logTable(e)
-		}
-		if err := t.addTo(a.out.stdout, logRow(e)...); err != nil {
+		if e.Commit != nil {
+			shortened = shortened || unlistedChanges(*e.Commit) > 0
+			_, err := io.WriteString(a.out.stdout, formatRevision(*e.Commit, withHashes))
 			return err
 		}
-		if e.Commit == nil || e.Commit.PrunedBefore == 0 {
-			return nil
+		if versions == nil {
+			versions = newVersionTable(withHashes)
 		}
-		return t.addTo(a.out.stdout, prunedRow(*e.Commit)...)
+		return versions.addTo(a.out.stdout, versionRow(*e.Version, withHashes)...)
 	})
 	if err != nil {
 		return err
 	}
-	if t != nil {
-		if err := t.print(a.out.stdout); err != nil {
+	if versions != nil {
+		if err := versions.print(a.out.stdout); err != nil {
 			return err
 		}
+	}
+	if shortened {
+		a.out.notice("to list all changes of a revision, run `lockstep show FOLDER@REV`")
 	}
 	writeFreshness(a.out.stderr, "", fresh)
 	return nil
@@ -124,44 +135,42 @@ func logItem(e api.LogEntry) any {
 	return e.Commit
 }
 
-func logTable(e api.LogEntry) *table {
-	if e.Version != nil {
-		t := newTable("REVISION", "TIME", "NODE", "ACTION", "KIND", "SIZE", "MODE", "PATH")
-		t.right = map[int]bool{0: true, 5: true}
-		return t
+func newVersionTable(withHashes bool) *table {
+	head := []string{"REVISION", "TIME", "NODE", "ACTION", "KIND", "SIZE", "MODE"}
+	if withHashes {
+		head = append(head, "HASH")
 	}
-	t := newTable("REVISION", "TIME", "NODE", "ORIGIN", "CHANGES", "HASH", "MESSAGE")
-	t.right = map[int]bool{0: true, 4: true}
+	t := newTable(append(head, "PATH")...)
+	t.right = map[int]bool{0: true, 5: true}
 	return t
 }
 
-func logRow(e api.LogEntry) []string {
-	if v := e.Version; v != nil {
-		path := printable(v.Path)
-		switch {
-		case v.From != "":
-			path += " <- " + printable(v.From)
-		case v.To != "":
-			path += " -> " + printable(v.To)
-		}
-		if v.Purged {
-			path += " (purged)"
-		}
-		kind, length, mode := v.Kind, size(v.Size), v.Mode
-		switch v.Kind {
-		case "absent":
-			kind, length, mode = "-", "-", "-"
-		case "directory":
-			length = "-"
-		}
-		return []string{api.FormatRevision(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode, withSaved(path, v.Save)}
+func versionRow(v api.LogVersion, withHash bool) []string {
+	path := printable(v.Path)
+	switch {
+	case v.From != "":
+		path += " <- " + printable(v.From)
+	case v.To != "":
+		path += " -> " + printable(v.To)
 	}
-	c := e.Commit
-	msg := printable(c.Message)
-	if c.Origin == "rollback" {
-		msg = fmt.Sprintf("to revision %d %s", c.Target, msg)
+	if v.Edited {
+		path += " (edited)"
 	}
-	return []string{api.FormatRevision(c.Revision), formatTime(c.Time), c.Node, c.Origin, count(c.Changes), cmp.Or(short(c.Hash), "-"), withSaved(msg, c.Save)}
+	if v.Purged {
+		path += " (purged)"
+	}
+	kind, length, mode := v.Kind, size(v.Size), v.Mode
+	switch v.Kind {
+	case "absent":
+		kind, length, mode = "-", "-", "-"
+	case "directory":
+		length = "-"
+	}
+	row := []string{api.FormatRevision(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode}
+	if withHash {
+		row = append(row, cmp.Or(short(v.Content), "-"))
+	}
+	return append(row, withSaved(path, v.Save))
 }
 
 // withSaved adds the time of a save that was committed late to the last cell of a row.
@@ -173,12 +182,6 @@ func withSaved(cell string, s api.Save) string {
 		cell += " "
 	}
 	return cell + "(saved " + formatTime(s.Saved) + ")"
-}
-
-// prunedRow returns a placeholder row for the pruned revisions just before c.
-func prunedRow(c api.LogCommit) []string {
-	which := revisionRange(c.Revision-c.PrunedBefore, c.Revision-1)
-	return []string{which, "-", "-", "pruned", "-", "-", "by the retention policy"}
 }
 
 func revisionRange(first, last uint64) string {
@@ -244,7 +247,7 @@ func newRollbackCommand(a *app) *cobra.Command {
 	var r api.RollbackRequest
 	cmd := &cobra.Command{
 		Use:   "rollback PATH@REV",
-		Short: "Roll back a file, directory or folder on all nodes",
+		Short: "Return a path to an earlier time, on all machines",
 		Long: `Return PATH to its state at revision REV, on all nodes. Local changes are
 committed first. The rollback is one new revision, so the current state stays in
 history, and the output shows how to undo it.

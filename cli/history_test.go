@@ -17,13 +17,13 @@ func TestLogFlags(t *testing.T) {
 	var req api.LogRequest
 	api.OpLog.Handle(w.fake, func(_ context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 		req = r
-		return api.Freshness{}, emit(api.LogEntry{Version: &api.LogVersion{Revision: 3, Action: "rename", Path: "old", To: "new"}})
+		return api.Freshness{}, emit(api.LogEntry{Version: &api.LogVersion{Revision: 3, Action: "rename", Path: "old", To: "new", Edited: true}})
 	})
 	out := w.run(t, 0, "log", "docs", "--match", "*.go", "--match", "src/**", "--since", "2h", "--until", "yesterday at 9am", "-n", "5")
 	if len(req.Match) != 2 || req.Limit != 5 || !req.Since.Equal(commitTime.Add(-time.Hour)) || req.Until.Hour() != 9 {
 		t.Errorf("unexpected request %+v", req)
 	}
-	if !strings.Contains(out, "old -> new") {
+	if !strings.Contains(out, "old -> new (edited)") {
 		t.Errorf("%q", out)
 	}
 	w.run(t, 2, "log", "docs", "--until", "some day")

@@ -21,7 +21,7 @@ func newInviteCommand(a *app) *cobra.Command {
 	var ttl string
 	cmd := &cobra.Command{
 		Use:   "invite",
-		Short: "Create a token that lets one machine join the cluster",
+		Short: "Create an invite that lets another machine join",
 		Long: `Print a single-use token. On the new machine, pass it to "lockstep up --join" or
 "lockstep join". Anyone who has the token can join, and gets full access to
 every folder. The new machine must be able to connect to this one or to another

@@ -16,7 +16,7 @@ func newLsCommand(a *app) *cobra.Command {
 	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "ls [PATH[@REV]]",
-		Short: "List the files at a revision, or deleted files",
+		Short: "List files as they were at any time, or deleted files",
 		Long: `List a directory as it was at revision REV, by default the latest. That includes
 queued saves. You can omit PATH if this node syncs only one folder.
 
@@ -170,7 +170,7 @@ func newUndeleteCommand(a *app) *cobra.Command {
 	var since string
 	cmd := &cobra.Command{
 		Use:   "undelete PATH",
-		Short: "Recover deleted files and directories on all nodes",
+		Short: "Bring back deleted files, on all machines",
 		Long: `Recover the last version of a deleted file or directory, on all nodes. If PATH
 is an existing directory, recover the deleted paths anywhere in it. Existing
 files are never overwritten or rolled back, even if they are not committed.

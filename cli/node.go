@@ -15,7 +15,7 @@ import (
 func newNodeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node",
-		Short: "List and manage the nodes in the cluster",
+		Short: "List and manage the machines in the cluster",
 		Long: `Every node syncs files. One, three or five of them are also voters: a change is
 committed once a majority of the voters, called a quorum, has recorded it. The
 voters elect a leader to order the commits. The remaining nodes are learners,
@@ -25,7 +25,7 @@ nodes that are online the most.`,
 	cmd.AddCommand(
 		&cobra.Command{
 			Use:   "ls",
-			Short: "List the nodes with their roles, addresses and connections",
+			Short: "List the machines with their roles, addresses and connections",
 			Args:  cobra.NoArgs,
 			RunE:  func(cmd *cobra.Command, _ []string) error { return runNodeLs(cmd.Context(), a) },
 		},
@@ -70,7 +70,7 @@ func newNodeRmCommand(a *app) *cobra.Command {
 	var r api.NodeRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Remove a node from the cluster",
+		Short: "Remove a machine from the cluster",
 		Long: `Remove a node, for example because the machine was retired or stolen. Run this
 on any other node. NAME can also be the first 8 characters of the node's ID.
 

@@ -15,7 +15,7 @@ import (
 func newNodeSetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set NAME [KEY=VALUE...]",
-		Short: "Show or change a node's vote and addresses",
+		Short: "Show or change a machine's vote and addresses",
 		Long: `Change the settings of node NAME, or show them if you give none.
 
 vote=always|auto|never

@@ -20,7 +20,7 @@ func newRecoverCommand(a *app) *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover --i-know-the-others-are-gone",
-		Short: "Continue with this node alone after losing the others",
+		Short: "Continue with this machine alone after losing the others",
 		Long: `Make this node the cluster's only member, so that it can commit changes again.
 Use this when so many voters are permanently lost that a majority can never be
 online. Run it on one node only: the one that was online most recently. It is

@@ -18,7 +18,7 @@ func newRestoreCommand(a *app) *cobra.Command {
 	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "restore PATH@REV --to DEST",
-		Short: "Copy a version of a file, directory or folder out of history",
+		Short: "Make a separate copy of an old version",
 		Long: `Write PATH as it was at revision REV to DEST, creating DEST if necessary. A
 single file is written inside DEST if DEST is a directory or ends in a slash.
 Permissions, modification times and synced extended attributes are restored,

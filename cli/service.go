@@ -36,7 +36,7 @@ func newServicePrintCommand(a *app) *cobra.Command {
 	var o serviceOptions
 	cmd := &cobra.Command{
 		Use:   "print",
-		Short: "Print a systemd unit for this node",
+		Short: "Print a systemd unit for this machine",
 		Long: `Print a systemd unit that runs this node's daemon. Installation instructions go
 to stderr. The default is a user unit, which runs under your account. A system
 unit starts at boot and runs as the --run-as user.`,

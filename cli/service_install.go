@@ -28,7 +28,7 @@ const serviceStartTimeout = time.Minute
 func newServiceInstallCommand(a *app) *cobra.Command {
 	return withNodeService(a, runServiceInstall, &cobra.Command{
 		Use:   "install",
-		Short: "Install and start a service for this node",
+		Short: "Install and start a service for this machine",
 		Long: `Install a systemd or launchd service for this node, and start it. A daemon that
 is already running is stopped first. Run this again to restart the service.
 
@@ -43,7 +43,7 @@ package and the node is in its default location, the package's unit is enabled.`
 func newServiceUninstallCommand(a *app) *cobra.Command {
 	return withNodeService(a, runServiceUninstall, &cobra.Command{
 		Use:   "uninstall",
-		Short: "Stop and remove this node's service",
+		Short: "Stop and remove this machine's service",
 		Long: `Stop and remove the service. Your files, settings and history are kept. A unit
 that belongs to a package is disabled instead of removed.`,
 	})
@@ -52,7 +52,7 @@ that belongs to a package is disabled instead of removed.`,
 func newServiceStatusCommand(a *app) *cobra.Command {
 	return withNodeService(a, runServiceStatus, &cobra.Command{
 		Use:   "status",
-		Short: "Show whether this node's service is installed and running",
+		Short: "Show whether this machine's service is installed and running",
 		Long:  `Show the state of the service. The exit code is 3 unless it is running.`,
 	})
 }

@@ -19,7 +19,7 @@ func newShowCommand(a *app) *cobra.Command {
 	var checkpoint string
 	cmd := &cobra.Command{
 		Use:   "show FOLDER@REV",
-		Short: "Show the details of one commit",
+		Short: "Show all changes of one revision",
 		Long: `Show a commit's time, node, message and changed paths. Use FOLDER:path@REV to
 list only the changes under that path.`,
 		Example: `  lockstep show docs@head

@@ -39,7 +39,7 @@ func newInitCommand(a *app) *cobra.Command {
 	var o nodeOptions
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Create a new cluster with this machine as its first node",
+		Short: "Create a new cluster with this machine as its first member",
 		Long: `Create a node and a new cluster, without starting the daemon. The node's home
 directory (--home) must not already contain a node. You do not need this command
 if you use "lockstep up".`,
@@ -154,7 +154,7 @@ func newDaemonCommand(a *app) *cobra.Command {
 	var o daemonOptions
 	cmd := &cobra.Command{
 		Use:   "daemon",
-		Short: "Run this node in the foreground",
+		Short: "Run Lockstep in the foreground",
 		Long: `Run this node until "lockstep stop", Ctrl-C, SIGTERM or SIGHUP. Logs go to
 stderr. Most other commands need the daemon to be running. To run it in the
 background, see "lockstep up --detach" and "lockstep service install".`,

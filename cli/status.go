@@ -32,7 +32,7 @@ func newStatusCommand(a *app) *cobra.Command {
 	var o statusOptions
 	cmd := &cobra.Command{
 		Use:   "status [FOLDER]",
-		Short: "Show the state of this node, the cluster and the folders",
+		Short: "Show whether your folders and machines are in sync",
 		Long: `Show this node, the members of its cluster, and the sync state of FOLDER or of
 all folders. Blocked paths and changes that need your approval are listed with
 the reason.

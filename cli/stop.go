@@ -23,7 +23,7 @@ const (
 func newStopCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
-		Short: "Stop this node's daemon",
+		Short: "Stop Lockstep on this machine",
 		Long: `Stop the daemon, however it was started, and wait until it has shut down.
 Changes that you make in the meantime are synced when it next runs. A service
 stays installed and starts again at the next login or boot.

@@ -237,6 +237,8 @@ type LogVersion struct {
 	Content string     `json:"content"` // BLAKE3-256 in hex; empty unless Kind is "file"
 	From    string     `json:"from,omitempty"`
 	FromB64 string     `json:"from_b64,omitempty"`
+	// Edited marks a rename that also changed the content.
+	Edited bool `json:"edited,omitempty"`
 	// Purged is true if the content has been erased from history.
 	Purged bool `json:"purged,omitempty"`
 	// To is the destination of a rename. It is set on the last version of the old path.

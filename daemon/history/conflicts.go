@@ -227,7 +227,7 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 		}
 	}
 	if err := s.prepare(ctx, e, r, &cmd); err != nil {
-		return res, err
+		return res, namePausedFolder(err, r.Folder)
 	}
 	op, requestCtx := "resolve "+r.ID(), ctx
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)

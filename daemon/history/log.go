@@ -162,11 +162,39 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
 		old, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
+		if err != nil {
+			return api.LogEntry{}, err
+		}
 		if old.Revision == 0 && x.AfterGap {
 			old.Entry.Kind = x.Entry.Kind // The creation was pruned.
 		}
-		return api.LogEntry{Version: l.s.logVersion(l.v, c, x, old)}, err
+		out := l.s.logVersion(l.v, c, x, old)
+		out.Edited, err = l.renamedAndEdited(x, old)
+		return api.LogEntry{Version: out}, err
 	})
+}
+
+// renamedAndEdited reports whether x is either end of a rename that also changed the content. old is the
+// previous version at x's path.
+func (l *logQuery) renamedAndEdited(x, old meta.Version) (bool, error) {
+	before, after := old, x
+	var err error
+	switch {
+	case x.From != "":
+		before, err = previousVersion(l.v, l.f.ID, x.From, x.Revision)
+	case x.To != "":
+		after, _, err = l.v.At(l.f.ID, x.To, x.Revision)
+	default:
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	if before.Entry.Kind == entry.Absent || after.Entry.Kind == entry.Absent {
+		return false, nil
+	}
+	// A conflict copy has a From too, but is another entry.
+	return before.ID == after.ID && !before.Entry.SameContent(after.Entry), nil
 }
 
 // oldest returns the oldest revision that can match the request's Since time.

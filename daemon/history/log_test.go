@@ -356,3 +356,20 @@ func TestLogSample(t *testing.T) {
 		t.Errorf("negative sample: %v", err)
 	}
 }
+
+func TestLogMarksEditedRenames(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("dir d", "put d/a one")
+	fx.Commit("mv d/a d/b")
+	fx.Commit("mv d/b c", "put c two")
+	for path, want := range map[string][]bool{"c": {true, false, false}, "d/b": {true, false, false}, "d": {true, false, false, false}} {
+		var got []bool
+		for _, e := range fx.entries(api.LogRequest{Target: docs(path)}) {
+			got = append(got, e.Version.Edited)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("log %s: edited is %v, want %v", path, got, want)
+		}
+	}
+}

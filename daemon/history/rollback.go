@@ -34,7 +34,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	offline := false
 	if e != nil && !r.DryRun {
 		if offline, err = s.prepareRollback(ctx, e, r); err != nil {
-			return res, err
+			return res, namePausedFolder(err, f.Name)
 		}
 	}
 	v, err := s.planningView(f.ID, r.Rev, r.DryRun, offline)

@@ -51,7 +51,8 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 		flushCtx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 		defer cancel()
 		if err := e.Flush(flushCtx); err != nil {
-			return none, s.quorum.CommitError("commit local changes before tagging", err, "no tag was set")
+			err = s.quorum.CommitError("commit local changes before tagging", err, "no tag was set")
+			return none, namePausedFolder(err, f.Name)
 		}
 	}
 	cmd := meta.TagCmd{Folder: f.ID, Name: r.Name, Remove: r.Remove}

@@ -80,7 +80,8 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 			return plan.res, fmt.Errorf("folder %q is not on this node; run the command on a node that syncs it", f.Name)
 		}
 		if offline, err = s.saveChanges(ctx, e); err != nil {
-			return plan.res, s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
+			err = s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
+			return plan.res, namePausedFolder(err, f.Name)
 		}
 	}
 	if e != nil {

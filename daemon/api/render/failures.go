@@ -178,7 +178,7 @@ var clusterFailures = table{
 			"to be in both clusters, use a different --home",
 	},
 	reason.JoinFolderExists:   {hint: "to merge it, run the command again with that path; otherwise run `lockstep folder rm {folder}` first"},
-	reason.CommitPaused:       {hint: "resume it with `lockstep folder resume NAME`"},
+	reason.CommitPaused:       {hint: "resume it with `lockstep folder resume {folder}`"},
 	reason.UnknownMember:      {hint: "the other members are {detail:plain}"},
 	reason.NodeChangeRefused:  {hint: "see `lockstep node ls`"},
 	reason.AmbiguousNode:      {hint: "choose one by its ID, or by a longer prefix of it"},

@@ -12,9 +12,9 @@ export function Icon({ name }) {
 
 export const Badge = ({ tone = "neutral", label }) => html`<span class="badge ${tone}">${label}</span>`;
 
-export function ActionBadge({ action, names = actionNames }) {
+export function ActionBadge({ action, edited, names = actionNames }) {
   const tone = { create: "good", modify: "info", delete: "bad" }[action];
-  return html`<${Badge} tone=${tone} label=${names[action]} />`;
+  return html`<${Badge} tone=${tone} label=${edited ? "Renamed and edited" : names[action]} />`;
 }
 
 /** Sentence shows a message from the daemon, in which commands are enclosed in backquotes. */

@@ -34,6 +34,7 @@ export const actionNames = {
   attributes: "Attributes",
   rename: "Renamed",
   delete: "Deleted",
+  conflict: "Conflict",
 };
 
 /** revisionName names a revision within a sentence. Numbers from 2^52 on identify queued saves. */

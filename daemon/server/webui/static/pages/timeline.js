@@ -123,7 +123,7 @@ function changeRow(folder, commit, change) {
     ? folderURL(folder, "files", path, { rev: change.new ? rev : previous(commit) })
     : folderURL(folder, "versions", path, { rev });
   return html`<li>
-    <${ActionBadge} action=${change.action} />
+    <${ActionBadge} action=${change.action} edited=${change.edited} />
     <span>
       ${change.action === "rename" && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
       <a href=${href}>${display(path)}${isDirectory && "/"}</a>

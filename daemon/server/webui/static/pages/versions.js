@@ -43,7 +43,7 @@ export function Versions({ folder, path, query }) {
       aria-current=${version.revision === selection.data?.version?.revision}
     >
       <span class="inline"
-        ><span class="title">${revisionTitle(version)}</span><${ActionBadge} action=${version.action}
+        ><span class="title">${revisionTitle(version)}</span><${ActionBadge} action=${version.action} edited=${version.edited}
       /></span>
       <small>${dateTime(version.saved ?? version.time)} · ${version.node}${version.purged && " · purged"}</small>
       ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// logSample is how many changes a folder's log names for each revision.
+const logSample = 5
+
+// changeVerbs says what each action did to a path, in the words of the web timeline.
+var changeVerbs = map[string]string{
+	"create": "added", "modify": "edited", "attributes": "changed", "rename": "renamed", "delete": "deleted",
+	"conflict": "conflict",
+}
+
+// originLabels describes the revisions that are not ordinary edits or rollbacks.
+var originLabels = map[string]string{
+	"resolve": "conflict resolved", "merge": "automatic merge", "import": "import", "transaction": "transaction",
+	"forget": "folder forget",
+}
+
+// formatRevision returns the lines of a folder's log for one revision.
+func formatRevision(c api.LogCommit, withHash bool) string {
+	var sb strings.Builder
+	detail := func(label, text string) { fmt.Fprintf(&sb, "  %-8s  %s\n", label, text) }
+	sb.WriteString(revisionHeading(c) + "\n")
+	if withHash && c.Hash != "" {
+		detail("hash", c.Hash)
+	}
+	if !c.Saved.IsZero() {
+		detail("saved", formatTime(c.Saved))
+	}
+	if c.Message != "" {
+		detail("message", printable(c.Message))
+	}
+	for _, x := range c.Sample {
+		verb := changeVerbs[x.Action]
+		if c.Origin == "forget" && x.Action == "delete" {
+			verb = "forgot" // The file stays on every disk.
+		}
+		detail(verb, describeChange(x))
+	}
+	if n := unlistedChanges(c); n > 0 {
+		fmt.Fprintf(&sb, "  and %s\n", plural(n, "more change", "more changes"))
+	}
+	if c.PrunedBefore > 0 {
+		noun := "revisions"
+		if c.PrunedBefore == 1 {
+			noun = "revision"
+		}
+		fmt.Fprintf(&sb, "%s %s  pruned by the retention policy\n", noun, revisionRange(c.Revision-c.PrunedBefore, c.Revision-1))
+	}
+	return sb.String()
+}
+
+// revisionHeading says when, where and how a revision was made.
+func revisionHeading(c api.LogCommit) string {
+	heading := fmt.Sprintf("revision %s  %s  on %s", api.FormatRevision(c.Revision), formatTime(c.Time), c.Node)
+	label := originLabels[c.Origin]
+	if c.Origin == "rollback" {
+		label = "rollback"
+		if c.Target != 0 {
+			label += " to revision " + api.FormatRevision(c.Target)
+		}
+	}
+	if label == "" {
+		return heading
+	}
+	return heading + " (" + label + ")"
+}
+
+// describeChange names the path of a change, and adds what its verb does not say.
+func describeChange(x api.PathChange) string {
+	state := x.New
+	if state == nil {
+		state = x.Old
+	}
+	suffix := ""
+	if state != nil && state.Kind == "directory" {
+		suffix = "/"
+	}
+	text := printable(x.Path) + suffix
+	if x.Action == "rename" {
+		text = printable(x.From) + suffix + " -> " + text
+	}
+	if x.Edited {
+		text += " (edited)"
+	}
+	if x.Action == "attributes" {
+		if what := changeSize(x); what != "" {
+			text += " (" + what + ")"
+		}
+	}
+	return text
+}
+
+// unlistedChanges returns how many changes of c did not fit in its sample.
+func unlistedChanges(c api.LogCommit) uint64 {
+	if len(c.Sample) < logSample || c.Changes < logSample {
+		return 0
+	}
+	return c.Changes - logSample
+}
