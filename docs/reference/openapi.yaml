@@ -87,6 +87,73 @@ components:
         reason:
           type: string
       type: object
+    BrowseRequest:
+      additionalProperties: false
+      properties:
+        deleted:
+          description: List deleted paths instead of existing ones.
+          type: boolean
+        descending:
+          type: boolean
+        images_only:
+          type: boolean
+        limit:
+          format: int64
+          type: integer
+        offset:
+          format: int64
+          minimum: 0
+          type: integer
+        recursive:
+          type: boolean
+        rev:
+          $ref: "#/components/schemas/Rev"
+          description: The default is the head.
+        search:
+          description: Select the names that contain this, ignoring case.
+          type: string
+        sort:
+          description: The default is name. Existing directories come first.
+          enum:
+            - name
+            - size
+            - time
+          type: string
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    BrowseResponse:
+      additionalProperties: false
+      properties:
+        images:
+          description: For each item, its offset among the images, or -1.
+          items:
+            format: int64
+            type: integer
+          type: array
+        items:
+          items:
+            $ref: "#/components/schemas/ListEntry"
+          type: array
+        more:
+          type: boolean
+        notice:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        too_many_found:
+          description: Whether only the first 250,000 entries by path were considered.
+          type: boolean
+        total:
+          description: The number of entries on all pages.
+          format: int64
+          type: integer
+        total_images:
+          format: int64
+          type: integer
+      type: object
     ChangesWithRollbackResult:
       additionalProperties: false
       properties:
@@ -2285,6 +2352,66 @@ components:
           minimum: 0
           type: integer
       type: object
+    RetentionPreviewRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        policy:
+          description: The default is the folder's own policy.
+          type: string
+      type: object
+    RetentionResult:
+      additionalProperties: false
+      properties:
+        already_pruned:
+          format: int64
+          minimum: 0
+          type: integer
+        dry_run:
+          type: boolean
+        folder:
+          type: string
+        head:
+          format: int64
+          minimum: 0
+          type: integer
+        kept:
+          format: int64
+          minimum: 0
+          type: integer
+        notice:
+          type: string
+        policy:
+          type: string
+        pruned:
+          format: int64
+          minimum: 0
+          type: integer
+        rules:
+          items:
+            $ref: "#/components/schemas/RetentionRule"
+          type:
+            - array
+            - "null"
+      type: object
+    RetentionRule:
+      additionalProperties: false
+      properties:
+        kept:
+          format: int64
+          minimum: 0
+          type: integer
+        oldest:
+          format: int64
+          minimum: 0
+          type: integer
+        oldest_time:
+          format: date-time
+          type: string
+        rule:
+          type: string
+      type: object
     Rev:
       additionalProperties: false
       properties:
@@ -2703,6 +2830,14 @@ components:
         message:
           type: string
       type: object
+    ThumbnailResponse:
+      additionalProperties: false
+      properties:
+        jpeg:
+          contentEncoding: base64
+          description: At most 320 pixels wide and high.
+          type: string
+      type: object
     UndeleteRequest:
       additionalProperties: false
       properties:
@@ -2798,6 +2933,33 @@ components:
           format: int64
           type: integer
       type: object
+    ZipLinkRequest:
+      additionalProperties: false
+      properties:
+        paths:
+          description: Paths below the directory, relative to the folder. The default is all of it.
+          items:
+            oneOf:
+              - type: string
+              - description: A path that is not valid UTF-8.
+                properties:
+                  b64:
+                    contentEncoding: base64
+                    type: string
+                required:
+                  - b64
+                type: object
+          maxItems: 5000
+          type:
+            - array
+            - "null"
+        rev:
+          $ref: "#/components/schemas/Rev"
+          description: The default is the head.
+        target:
+          $ref: "#/components/schemas/Target"
+          description: A directory.
+      type: object
   securitySchemes:
     token:
       description: The token from `lockstep ui --json`.
@@ -2855,6 +3017,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Dismiss alerts on this machine
+  /api/v1/browse:
+    post:
+      operationId: browse
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BrowseRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BrowseResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List one page of a directory, sorted by name, size or time
   /api/v1/checkpoints:
     post:
       operationId: checkpoints
@@ -3656,6 +3841,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Write a path at a revision to a directory on this machine, or preview that
+  /api/v1/retention-preview:
+    post:
+      operationId: retention-preview
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RetentionPreviewRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RetentionResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Check a retention policy, and count the revisions that it would delete
   /api/v1/rollback:
     post:
       operationId: rollback
@@ -3771,6 +3979,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List tags
+  /api/v1/thumbnail:
+    post:
+      operationId: thumbnail
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FileVersion"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ThumbnailResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Get a small preview of an image
   /api/v1/undelete:
     post:
       operationId: undelete
@@ -3794,5 +4025,51 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Recover deleted paths, or preview that
+  /api/v1/zip-link:
+    post:
+      operationId: zip-link
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ZipLinkRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LinkResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Create a download link for a directory or some of its paths, valid for ten minutes
+  /api/v1/zip/{ticket}:
+    get:
+      operationId: zip
+      parameters:
+        - in: path
+          name: ticket
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/zip: {}
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      security:
+        - {}
+      summary: Download the zip archive that a link refers to
 security:
   - token: []

@@ -21,11 +21,15 @@ const (
 // registerAPI adds the operations to mux and returns their description.
 func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home string) *huma.OpenAPI {
 	web := newAPI(mux, auth)
-	h := handlers{node: node, auth: auth, home: home}
+	h := handlers{node: node, auth: auth, home: home, listings: &listings{}, selections: &selections{}, thumbnails: newThumbnails()}
 
 	// These operations exist only on the web.
 	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)
 	post(web, "directories", "List the subdirectories of a directory on this machine", directories)
+	post(web, "browse", "List one page of a directory, sorted by name, size or time", h.browse)
+	post(web, "thumbnail", "Get a small preview of an image", h.thumbnail)
+	post(web, "zip-link", "Create a download link for a directory or some of its paths, valid for ten minutes", h.zipLink)
+	post(web, "retention-preview", "Check a retention policy, and count the revisions that it would delete", h.previewRetention)
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "link", "Create a download link for one version, valid for ten minutes", h.link)
 	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
@@ -45,6 +49,10 @@ func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home
 	content.Path += "/{ticket}"
 	content.Responses = map[string]*huma.Response{"200": {Content: map[string]*huma.MediaType{binaryType: {}, "image/*": {}}}}
 	huma.Register(web, content, h.content)
+	zip := operation(http.MethodGet, "zip", "Download the zip archive that a link refers to", withoutToken)
+	zip.Path += "/{ticket}"
+	zip.Responses = map[string]*huma.Response{"200": {Content: map[string]*huma.MediaType{"application/zip": {}}}}
+	huma.Register(web, zip, h.zip)
 	huma.Register(web, operation(http.MethodGet, "openapi.json", "Get this description"),
 		func(context.Context, *struct{}) (*message[any], error) { return &message[any]{web.OpenAPI()}, nil })
 

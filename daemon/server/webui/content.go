@@ -73,7 +73,7 @@ func (h handlers) link(ctx context.Context, v fileVersion) (linkResponse, error)
 		v.Target = api.Target{Folder: page.Folder, Rel: api.RawPath(path), Checkpoint: v.Target.Checkpoint}
 		v.Rev.Number = page.Revision
 	}
-	v.Rev = api.Rev{Kind: api.RevNumber, Number: v.Rev.Number, Text: strconv.FormatUint(v.Rev.Number, 10)}
+	v.Rev = revisionNumber(v.Rev.Number)
 	info, _, err := h.read(ctx, v, 0)
 	if err != nil {
 		return linkResponse{}, err

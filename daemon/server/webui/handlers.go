@@ -57,6 +57,10 @@ type handlers struct {
 	node api.Service
 	auth *authenticator
 	home string // the node's home directory
+
+	listings   *listings
+	selections *selections
+	thumbnails *thumbnails
 }
 
 // adapters returns the web form of each operation that cannot be forwarded unchanged.

@@ -197,7 +197,7 @@ func TestBrowserSetup(t *testing.T) {
 func TestBrowserHistory(t *testing.T) {
 	u := newUITest(t)
 	u.share()
-	u.click(folderName)
+	u.click(folderName, "Timeline")
 	u.see("No revisions yet")
 	u.save(u.laptop, "plan.md", tripPlan("Monday"))
 	u.see("plan.md") // without reloading
@@ -269,7 +269,7 @@ func TestBrowserRecovery(t *testing.T) {
 	u := newUITest(t)
 	u.share()
 	u.save(u.desktop, "plan.md", tripPlan("Monday"))
-	u.click(folderName)
+	u.click(folderName, "Timeline")
 	u.see("1 file")
 
 	// A page that was opened during an outage loads by itself afterwards.
@@ -294,7 +294,7 @@ func TestBrowserPurge(t *testing.T) {
 	u.share()
 	u.save(u.desktop, "key.txt", "secret")
 	u.save(u.desktop, "key.txt", "redacted")
-	u.click(folderName, "Files", "key.txt", "Purge")
+	u.click(folderName, "Files", "key.txt", "Advanced", "Purge from history…")
 	u.see("The current content is kept")
 	u.see("erases it in the background")
 	u.audit("purge")

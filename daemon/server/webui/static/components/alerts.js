@@ -21,7 +21,7 @@ function Alert({ alert, status }) {
   const canRollBack = hasTimeline && !inCheckpoints;
   const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
   const actions = html`${canRollBack && html`<button onClick=${rollBack}>Review rollback</button>`}
-    ${hasTimeline && html`<a class="button" href=${folderURL(folder)}>Open timeline</a>`}
+    ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open timeline</a>`}
     ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
     <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
   return html`<${Notice} tone=${alert.urgent ? "bad" : "warn"} actions=${actions}>

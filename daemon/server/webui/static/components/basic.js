@@ -92,11 +92,11 @@ export function Loaded({ from, children }) {
 }
 
 /** Pager moves through a usePages result. Its buttons keep the focus while a page loads. */
-export function Pager({ pages }) {
+export function Pager({ pages, total }) {
   if (!pages.previous && !pages.next) return null;
   return html`<div class="pager">
     <button aria-disabled=${!pages.previous} onClick=${pages.previous}>Previous</button>
-    <span class="muted">Page ${pages.number}</span>
+    <span class="muted">Page ${pages.number}${total > 0 && ` of ${total}`}</span>
     <button aria-disabled=${!pages.next} onClick=${pages.next}>Next</button>
   </div>`;
 }

@@ -18,7 +18,16 @@ function Remaining({ of }) {
     ${of.advice && html`<p class="muted"><${Sentence} text=${of.advice} /></p>`}`;
 }
 
-export function PurgeDialog({ folder, path }) {
+/** PurgeOption offers to purge a path. It is folded away, because purging is rare and destructive. */
+export function PurgeOption({ folder, path }) {
+  const [open, setOpen] = useState(false);
+  return html`<div class="inline end">
+    ${open && html`<button class="danger" onClick=${() => openDialog(PurgeDialog, { folder, path })}>Purge from history…</button>`}
+    <button class="quiet" aria-expanded=${open} onClick=${() => setOpen(!open)}>Advanced</button>
+  </div>`;
+}
+
+function PurgeDialog({ folder, path }) {
   const request = { target: target(folder, path), keep_current: true };
   const preview = useLoad((signal) => call("purge", { ...request, dry_run: true }, signal));
   async function purge() {

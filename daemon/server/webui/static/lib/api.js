@@ -46,8 +46,8 @@ export function revision(number) {
   return number == null ? { kind: "head", text: "head" } : { kind: "number", number: +number, text: `${number}` };
 }
 
-/** download saves a version, given as {target, rev}, through the browser's download manager. */
-export async function download(version) {
-  const { url } = await call("link", version);
+/** download saves a version, given as {target, rev}, through the browser's download manager. A directory needs zip-link. */
+export async function download(version, operation = "link") {
+  const { url } = await call(operation, version);
   Object.assign(document.createElement("a"), { href: url, download: "" }).click();
 }

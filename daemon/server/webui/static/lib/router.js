@@ -13,7 +13,7 @@ export const route = new Store(parse());
 addEventListener("hashchange", () => route.set(parse()));
 
 /** folderURL returns the address of a folder's tab. It omits query parameters that have no value. */
-export function folderURL(folder, tab = "timeline", path = "", query = {}) {
+export function folderURL(folder, tab = "files", path = "", query = {}) {
   const params = new URLSearchParams(Object.entries(query).filter(([, value]) => value != null)).toString();
   return `#/folders/${encodeURIComponent(folder)}/${tab}${path && `/${path}`}${params && `?${params}`}`;
 }

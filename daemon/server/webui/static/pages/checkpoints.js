@@ -9,7 +9,7 @@ import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { checkpointURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { directoriesFirst, EntryRow, EntryTable, labelWithin, sorted, useListing, useSearch } from "./files.js";
+import { EntryRow, EntryTable, labelWithin, ListingPager, useListing, useSearch } from "./files.js";
 
 export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);
@@ -102,13 +102,13 @@ function Listing({ folder, path, versionOf, urlOf, restore }) {
   }
   function table(page) {
     if (page.items.length > 0)
-      return html`<${EntryTable} event="Changed">${sorted(page, directoriesFirst).map(row)}<//>`;
+      return html`<${EntryTable} event="Changed">${page.items.map(row)}<//>`;
     return html`<${Empty} icon="folder" title=${search ? "No names match" : "This directory is empty"} />`;
   }
   return html`<${Card}>
     <header><${Breadcrumbs} folder=${folder.name} path=${path} urlOf=${urlOf} />${searchBox}</header>
     <${Loaded} from=${pages}>${table}<//>
-    <${Pager} pages=${pages} />
+    <${ListingPager} pages=${pages} />
   <//>`;
 }
 

@@ -1,5 +1,6 @@
 // The header and tabs that all pages of a folder share.
 import { Alerts } from "../components/alerts.js";
+import { Banners } from "../components/banners.js";
 import { Badge, PageHeader } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { bytes, count } from "../lib/format.js";
@@ -22,10 +23,10 @@ const pages = new Map(
     settings: Settings,
   }),
 );
-const tabs = { timeline: "Timeline", files: "Files", deleted: "Deleted", space: "Space", settings: "Settings" };
+const tabs = { files: "Files", timeline: "Timeline", deleted: "Deleted", space: "Space", settings: "Settings" };
 
 export function Folder({ status, folder, tab, path, query }) {
-  const current = tab === "versions" ? "files" : tab;
+  const current = Object.hasOwn(tabs, tab) ? tab : "files";
   return html`<${PageHeader}
       title=${folder.name}
       badge=${html`<${Badge} ...${folderState(folder)} />`}
@@ -33,10 +34,12 @@ export function Folder({ status, folder, tab, path, query }) {
     >
       <${PauseButton} folder=${folder} />
     <//>
-    <${Alerts} status=${status} only=${folder.name} />
-    <${Problems} status=${status} only=${folder.name} />
+    <${Banners}>
+      <${Alerts} status=${status} only=${folder.name} />
+      <${Problems} status=${status} only=${folder.name} />
+    <//>
     <nav class="tabs" aria-label="Folder">
       ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}
     </nav>
-    <${pages.get(tab) ?? Timeline} key="${folder.id}/${path}" folder=${folder} path=${path} query=${query} />`;
+    <${pages.get(tab) ?? Files} key="${folder.id}/${path}" folder=${folder} path=${path} query=${query} />`;
 }

@@ -1,6 +1,7 @@
 import { Button, openDialog } from "../components/actions.js";
 import { AddFolderDialog } from "../components/addfolder.js";
 import { Alerts } from "../components/alerts.js";
+import { Banners } from "../components/banners.js";
 import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
 import { ThroughputChart } from "../components/charts.js";
 import { PauseButton, Problems } from "../components/problems.js";
@@ -23,8 +24,10 @@ export function Overview({ status }) {
     >
       <${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
     <//>
-    <${Alerts} status=${status} />
-    <${Problems} status=${status} />
+    <${Banners}>
+      <${Alerts} status=${status} />
+      <${Problems} status=${status} />
+    <//>
     ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <${Card} title="Folders">
       ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
@@ -63,7 +66,7 @@ function FolderRow({ folder, status }) {
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
     </div>
     <div class="inline">
-      <a class="button" href=${folderURL(name)}><${Icon} name="clock" />History</a>
+      <a class="button" href=${folderURL(name, "timeline")}><${Icon} name="clock" />History</a>
       <${PauseButton} folder=${folder} />
     </div>
   </li>`;

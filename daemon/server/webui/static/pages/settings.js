@@ -1,5 +1,6 @@
 import { Dialog, Form, notify, openDialog } from "../components/actions.js";
 import { Card, Field, Loaded } from "../components/basic.js";
+import { RetentionDialog, RetentionField } from "../components/retention.js";
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
@@ -28,7 +29,6 @@ const fields = {
     label: "Synced owners and privileged attributes",
     options: { false: "Do not apply them", true: "Apply them (needs root)" },
   },
-  retention: { label: "History to keep", help: "Use all to keep everything, or rules such as all=30d,daily=1y." },
 };
 
 export function Settings({ folder: { name }, query }) {
@@ -68,19 +68,19 @@ function SettingsForm({ name, settings }) {
     setEdits({});
     notify("Saved the settings");
   }
-  const submit = () =>
-    set.retention && set.retention !== "all"
-      ? openDialog(RetentionDialog, { name, rules: set.retention, save })
-      : save();
+  async function submit() {
+    if (!set.retention) return save();
+    const preview = await call("retention-preview", { folder: name, policy: set.retention });
+    if (preview.policy === "all") return save();
+    openDialog(RetentionDialog, { preview, save });
+  }
+  function field({ key, values }) {
+    const control = { value: edits[key] ?? saved[key], onValue: (value) => setEdits({ ...edits, [key]: value }) };
+    if (key === "retention") return html`<${RetentionField} ...${control} />`;
+    return html`<${Field} ...${fields[key] ?? { label: key, help: values }} ...${control} />`;
+  }
   return html`<${Form} submit="Save" action=${submit} disabled=${Object.keys(set).length === 0}>
-    ${settings.map(({ key, values }) => html`<${Field} ...${fields[key] ?? { label: key, help: values }} value=${edits[key] ?? saved[key]} onValue=${(value) => setEdits({ ...edits, [key]: value })} />`)}
-  <//>`;
-}
-
-function RetentionDialog({ name, rules, save }) {
-  return html`<${Dialog} title="Limit the history of ${name}?" submit="Limit history" danger action=${save}>
-    <p>Revisions outside <code>${rules}</code> will be deleted on every machine.</p>
-    <p>You cannot undo this. Current files and tagged revisions are kept.</p>
+    ${settings.map(field)}
   <//>`;
 }
 

@@ -3,7 +3,7 @@ import { Button, openDialog } from "../components/actions.js";
 import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
 import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
 import { Breadcrumbs, historyVersion, loadLog } from "../components/history.js";
-import { erasures, PurgeDialog } from "../components/purge.js";
+import { erasures, PurgeOption } from "../components/purge.js";
 import { RollbackDialog } from "../components/restore.js";
 import { call, download } from "../lib/api.js";
 import { bytes, dateTime, revisionTitle } from "../lib/format.js";
@@ -35,7 +35,6 @@ export function Versions({ folder, path, query }) {
   );
   const [mode, setMode] = useState("Changes");
 
-  const purge = html`<${Button} icon="trash" action=${() => openDialog(PurgeDialog, { folder: name, path })}>Purge<//>`;
   const link = (version) =>
     html`<a
       key=${version.revision}
@@ -50,7 +49,7 @@ export function Versions({ folder, path, query }) {
     </a>`;
   return html`<div><${Breadcrumbs} folder=${name} path=${path} /></div>
     <div class="master-detail">
-      <${Card} title="Versions" actions=${purge}>
+      <${Card} title="Versions">
         <${Loaded} from=${pages}
           >${({ items }) => html`<nav class="choices" aria-label="Versions">${items.map(link)}</nav>`}<//
         >
@@ -61,7 +60,8 @@ export function Versions({ folder, path, query }) {
           >${(data) => html`<${Version} folder=${name} mode=${mode} setMode=${setMode} ...${data} />`}<//
         ><//
       >
-    </div>`;
+    </div>
+    <${PurgeOption} folder=${name} path=${path} />`;
 }
 
 function Version({ folder, version, previous, latest, mode, setMode }) {

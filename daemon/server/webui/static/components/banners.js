@@ -1,0 +1,14 @@
+import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
+
+/** Banners holds a page's notices. A phone shows only the start of the first until the user asks for all. */
+export function Banners({ children }) {
+  const box = useRef();
+  const [open, setOpen] = useState(false);
+  const [total, setTotal] = useState(0);
+  useLayoutEffect(() => setTotal(box.current.querySelectorAll(".notice").length));
+  const label = total > 1 ? `Show ${total}` : "Details";
+  return html`<div class="banners ${open ? "" : "brief"}" ref=${box}>
+    ${children}
+    <button class="narrow" aria-expanded=${open} onClick=${() => setOpen(!open)}>${open ? "Show less" : label}</button>
+  </div>`;
+}

@@ -1,0 +1,81 @@
+package thumbnail
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// JPEG markers.
+const (
+	markerBaseline = 0xc0
+	markerExtended = 0xc1
+	markerHuffman  = 0xc4
+	markerQuantize = 0xdb
+	markerRestart  = 0xdd
+	markerApp0     = 0xe0
+	markerEXIF     = 0xe1
+	markerApp15    = 0xef
+	markerComment  = 0xfe
+)
+
+// jpegHeader holds what package image/jpeg does not report.
+type jpegHeader struct {
+	baseline    bool   // whether the image is certainly not progressive
+	orientation uint16 // as in EXIF, or 0
+}
+
+// scanJPEG reads the segments before the frame. It stops at anything unusual, so that a crafted
+// file cannot show one kind of frame to this function and another to the decoder.
+func scanJPEG(data []byte) (header jpegHeader) {
+	rest, ok := bytes.CutPrefix(data, []byte{0xff, 0xd8})
+	for ok && len(rest) >= 4 && rest[0] == 0xff {
+		marker := rest[1]
+		end := 2 + int(binary.BigEndian.Uint16(rest[2:]))
+		if end < 4 || end > len(rest) {
+			break
+		}
+		switch marker {
+		case markerBaseline, markerExtended:
+			header.baseline = true
+			return header
+		case markerEXIF:
+			if tiff, isEXIF := bytes.CutPrefix(rest[4:end], []byte("Exif\x00\x00")); isEXIF {
+				header.orientation = orientationOf(tiff)
+			}
+		case markerHuffman, markerQuantize, markerRestart, markerComment:
+		default:
+			if marker < markerApp0 || marker > markerApp15 {
+				return header
+			}
+		}
+		rest = rest[end:]
+	}
+	return header
+}
+
+// orientationOf returns the orientation in the first directory of EXIF data, or 0.
+func orientationOf(tiff []byte) uint16 {
+	const (
+		orientationTag = 0x0112
+		fieldSize      = 12
+	)
+	if len(tiff) < 8 {
+		return 0
+	}
+	var order binary.ByteOrder = binary.BigEndian
+	if tiff[0] == 'I' {
+		order = binary.LittleEndian
+	}
+	start := int64(order.Uint32(tiff[4:]))
+	if start+2 > int64(len(tiff)) {
+		return 0
+	}
+	fields := tiff[start+2:]
+	for range min(int(order.Uint16(tiff[start:])), len(fields)/fieldSize) {
+		if order.Uint16(fields) == orientationTag {
+			return order.Uint16(fields[8:])
+		}
+		fields = fields[fieldSize:]
+	}
+	return 0
+}

@@ -1,0 +1,143 @@
+// Package thumbnail makes small previews of untrusted images, in bounded memory.
+package thumbnail
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"image"
+	"image/color"
+	_ "image/gif" // registers the format
+	"image/jpeg"
+	_ "image/png" // registers the format
+	"io"
+
+	_ "golang.org/x/image/bmp" // registers the format
+	"golang.org/x/image/draw"
+	_ "golang.org/x/image/webp" // registers the format
+)
+
+const (
+	// Size is the longest side of a thumbnail, in pixels.
+	Size = 320
+	// maxMemory limits the bytes that decoding one image may need.
+	maxMemory = 256 << 20
+	// maxSide limits the buffers that decoders keep for each row.
+	maxSide = 30_000
+)
+
+// ErrTooLarge means that decoding an image could take too much memory.
+var ErrTooLarge = errors.New("the image is too large")
+
+// Make returns an upright JPEG preview of a JPEG, PNG, GIF, WebP or BMP image. It refuses an image
+// whose header shows that decoding could take more than 256 MiB, and stops soon after ctx is done.
+// The caller must limit the number of concurrent calls.
+func Make(ctx context.Context, data []byte) ([]byte, error) {
+	config, format, err := image.DecodeConfig(bytes.NewReader(data))
+	if err != nil {
+		return nil, fmt.Errorf("read the image's header: %w", err)
+	}
+	if min(config.Width, config.Height) < 1 {
+		return nil, errors.New("the image is empty")
+	}
+	if max(config.Width, config.Height) > maxSide {
+		return nil, ErrTooLarge
+	}
+	header := scanJPEG(data)
+	pixels := int64(config.Width) * int64(config.Height)
+	if pixels*bytesPerPixel(format, config.ColorModel, header.baseline) > maxMemory {
+		return nil, ErrTooLarge
+	}
+	full, _, err := image.Decode(interruptible{ctx, bytes.NewReader(data)})
+	if err != nil {
+		return nil, fmt.Errorf("decode the image: %w", err)
+	}
+	var out bytes.Buffer
+	if err := jpeg.Encode(&out, turnUpright(shrink(full), header.orientation), &jpeg.Options{Quality: 80}); err != nil {
+		return nil, fmt.Errorf("encode the thumbnail: %w", err)
+	}
+	return out.Bytes(), nil
+}
+
+// bytesPerPixel estimates the most that a decoder allocates, including its working copies.
+func bytesPerPixel(format string, model color.Model, baseline bool) int64 {
+	switch format {
+	case "jpeg":
+		cost := int64(8) // the planes, and a converted copy
+		if model == color.YCbCrModel || model == color.GrayModel {
+			cost = 4
+		}
+		if !baseline {
+			cost *= 4 // A progressive image also needs 32 bits for every coefficient.
+		}
+		return cost
+	case "png": // An interlaced image is held twice.
+		if model == color.RGBA64Model || model == color.NRGBA64Model || model == color.Gray16Model {
+			return 16
+		}
+		return 8
+	default:
+		return 16
+	}
+}
+
+// interruptible ends a slow decoding, by failing once its context is done.
+type interruptible struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (i interruptible) Read(p []byte) (int, error) {
+	if err := i.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return i.r.Read(p)
+}
+
+// shrink fits src within Size, on white. Two steps of a cheap filter look smooth, and their cost
+// does not depend on the size of src.
+func shrink(src image.Image) *image.RGBA {
+	size := src.Bounds().Size()
+	if longest := max(size.X, size.Y); longest > Size {
+		size = size.Mul(Size).Div(longest)
+	}
+	size = image.Pt(max(size.X, 1), max(size.Y, 1))
+	double := image.NewRGBA(image.Rectangle{Max: size.Mul(2)})
+	draw.Draw(double, double.Rect, image.White, image.Point{}, draw.Src)
+	draw.ApproxBiLinear.Scale(double, double.Rect, src, src.Bounds(), draw.Over, nil)
+	small := image.NewRGBA(image.Rectangle{Max: size})
+	draw.ApproxBiLinear.Scale(small, small.Rect, double, double.Rect, draw.Src, nil)
+	return small
+}
+
+// turnUpright applies an EXIF orientation. Values other than 2 to 8 change nothing.
+func turnUpright(src *image.RGBA, orientation uint16) *image.RGBA {
+	if orientation < 2 || orientation > 8 {
+		return src
+	}
+	mirror := orientation == 2 || orientation == 3 || orientation == 7 || orientation == 8
+	flip := orientation == 3 || orientation == 4 || orientation == 6 || orientation == 7
+	transpose := orientation >= 5
+	size := src.Rect.Size()
+	dst := image.NewRGBA(src.Rect)
+	if transpose {
+		dst = image.NewRGBA(image.Rect(0, 0, size.Y, size.X))
+	}
+	for y := range size.Y {
+		for x := range size.X {
+			to := image.Pt(x, y)
+			if mirror {
+				to.X = size.X - 1 - x
+			}
+			if flip {
+				to.Y = size.Y - 1 - y
+			}
+			if transpose {
+				to = image.Pt(to.Y, to.X)
+			}
+			dst.SetRGBA(to.X, to.Y, src.RGBAAt(x, y))
+		}
+	}
+	return dst
+}

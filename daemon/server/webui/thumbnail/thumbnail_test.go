@@ -1,0 +1,85 @@
+package thumbnail
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/jpeg"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// photo returns a black 64x32 JPEG with a white top left corner.
+func photo(t testing.TB, orientation byte) []byte {
+	img := image.NewRGBA(image.Rect(0, 0, 64, 32))
+	draw.Draw(img, image.Rect(0, 0, 16, 16), image.White, image.Point{}, draw.Src)
+	var buf bytes.Buffer
+	if err := jpeg.Encode(&buf, img, nil); err != nil {
+		t.Fatal(err)
+	}
+	exif := append([]byte("\xff\xe1\x00\x1eExif\x00\x00MM\x00*\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00"), orientation, 0, 0)
+	return slices.Insert(buf.Bytes(), 2, exif...)
+}
+
+func TestOrientation(t *testing.T) {
+	corners := map[byte]image.Point{1: {4, 4}, 2: {60, 4}, 3: {60, 28}, 4: {4, 28}, 5: {4, 4}, 6: {28, 4}, 7: {28, 60}, 8: {4, 60}}
+	for orientation, corner := range corners {
+		data, err := Make(t.Context(), photo(t, orientation))
+		if err != nil {
+			t.Fatal(err)
+		}
+		img, err := jpeg.Decode(bytes.NewReader(data))
+		if err != nil {
+			t.Fatal(err)
+		}
+		isTall := img.Bounds().Dy() == 64
+		shade := color.GrayModel.Convert(img.At(corner.X, corner.Y)).(color.Gray)
+		if isTall != (orientation >= 5) || shade.Y < 200 {
+			t.Errorf("orientation %d: bounds %v, and %v at %v", orientation, img.Bounds(), shade, corner)
+		}
+	}
+}
+
+func TestBombsAreRefusedBeforeDecoding(t *testing.T) {
+	claim := func(marker byte, side uint16) []byte {
+		data := photo(t, 1)
+		frame := data[bytes.Index(data, []byte{0xff, markerBaseline}):]
+		frame[1] = marker
+		binary.BigEndian.PutUint16(frame[5:], side)
+		binary.BigEndian.PutUint16(frame[7:], side)
+		return data
+	}
+	for name, data := range map[string][]byte{
+		"baseline":    claim(markerBaseline, 20_000),
+		"progressive": claim(0xc2, 6000),
+		"gif":         []byte("GIF89a\x00\x70\x00\x70\x00\x00\x00"),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := Make(t.Context(), data)
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, ErrTooLarge) || used > 1<<20 {
+			t.Errorf("%s: error %v after allocating %d bytes", name, err, used)
+		}
+	}
+}
+
+func TestCancel(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := Make(ctx, photo(t, 1)); err == nil {
+		t.Error("the image was decoded")
+	}
+}
+
+func FuzzMake(f *testing.F) {
+	f.Add(photo(f, 6))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		_, _ = Make(t.Context(), data) // must not panic
+	})
+}

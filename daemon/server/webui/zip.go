@@ -1,0 +1,268 @@
+package webui
+
+import (
+	"archive/zip"
+	"cmp"
+	"compress/flate"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"io/fs"
+	"mime"
+	"net/http"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// omissionsName is the entry that says what an archive lacks.
+const omissionsName = "NOT INCLUDED.txt"
+
+type zipLinkRequest struct {
+	Target api.Target    `json:"target" doc:"A directory."`
+	Rev    api.Rev       `json:"rev,omitzero" doc:"The default is the head."`
+	Paths  []api.RawPath `json:"paths,omitempty" maxItems:"5000" doc:"Paths below the directory, relative to the folder. The default is all of it."`
+}
+
+// selection is what a link to an archive gives access to.
+type selection struct {
+	directory api.Target
+	revision  uint64
+	paths     []api.RawPath
+}
+
+// selections holds the selections of unexpired links by a random key, because they can be too long
+// for a URL. It is safe for concurrent use.
+type selections struct{ byKey sync.Map }
+
+func (s *selections) add(selected selection) (key string) {
+	key = rand.Text()
+	s.byKey.Store(key, selected)
+	time.AfterFunc(linkLifetime, func() { s.byKey.Delete(key) })
+	return key
+}
+
+func (s *selections) get(key string) (selection, bool) {
+	value, _ := s.byKey.Load(key)
+	selected, ok := value.(selection)
+	return selected, ok
+}
+
+func revisionNumber(n uint64) api.Rev {
+	return api.Rev{Kind: api.RevNumber, Number: n, Text: strconv.FormatUint(n, 10)}
+}
+
+func (h handlers) zipLink(ctx context.Context, r zipLinkRequest) (linkResponse, error) {
+	page, err := api.OpList.Call(ctx, h.node, api.ListRequest{Target: r.Target, Rev: r.Rev, Limit: 1})
+	if err != nil {
+		return linkResponse{}, err
+	}
+	dir, err := api.DecodePath(page.Path, page.PathB64)
+	if err != nil {
+		return linkResponse{}, err
+	}
+	if len(page.List) == 1 && page.List[0].Path == page.Path {
+		return linkResponse{}, newError(http.StatusUnprocessableEntity, "the target is not a directory", "use link to download a file")
+	}
+	for _, p := range r.Paths {
+		if dir != "" && !strings.HasPrefix(string(p), dir+"/") {
+			return linkResponse{}, newError(http.StatusUnprocessableEntity, fmt.Sprintf("%q is not in %q", p, dir), "give paths relative to the folder")
+		}
+	}
+	if len(r.Paths) == 0 {
+		r.Paths = []api.RawPath{api.RawPath(dir)}
+	}
+	directory := api.Target{Folder: page.Folder, Rel: api.RawPath(dir), Checkpoint: r.Target.Checkpoint}
+	key := h.selections.add(selection{directory, page.Revision, r.Paths})
+	return linkResponse{apiPrefix[1:] + "zip/" + h.auth.sign([]byte(key))}, nil
+}
+
+func (h handlers) zip(ctx context.Context, r *contentRequest) (*huma.StreamResponse, error) {
+	key, authentic := h.auth.verify(r.Ticket)
+	selected, known := h.selections.get(string(key))
+	if !authentic || !known {
+		return nil, newError(http.StatusForbidden, "the link has expired or is not valid", "start the download again")
+	}
+	return &huma.StreamResponse{Body: func(c huma.Context) {
+		_, w := humago.Unwrap(c)
+		h.downloadZip(ctx, w, selected)
+	}}, nil
+}
+
+// downloadZip streams an archive. After a failure it breaks the connection without writing the
+// archive's index, so that neither a browser nor an unzip program takes it for complete.
+func (h handlers) downloadZip(ctx context.Context, w http.ResponseWriter, selected selection) {
+	name := safeName(path.Base(cmp.Or(string(selected.directory.Rel), selected.directory.Folder))) + ".zip"
+	started := false
+	err := writeArchive(ctx, h.node, selected, writerFunc(func(p []byte) (int, error) {
+		if !started {
+			w.Header().Set("Content-Type", "application/zip")
+			w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+			started = true
+		}
+		return w.Write(p)
+	}))
+	if err == nil {
+		return
+	}
+	if started {
+		panic(http.ErrAbortHandler)
+	}
+	toAPIError(err).write(w)
+}
+
+// archive writes a selection as a zip file.
+type archive struct {
+	node      api.Service
+	selected  selection
+	out       *zip.Writer
+	names     entryNames
+	omissions []string
+}
+
+func writeArchive(ctx context.Context, node api.Service, selected selection, w io.Writer) error {
+	a := &archive{node: node, selected: selected, out: zip.NewWriter(w), names: newEntryNames(string(selected.directory.Rel))}
+	compressor, err := flate.NewWriter(nil, flate.BestSpeed)
+	if err != nil {
+		return err
+	}
+	a.out.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
+		compressor.Reset(w)
+		return compressor, nil
+	})
+	for _, p := range selected.paths {
+		if err := a.addTree(ctx, p); err != nil {
+			return err
+		}
+	}
+	if len(a.omissions) > 0 {
+		note, err := a.out.CreateHeader(&zip.FileHeader{Name: a.names.claim("", omissionsName), Method: zip.Deflate, Modified: time.Now()})
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintln(note, strings.Join(a.omissions, "\n")); err != nil {
+			return err
+		}
+	}
+	return a.out.Close()
+}
+
+// addTree adds root and everything below it.
+func (a *archive) addTree(ctx context.Context, root api.RawPath) error {
+	target := a.selected.directory
+	target.Rel = root
+	var lease string
+	request := api.TreeRequest{Target: target, Rev: revisionNumber(a.selected.revision), Lease: true}
+	return api.OpTree.Call(ctx, a.node, request, func(item api.TreeItem) error {
+		if item.State != nil {
+			return a.addEntry(ctx, item, lease)
+		}
+		if item.Info == nil {
+			return nil
+		}
+		if item.Info.Revision != a.selected.revision {
+			return newError(http.StatusGone, "this revision is no longer in history", "choose another revision")
+		}
+		if item.Info.Notice != "" { // Some files were purged.
+			a.omissions = append(a.omissions, item.Info.Notice)
+		}
+		lease = item.Info.Lease
+		return nil
+	})
+}
+
+func (a *archive) addEntry(ctx context.Context, item api.TreeItem, lease string) error {
+	p, err := api.DecodePath(item.Path, item.PathB64)
+	if err != nil {
+		return err
+	}
+	if a.names.has(p) { // It is the directory itself, or was selected twice.
+		return nil
+	}
+	state := item.State
+	if state.Kind == "symlink" { // Extracting one could redirect later entries to any place.
+		a.omissions = append(a.omissions, fmt.Sprintf("%q is a symbolic link to %q", p, state.Target))
+		return nil
+	}
+	header := &zip.FileHeader{Name: a.names.of(p), Method: zip.Deflate, Modified: time.Now()}
+	if state.MTime != nil {
+		header.Modified = state.MTime.Local()
+	}
+	if state.Kind == "directory" {
+		header.Name += "/"
+		header.SetMode(fs.ModeDir | 0o755)
+		_, err := a.out.CreateHeader(header)
+		return err
+	}
+	mode, err := strconv.ParseUint(state.Mode, 8, 32)
+	if err != nil {
+		return fmt.Errorf("read the mode of %q: %w", p, err)
+	}
+	header.SetMode(fs.FileMode(mode).Perm())
+	w, err := a.out.CreateHeader(header)
+	if err != nil {
+		return err
+	}
+	target := a.selected.directory
+	target.Rel = api.RawPath(p)
+	request := api.CatRequest{Target: target, Rev: revisionNumber(state.Revision), Lease: lease}
+	return api.OpCat.Call(ctx, a.node, request, func(api.CatInfo) io.Writer { return w })
+}
+
+// entryNames gives each path below a directory a distinct name that is safe to extract anywhere.
+type entryNames struct {
+	byPath map[string]string
+	uses   map[string]int // requests for each name, in lower case
+}
+
+func newEntryNames(root string) entryNames {
+	return entryNames{byPath: map[string]string{root: "", "": ""}, uses: map[string]int{}}
+}
+
+func (n entryNames) has(p string) bool {
+	_, ok := n.byPath[p]
+	return ok
+}
+
+func (n entryNames) of(p string) string {
+	if !n.has(p) {
+		dir, base := path.Split(p)
+		n.byPath[p] = n.claim(n.of(strings.TrimSuffix(dir, "/")), safeName(base))
+	}
+	return n.byPath[p]
+}
+
+// claim returns dir/base, with a number added if that name is taken.
+func (n entryNames) claim(dir, base string) string {
+	name := path.Join(dir, base)
+	key := strings.ToLower(name)
+	n.uses[key]++
+	if n.uses[key] == 1 {
+		return name
+	}
+	ext := path.Ext(base)
+	return n.claim(dir, fmt.Sprintf("%s (%d)%s", strings.TrimSuffix(base, ext), n.uses[key], ext))
+}
+
+var (
+	unsafeInName = regexp.MustCompile(`[\x00-\x1f\x7f/\\:*?"<>|]|[. ]$|^$`)
+	deviceName   = regexp.MustCompile(`(?i)^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)`)
+)
+
+// safeName replaces whatever has a special meaning in a file name on some system.
+func safeName(name string) string {
+	name = unsafeInName.ReplaceAllString(strings.ToValidUTF8(name, "_"), "_")
+	if deviceName.MatchString(name) {
+		return "_" + name
+	}
+	return name
+}
