@@ -487,7 +487,7 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 }
 
 func newFolderForgetCommand(a *app) *cobra.Command {
-	var dryRun bool
+	var dryRun, ignored bool
 	cmd := &cobra.Command{
 		Use:   "forget PATH",
 		Short: "Stop syncing an ignored path without deleting it",
@@ -495,12 +495,26 @@ func newFolderForgetCommand(a *app) *cobra.Command {
 earlier versions remain in history. Local changes are committed first.
 
 PATH must match a rule in a synced .lockstepignore file. Otherwise the nodes
-would add it again as a new file.`,
-		Args: cobra.ExactArgs(1),
+would add it again as a new file.
+
+With --ignored, stop syncing every path that a rule matches. Give the name of a
+folder in place of PATH, or nothing for all folders on this machine.`,
+		Example: `  lockstep folder forget ~/docs/build
+  lockstep folder forget --ignored --dry-run`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if ignored {
+				return cobra.MaximumNArgs(1)(cmd, args)
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if ignored {
+				return runForgetIgnored(cmd.Context(), a, args, dryRun)
+			}
 			return runFolderForget(cmd.Context(), a, args[0], dryRun)
 		},
 	}
+	cmd.Flags().BoolVar(&ignored, "ignored", false, "stop syncing all paths that match an ignore rule")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }

@@ -92,8 +92,28 @@ func printAdded(a *app, res api.FolderAddResult) error {
 	return printJoined(a.out.stdout, res)
 }
 
-// printJoined reports what happens to the existing files of a directory that joins a folder.
+// printTranslated reports what became of Syncthing's ignore rules.
+func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
+	verb := "translated"
+	if dryRun {
+		verb = "would translate"
+	}
+	where := "only on this machine"
+	if t.Shared {
+		where = "on all machines"
+	}
+	fmt.Fprintf(w, "%s %s from Syncthing's .stignore into %s, which applies %s\n", verb, plural(uint64(t.Rules), "rule", "rules"), t.File, where)
+	if t.AlreadySynced > 0 {
+		fmt.Fprintf(w, "the folder already has %s that these rules match, which will sync here too; the \"only\" setting leaves files out\n",
+			plural(uint64(t.AlreadySynced), "file", "files"))
+	}
+}
+
+// printJoined reports what happens to the existing files of a directory that is added.
 func printJoined(w io.Writer, res api.FolderAddResult) error {
+	if res.Stignore != nil {
+		printTranslated(w, *res.Stignore, res.DryRun)
+	}
 	if res.Plan != nil {
 		if err := printPlan(w, *res.Plan, res.DryRun); err != nil {
 			return err

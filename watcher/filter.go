@@ -23,7 +23,9 @@ type RuleFiles map[id.Path][]byte
 // Filter returns a filter for the subtree at root. If saved is not nil, it replaces the subtree's rule files.
 func (w *Watcher) Filter(f vfs.FS, root id.Path, saved RuleFiles) Filter {
 	x := Filter{New(w.opts), root, saved != nil}
+	x.w.opts.RulesChanged = nil
 	x.w.rules.active.Store(true)
+	x.w.rules.setLocal(w.rules.local())
 	x.w.Refresh(f, root)
 	for dir, text := range saved {
 		dir = dir.Rebase("", root)

@@ -168,7 +168,11 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	r.put(dir, now, st, retry)
 	now = r.set.Get(dir) // The set may have rejected the rules as too large.
 	sameProblem := now != nil && old != nil && now.Reason() != "" && now.Reason() == old.Reason()
-	return now != old && !sameProblem
+	changed = now != old && !sameProblem
+	if changed && w.opts.RulesChanged != nil {
+		w.opts.RulesChanged()
+	}
+	return changed
 }
 
 // rulesAt is like readRules but first validates st, the stat of p. It returns nil rules if p is

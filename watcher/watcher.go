@@ -69,6 +69,8 @@ type Options struct {
 	// watched. The default is 10 seconds. The actual interval is at least 100 times the scan's
 	// duration.
 	UnwatchedEvery time.Duration
+	// RulesChanged, if set, is called when an ignore file is loaded or gone. It must not block.
+	RulesChanged func()
 
 	// Injector, if set, replaces operating system events and disables mount watching.
 	Injector *Injector

@@ -26,6 +26,8 @@ type FolderAddResult struct {
 	Plan *FolderPlan `json:"plan,omitempty"`
 	// Saved locates the local files replaced because of --prefer cluster.
 	Saved *SavedFiles `json:"saved,omitempty"`
+	// Stignore is set if the directory has Syncthing's ignore rules.
+	Stignore *TranslatedRules `json:"stignore,omitempty"`
 }
 
 // FoldersRequest asks for a list of folders.

@@ -20,3 +20,35 @@ type IgnoreRules struct {
 	// Version is an opaque value that identifies Text. Both are empty if there is no file.
 	Version string `json:"version"`
 }
+
+// TranslatedRules describes what became of a directory's .stignore file, or would in a dry run.
+type TranslatedRules struct {
+	// Rules counts Syncthing's rules, including those of included files.
+	Rules int `json:"rules"`
+	// File holds the translation, and is relative to the folder. Shared is true if it applies on all
+	// nodes, and false if it applies only on this one.
+	File   string `json:"file"`
+	Shared bool   `json:"shared"`
+	// AlreadySynced counts the files that the rules match but the folder already has. They sync.
+	AlreadySynced int `json:"already_synced,omitempty"`
+}
+
+// ForgetIgnoredRequest stops tracking all paths of a folder that an ignore rule matches.
+type ForgetIgnoredRequest struct {
+	Folder string `json:"folder"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// MaxForgetSample limits the sample in ForgetIgnoredResult.Matches.
+const MaxForgetSample = 100
+
+// ForgetIgnoredResult describes the paths that were untracked, or would be in a dry run.
+type ForgetIgnoredResult struct {
+	Folder string `json:"folder"`
+	// Revision is the resulting revision, or 0 if nothing changed.
+	Revision uint64 `json:"revision"`
+	// Paths counts all paths. Matches leaves out the contents of ignored directories.
+	Paths   int       `json:"paths"`
+	Matches PlanPaths `json:"matches"`
+	DryRun  bool      `json:"dry_run"`
+}

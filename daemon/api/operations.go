@@ -70,6 +70,10 @@ var (
 		Name: "folder/forget", Timeout: scanTimeout,
 		Summary: "Stop tracking a path without deleting it on any node",
 	})
+	OpForgetIgnored = unary[ForgetIgnoredRequest, ForgetIgnoredResult](Operation{
+		Name: "folder/forget-ignored", Timeout: scanTimeout, Web: true,
+		Summary: "Stop tracking the paths that ignore rules match, without deleting them on any node",
+	})
 	// OpFolderSet returns all settings. The changes within each scope are atomic.
 	OpFolderSet = unary[FolderSetRequest, FolderSettings](Operation{
 		Name: "folder/set", Timeout: scanTimeout, Web: true,

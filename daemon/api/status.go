@@ -194,6 +194,8 @@ type FolderStatus struct {
 	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
 	// instead.
 	Unwatched int `json:"unwatched,omitempty"`
+	// StillSynced counts the paths that sync although an ignore rule matches them.
+	StillSynced int `json:"still_synced,omitempty"`
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
 	// until the resulting full scan completes.
 	EventsLost time.Time `json:"events_lost,omitzero"`

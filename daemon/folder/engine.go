@@ -160,6 +160,7 @@ type Engine struct {
 	checker *integrity.Checker
 
 	transactions *Transactions
+	stillSynced  *stillSynced
 
 	// These belong to the loop. Use them through do.
 	policy   reconcile.Policy
@@ -186,6 +187,7 @@ func New(o Options) *Engine {
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
 	}
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
+	e.stillSynced = newStillSynced()
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Only: o.Only, ReceiveOnly: e.policy.ReceiveOnly,
@@ -201,6 +203,7 @@ func New(o Options) *Engine {
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only, DirCTimes: o.SharedAttrs != 0 && o.Mode != ModeReceive,
 		Databases: index, Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
+		RulesChanged: e.stillSynced.noteRules,
 	})
 	e.git = gitrepo.NewGuard(gitrepo.Options{
 		Workspace: ws, Peers: o.Peers, Do: e.do, Flush: e.Flush, Submit: e.Submit, OneWay: o.Mode != ModeBoth,
@@ -266,7 +269,7 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 		e.packer.Run,
 		func(ctx context.Context) error { return e.transactions.run(ctx, open) },
 		func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) },
-		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.runGenerations,
+		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.runGenerations, e.runStillSynced,
 	}
 	if e.opts.Mode == ModeBoth {
 		merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
@@ -289,6 +292,9 @@ func runAll(ctx context.Context, components ...func(context.Context) error) erro
 // start makes the synced tree describe the disk again, before anything is compared with it.
 func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.ws.CheckRoot(); err != nil {
+		return err
+	}
+	if err := e.loadLocalRules(); err != nil {
 		return err
 	}
 	if err := e.checkRestored(); err != nil {

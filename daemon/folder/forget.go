@@ -13,7 +13,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
-	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // NotForgettableError says why a path cannot be forgotten.
@@ -42,9 +41,37 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revis
 	if _, err := e.Wait(ctx); err != nil {
 		return 0, 0, err
 	}
-	changes, err := e.planForget(p)
-	if err != nil || dryRun {
-		return 0, len(changes), err
+	return e.forget(ctx, []id.Path{p}, dryRun)
+}
+
+// ForgetIgnored is like Forget for all synced paths that a rule ignores on every node. It also returns
+// the topmost ones. If there are none, the revision is 0.
+func (e *Engine) ForgetIgnored(ctx context.Context, dryRun bool) (_ id.Revision, tops []id.Path, entries int, err error) {
+	if _, err := e.Wait(ctx); err != nil {
+		return 0, nil, 0, err
+	}
+	tops, _, err = e.findStillSynced(ctx)
+	if err != nil || len(tops) == 0 {
+		return 0, nil, 0, err
+	}
+	revision, entries, err := e.forget(ctx, tops, dryRun)
+	return revision, tops, entries, err
+}
+
+// forget untracks the trees at paths, which must not overlap.
+func (e *Engine) forget(ctx context.Context, paths []id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
+	var changes []entry.Change
+	var tops []entry.ID
+	for _, p := range paths {
+		tree, err := e.planForget(p)
+		if err != nil {
+			return 0, 0, err
+		}
+		changes = append(changes, tree...)
+		tops = append(tops, tree[len(tree)-1].ID)
+	}
+	if dryRun {
+		return 0, len(changes), nil
 	}
 	queued := false
 	out, err := e.drain(ctx, func() error {
@@ -62,17 +89,29 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revis
 	if err != nil {
 		return 0, 0, err
 	}
+	if err := e.checkForgotten(tops); err != nil {
+		return 0, 0, err
+	}
+	// Until the files are untracked here, editing one would track it again.
+	err = e.WaitFor(ctx, out.Revision)
+	e.countStillSynced(ctx)
+	return out.Revision, len(changes), err
+}
+
+// checkForgotten returns an error if one of the entries is still in the head.
+func (e *Engine) checkForgotten(entries []entry.ID) error {
 	v := e.ws.Machine.View()
 	defer v.Close()
 	remote := v.Entries(e.ws.ID)
-	if top := changes[len(changes)-1].ID; remote.Head(top).IsLive() {
-		return 0, 0, &NotForgettableError{
-			Code: reason.ForgetChanged,
-			Why:  fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
+	for _, top := range entries {
+		if remote.Head(top).IsLive() {
+			return &NotForgettableError{
+				Code: reason.ForgetChanged,
+				Why:  fmt.Errorf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))),
+			}
 		}
 	}
-	// Until the files are untracked here, editing one would track it again.
-	return out.Revision, len(changes), e.WaitFor(ctx, out.Revision)
+	return nil
 }
 
 // planForget returns the deletions of the tree at p, children first.
@@ -106,7 +145,14 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 			Pattern: patternFor(p, top.Kind),
 		}
 	}
-	ruleFile := match.Dir.Join(ignore.Name)
+	if match.Local {
+		return nil, &NotForgettableError{
+			Code:    reason.ForgetNotIgnored,
+			Why:     errors.New("only this machine ignores it, so the others would commit it again as a new file"),
+			Pattern: patternFor(p, top.Kind),
+		}
+	}
+	ruleFile := match.File()
 	rules := synced.Lookup(ruleFile)
 	committed := rules.Exists() && rules.Content == remote.Head(rules.ID).Content
 	if !match.Rule.BuiltIn() && !committed {

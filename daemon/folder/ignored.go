@@ -8,7 +8,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // IgnoredPath is an untracked path on disk that a rule ignores.
@@ -36,6 +35,15 @@ func (e *Engine) Ignored(ctx context.Context, emit func(IgnoredPath) error) erro
 	}
 	defer f.Close()
 	return e.ignoredBelow(ctx, f, "", emit)
+}
+
+func (e *Engine) loadLocalRules() error {
+	f, err := e.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return e.watch.LoadLocalRules(f)
 }
 
 // openWithRules opens the root once the first scan has read all ignore files.
@@ -93,9 +101,9 @@ func (e *Engine) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	case m.Rule.BuiltIn():
 		return &reason.Reason{Code: reason.IgnoreRule, Detail: builtInPrefix + m.Rule.Text}
 	case m.Rule.Unusable():
-		return &reason.Reason{Code: reason.IgnoreFileInvalid, Path: string(m.Dir.Join(ignore.Name)), Detail: m.Rule.Text}
+		return &reason.Reason{Code: reason.IgnoreFileInvalid, Path: string(m.File()), Detail: m.Rule.Text}
 	}
-	return &reason.Reason{Code: reason.IgnoreRule, Detail: fmt.Sprintf("%s:%d:%s", m.Dir.Join(ignore.Name), m.Rule.Line, m.Rule.Text)}
+	return &reason.Reason{Code: reason.IgnoreRule, Detail: fmt.Sprintf("%s:%d:%s", m.File(), m.Rule.Line, m.Rule.Text)}
 }
 
 func (e *Engine) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored bool, err error) {
@@ -116,5 +124,5 @@ func (e *Engine) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule IgnoredPath
 	if m.Rule.Only() {
 		return IgnoredPath{Path: p, Kind: kind, Pattern: m.Rule.Text}, true, nil
 	}
-	return IgnoredPath{p, kind, m.Dir.Join(ignore.Name), m.Rule.Line, m.Rule.Text}, true, nil
+	return IgnoredPath{p, kind, m.File(), m.Rule.Line, m.Rule.Text}, true, nil
 }

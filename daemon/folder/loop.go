@@ -370,6 +370,9 @@ func (l *loop) publish() {
 		l.notedRevision = applied
 		l.noteChange()
 	}
+	if applied != before.applied {
+		l.stillSynced.noteTree()
+	}
 	if applied != before.applied && l.opts.Moved != nil {
 		l.opts.Moved()
 	}

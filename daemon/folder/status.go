@@ -46,6 +46,8 @@ type snapshot struct {
 	reserved   []id.Path
 	// undiscarded has the reserved subtrees whose transactions cannot be discarded.
 	undiscarded []Blocked
+	// stillSynced is described at Info.
+	stillSynced int
 	// changed is closed when there is a newer snapshot.
 	changed chan struct{}
 }
@@ -195,6 +197,8 @@ type Info struct {
 	// Left counts the remote changes that Kept and Held are in the way of. Skipped counts those that
 	// a send-only node does not apply.
 	Left, Skipped int
+	// StillSynced counts the paths that ForgetIgnored would untrack. It lags behind changes.
+	StillSynced int
 }
 
 // Info returns the folder's state without waiting for the engine.
@@ -212,7 +216,7 @@ func (e *Engine) Info() (Info, error) {
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
-		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped],
+		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced,
 	}
 	if info.Held = e.deletes.Held(); info.Held != nil {
 		info.LocalChanges += info.Held.Deletes

@@ -59,6 +59,12 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		return res, fmt.Errorf("add folder: %w", err)
 	}
 	defer release()
+	var rules *syncthingRules
+	if !s.isNamed(previous, name) { // A machine that returns to its folder has moved in before.
+		if rules, err = readSyncthingRules(root); err != nil {
+			return res, err
+		}
+	}
 	f, joined, err := s.findOrCreate(ctx, name, root, previous, r.DryRun)
 	if err != nil {
 		return res, err
@@ -78,13 +84,36 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		}
 		set = before.Settings
 	}
+	if rules != nil {
+		if err := s.placeSyncthingRules(rules, f, joined); err != nil {
+			return res, fmt.Errorf("add folder: %w", err)
+		}
+		res.Stignore = &api.TranslatedRules{Rules: rules.Rules, File: string(rules.file), Shared: rules.file == ignore.Name}
+	}
 	if joined {
-		return s.joinFolder(ctx, f, res, r.Prefer, set, !previous.IsZero() && previous != f)
+		return s.joinFolder(ctx, f, res, r.Prefer, set, rules, !previous.IsZero() && previous != f)
 	}
-	if !r.DryRun {
-		err = s.manager.add(f, name, root, set)
+	if r.DryRun {
+		return res, nil
 	}
-	return res, err
+	return res, s.startAdded(f, res, set, rules)
+}
+
+// isNamed reports whether the cluster's folder with the given name is f.
+func (s *Service) isNamed(f id.Folder, name string) bool {
+	rec, err := s.manager.ByName(name)
+	return err == nil && rec.ID == f
+}
+
+// startAdded saves a directory's translated rules, and then starts syncing it.
+func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Settings, rules *syncthingRules) error {
+	if err := rules.save(); err != nil {
+		return err
+	}
+	if rules != nil {
+		s.manager.opts.Log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
+	}
+	return s.manager.add(f, res.Name, res.Path, set)
 }
 
 // parseOnly normalizes "only" patterns and returns "" if they select everything.
@@ -147,7 +176,7 @@ const PlanLimit = 100
 // joinFolder starts syncing an existing folder into a directory that may have content. Files
 // that match a version in history are adopted, and prefer decides about the rest. If the
 // directory comes from an unrelated folder, none of its files is deleted.
-func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAddResult, prefer string, set local.Settings, unrelated bool) (_ api.FolderAddResult, err error) {
+func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAddResult, prefer string, set local.Settings, rules *syncthingRules, unrelated bool) (_ api.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
 		return res, err
@@ -162,9 +191,12 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 		if err := content.Forget(s.local, s.chunks, f); err != nil { // left by an interrupted join
 			return res, err
 		}
+		if err := rules.removeObsolete(); err != nil {
+			return res, fmt.Errorf("add folder: %w", err)
+		}
 	}
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
-	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, KeepDeleted: unrelated, DryRun: res.DryRun})
+	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsed(), KeepDeleted: unrelated, DryRun: res.DryRun})
 	if err != nil {
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
@@ -184,6 +216,12 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if err = errors.Join(err, v.Close()); err != nil {
 		return res, err
 	}
+	if plan.Private.Count > 0 {
+		return res, privateFilesError(res, plan.Private)
+	}
+	if rules != nil {
+		res.Stignore.AlreadySynced = plan.PrivateInHead
+	}
 	res.Plan = planOf(plan, prefer, len(pruned) > 0 && !unrelated)
 	if res.DryRun {
 		return res, nil
@@ -199,7 +237,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if err := s.chunks.Sync(ctx); err != nil {
 		return res, err
 	}
-	return res, s.manager.add(f, res.Name, res.Path, set)
+	return res, s.startAdded(f, res, set, rules)
 }
 
 // withCleanup is like errors.Join, but returns err itself if cleanup is nil.

@@ -25,7 +25,7 @@ func (s *Service) IgnoreRules(_ context.Context, r api.IgnoreRulesRequest) (api.
 		return api.IgnoreRules{}, err
 	}
 	defer root.Close()
-	rules, _, err := readIgnoreFile(root)
+	rules, _, err := readIgnoreFile(root, ignore.Name)
 	return rules, err
 }
 
@@ -42,7 +42,7 @@ func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest)
 	defer root.Close()
 	s.ignoreMu.Lock()
 	defer s.ignoreMu.Unlock()
-	old, st, err := readIgnoreFile(root)
+	old, st, err := readIgnoreFile(root, ignore.Name)
 	switch {
 	case err != nil:
 		return res, err
@@ -51,7 +51,7 @@ func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest)
 	case old.Version != r.Version:
 		return res, errIgnoreChanged
 	}
-	err = replaceIgnoreFile(root, st, r.Text)
+	err = replaceIgnoreFile(root, ignore.Name, st, r.Text)
 	switch {
 	case errors.Is(err, vfs.ErrChanged), errors.Is(err, fs.ErrExist):
 		return res, errIgnoreChanged
@@ -81,17 +81,17 @@ func newIgnoreRules(text []byte) api.IgnoreRules {
 	return api.IgnoreRules{File: ignore.Name, Text: string(text), Version: id.Sum(text).String()}
 }
 
-// readIgnoreFile returns the root's ignore file and its stat from before it was read.
-func readIgnoreFile(root vfs.FS) (api.IgnoreRules, vfs.Stat, error) {
+// readIgnoreFile returns an ignore file and its stat from before it was read.
+func readIgnoreFile(root vfs.FS, name id.Path) (api.IgnoreRules, vfs.Stat, error) {
 	none := api.IgnoreRules{File: ignore.Name}
-	st, err := root.Lstat(ignore.Name)
+	st, err := root.Lstat(name)
 	if err != nil || st.Kind == vfs.Absent {
 		return none, st, err
 	}
 	if st.Kind != vfs.File {
-		return none, st, reason.Errorf(reason.IgnoreFileNotRegular, "%s is a %s", ignore.Name, st.Kind)
+		return none, st, reason.Errorf(reason.IgnoreFileNotRegular, "%s is a %s", name, st.Kind)
 	}
-	h, err := root.Open(ignore.Name)
+	h, err := root.Open(name)
 	if err != nil {
 		return none, st, err
 	}
@@ -101,16 +101,16 @@ func readIgnoreFile(root vfs.FS) (api.IgnoreRules, vfs.Stat, error) {
 	case err != nil:
 		return none, st, err
 	case len(text) > ignore.MaxBytes:
-		return none, st, reason.Errorf(reason.IgnoreFileTooLarge, "%s is larger than %d bytes", ignore.Name, ignore.MaxBytes)
+		return none, st, reason.Errorf(reason.IgnoreFileTooLarge, "%s is larger than %d bytes", name, ignore.MaxBytes)
 	case !utf8.Valid(text): // JSON would replace the invalid bytes
-		return none, st, reason.Errorf(reason.IgnoreFileNotText, "%s is not valid UTF-8", ignore.Name)
+		return none, st, reason.Errorf(reason.IgnoreFileNotText, "%s is not valid UTF-8", name)
 	}
 	return newIgnoreRules(text), st, nil
 }
 
-// replaceIgnoreFile atomically and durably writes the root's ignore file, keeping its mode. It
+// replaceIgnoreFile atomically and durably writes an ignore file, keeping its mode. It
 // fails with vfs.ErrChanged or fs.ErrExist if the file no longer matches old.
-func replaceIgnoreFile(root vfs.FS, old vfs.Stat, text string) error {
+func replaceIgnoreFile(root vfs.FS, name id.Path, old vfs.Stat, text string) error {
 	// The tmp directory is unsuitable, because the engine empties it whenever it starts.
 	const tmp = id.ReservedName + "/ignore.tmp"
 	if err := root.Unlink(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -129,15 +129,15 @@ func replaceIgnoreFile(root vfs.FS, old vfs.Stat, text string) error {
 	if err := errors.Join(err, vfs.UnlessUnstorable(h.Chmod(mode)), h.Sync(), h.Close()); err != nil {
 		return err
 	}
-	now, err := root.Lstat(ignore.Name)
+	now, err := root.Lstat(name)
 	if err != nil {
 		return err
 	}
 	if !now.Same(old) {
 		return vfs.ErrChanged
 	}
-	if err := root.Rename(tmp, ignore.Name, how); err != nil {
+	if err := root.Rename(tmp, name, how); err != nil {
 		return err
 	}
-	return root.SyncDir("")
+	return root.SyncDir(name.Dir())
 }

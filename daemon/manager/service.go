@@ -341,34 +341,61 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))
+	err = s.forget(ctx, f.ID, e, fmt.Sprint(r.Target), r.DryRun, func(ctx context.Context) error {
+		revision, paths, err := e.Forget(ctx, p, r.DryRun)
+		res.Revision = uint64(revision)
+		res.Paths = paths
+		return err
+	})
+	return res, err
+}
+
+// ForgetIgnored untracks all synced paths of a folder that an ignore rule matches.
+func (s *Service) ForgetIgnored(ctx context.Context, r api.ForgetIgnoredRequest) (api.ForgetIgnoredResult, error) {
+	res := api.ForgetIgnoredResult{DryRun: r.DryRun}
+	f, e, err := s.localFolder("forget", r.Folder)
+	if err != nil {
+		return res, err
+	}
+	res.Folder = f.Name
+	err = s.forget(ctx, f.ID, e, "the ignored paths of "+f.Name, r.DryRun, func(ctx context.Context) error {
+		revision, tops, paths, err := e.ForgetIgnored(ctx, r.DryRun)
+		res.Revision = uint64(revision)
+		res.Paths = paths
+		res.Matches = planPaths(adopt.Paths{Count: len(tops), First: tops[:min(len(tops), api.MaxForgetSample)]})
+		return err
+	})
+	return res, err
+}
+
+// forget calls untrack once the cluster can commit, and explains its error. what names the paths.
+func (s *Service) forget(ctx context.Context, f id.Folder, e *folder.Engine, what string, dryRun bool, untrack func(context.Context) error) error {
 	const action = "forget"
-	if !r.DryRun {
+	if !dryRun {
 		lctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 		err := s.opts.Quorum.WaitLeader(lctx)
 		cancel()
 		if err != nil {
-			return res, s.opts.Quorum.CommitError(action, err, "")
+			return s.opts.Quorum.CommitError(action, err, "")
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()
-	rev, n, err := e.Forget(ctx, p, r.DryRun)
-	res.Revision = uint64(rev)
-	res.Paths = n
+	err := untrack(ctx)
 	var refused *folder.NotForgettableError
 	var blocked *folder.BlockedError
 	var queued *folder.QueuedError
 	switch {
 	case errors.As(err, &refused):
-		return res, reason.Errorf(refused.Code, "forget %s: %w", r.Target, refused.Why).WithDetail(refused.Pattern)
+		return reason.Errorf(refused.Code, "forget %s: %w", what, refused.Why).WithDetail(refused.Pattern)
 	case errors.As(err, &blocked):
-		return res, s.opts.WaitError(f.ID, e, err)
+		return s.opts.WaitError(f, e, err)
 	case errors.As(err, &queued):
-		return res, s.opts.Quorum.CommitError(action, queued.Err, cluster.HintQueued)
+		return s.opts.Quorum.CommitError(action, queued.Err, cluster.HintQueued)
 	case err != nil:
-		return res, s.opts.Quorum.CommitError(action, err, "nothing was changed")
+		return s.opts.Quorum.CommitError(action, err, "nothing was changed")
 	}
-	return res, nil
+	return nil
 }
 
 // Ignored streams the ignored paths of one or all local folders.

@@ -45,6 +45,7 @@ func (n *node) api() api.Handlers {
 	api.OpFolderRevert.Handle(h, folders.FolderRevert)
 	api.OpBeginTransaction.Handle(h, folders.BeginTransaction)
 	api.OpEndTransaction.Handle(h, folders.EndTransaction)
+	api.OpForgetIgnored.Handle(h, folders.ForgetIgnored)
 	api.OpIgnored.Handle(h, folders.Ignored)
 	api.OpIgnoreRules.Handle(h, folders.IgnoreRules)
 	api.OpSetIgnoreRules.Handle(h, folders.SetIgnoreRules)

@@ -179,7 +179,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		Files: totals.Files, Bytes: totals.Bytes, Directories: totals.Dirs, Symlinks: totals.Symlinks,
 		LocalChanges: info.LocalChanges, QueuedSaves: info.QueuedSaves, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,
 		Blocked: blockedPaths(rec.Name, info.Blocked), LocalOnly: blockedPaths(rec.Name, info.Kept), Skipped: info.Skipped,
-		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched,
+		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched, StillSynced: info.StillSynced,
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
 	}
 	if time.Since(watch.LastOverflow) < noticePeriod {

@@ -6,7 +6,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// systemFiles matches what operating systems create for their own use. Rule files override it.
+// systemFiles matches what operating systems and other sync tools create for their own use. Rule files
+// override it.
 var systemFiles = builtIn(`
 lost+found/
 .Trash-[0-9]*/
@@ -23,6 +24,16 @@ $RECYCLE.BIN/
 System Volume Information/
 Thumbs.db
 desktop.ini
+.stfolder
+.stfolder.removed-*/
+.stignore
+.stversions/
+.syncthing.*.tmp
+~syncthing~*.tmp
+.dropbox
+.dropbox.attr
+.dropbox.cache/
+.unison.*.unison.tmp
 `)
 
 // gitFiles matches Git's locks and temporary files, which would stop Git on other nodes. It overrides

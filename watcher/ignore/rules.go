@@ -5,7 +5,7 @@
 // Nothing below an ignored directory can be included again. Matching is case-sensitive on every
 // platform, so that all nodes ignore the same paths.
 //
-// Built-in rules (defaults.go) ignore operating system files and Git's temporary files.
+// Built-in rules (defaults.go) ignore the working files of operating systems, sync tools and Git.
 //
 // [Parse] reads one file, a [Set] holds all rule files of a folder, and a [Scope] matches the
 // entries of one directory. See docs/how-to/ignore.md and docs/how-to/only.md for the syntax.
@@ -16,11 +16,16 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 const (
 	// Name is the name of a rule file. Any directory may have one.
 	Name = ".lockstepignore"
+	// LocalFile is the path of the rule file that applies only on this node. It can ignore more than
+	// the other rules do, but not less.
+	LocalFile = id.ReservedName + "/ignore"
 	// MaxBytes is the maximum size of a usable rule file.
 	MaxBytes = 1 << 20
 	// maxLines and maxStars limit the lines per file and the runs of "*" per line. They bound

@@ -6,6 +6,7 @@ import "github.com/lockstep-sync/lockstep/internal/id"
 // safe, but writes need exclusive access.
 type Set struct {
 	files  map[id.Path]*Rules
+	local  *Rules
 	only   *Only
 	weight int // total weight of files
 }
@@ -18,6 +19,12 @@ const (
 
 // SetOnly makes the set ignore all paths that o excludes, regardless of other rules.
 func (s *Set) SetOnly(o *Only) { s.only = o }
+
+// SetLocal sets the rules of LocalFile, which may be nil.
+func (s *Set) SetLocal(r *Rules) { s.local = r }
+
+// Local returns the argument of SetLocal.
+func (s *Set) Local() *Rules { return s.local }
 
 // Put sets the rules for dir, or removes them if r is nil. Rules that exceed the set's memory
 // limit are stored as Unusable.
@@ -48,7 +55,7 @@ func (s *Set) CanRetry(dir id.Path) bool {
 func (s *Set) Get(dir id.Path) *Rules { return s.files[dir] }
 
 // Empty reports whether the set has neither rule files nor an Only.
-func (s *Set) Empty() bool { return len(s.files) == 0 && s.only == nil }
+func (s *Set) Empty() bool { return len(s.files) == 0 && s.local == nil && s.only == nil }
 
 // Each calls f with every directory that has a rule file, in no order.
 func (s *Set) Each(f func(dir id.Path, r *Rules)) {
@@ -61,6 +68,21 @@ func (s *Set) Each(f func(dir id.Path, r *Rules)) {
 type Match struct {
 	Dir  id.Path
 	Rule *Rule
+	// Local is true if the rule is in LocalFile.
+	Local bool
+}
+
+// File returns the path of the file that has the rule.
+func (m Match) File() id.Path {
+	if m.Local {
+		return LocalFile
+	}
+	return m.Dir.Join(Name)
+}
+
+// IgnoredEverywhere reports whether the path is ignored by a rule that all nodes share.
+func (m Match) IgnoredEverywhere() bool {
+	return m.Ignored() && !m.Local && !m.Rule.only && !m.Rule.unusable
 }
 
 // Ignored reports whether the path is ignored.
@@ -79,6 +101,7 @@ type Scope struct {
 	dir       id.Path
 	files     []ruleFile // the deepest first
 	inherited Match      // set if the directory itself is ignored
+	local     *Rules
 	only      *Only
 }
 
@@ -90,7 +113,7 @@ type ruleFile struct {
 
 // In returns the scope for dir. Later changes to the set do not affect it.
 func (s *Set) In(dir id.Path) Scope {
-	sc := Scope{dir: dir, only: s.only}
+	sc := Scope{dir: dir, local: s.local, only: s.only}
 	if s.only != nil && !s.only.Includes(dir, true) {
 		return Scope{dir: dir, inherited: Match{Rule: &s.only.excluded}}
 	}
@@ -129,6 +152,18 @@ func (sc *Scope) match(p id.Path, dir bool) Match {
 	for base > 0 && p[base-1] != '/' {
 		base--
 	}
+	shared := sc.matchShared(p, base, dir)
+	if sc.local == nil || shared.Ignored() {
+		return shared
+	}
+	if r := sc.local.last(string(p), base, dir); r != nil && r.Ignores() {
+		return Match{Rule: r, Local: true}
+	}
+	return shared
+}
+
+// matchShared applies the rules that all nodes have. The name of p begins at base.
+func (sc *Scope) matchShared(p id.Path, base int, dir bool) Match {
 	if r := matchGit(p, base, dir); r != nil {
 		return Match{Rule: r}
 	}
@@ -138,7 +173,7 @@ func (sc *Scope) match(p id.Path, dir bool) Match {
 			skip++ // the slash
 		}
 		if r := f.rules.last(string(p[skip:]), base-skip, dir); r != nil {
-			return Match{f.dir, r}
+			return Match{Dir: f.dir, Rule: r}
 		}
 	}
 	return Match{Rule: systemFiles.last(string(p), base, dir)}

@@ -48,6 +48,7 @@ const (
 	PathsBlocked         Code = "paths_blocked"          // Count
 	PathsNeverSynced     Code = "paths_never_synced"     // Count
 	SpaceNeeded          Code = "space_needed"
+	StillSynced          Code = "still_synced"   // Folder, Count
 	Unwatched            Code = "unwatched"      // Count
 	Rescanning           Code = "rescanning"     // Time
 	Rescanned            Code = "rescanned"      // Time

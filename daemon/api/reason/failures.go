@@ -114,6 +114,8 @@ const (
 	IgnoreFileChanged      Code = "ignore_file_changed"
 	InvalidIgnoreRules     Code = "invalid_ignore_rules"
 	RootUnavailable        Code = "root_unavailable" // Path
+	StignoreUntranslatable Code = "stignore_untranslatable"
+	StignoreFilesTracked   Code = "stignore_files_tracked"
 	IgnoreFileNotRegular   Code = "ignore_file_not_regular"
 	IgnoreFileTooLarge     Code = "ignore_file_too_large"
 	IgnoreFileNotText      Code = "ignore_file_not_text"

@@ -83,6 +83,11 @@ var folderMessages = table{
 		text: "a disk is full",
 		hint: "free some space and syncing will resume",
 	},
+	reason.StillSynced: {
+		text: "{count} paths match ignore rules but still sync",
+		one:  "1 path matches an ignore rule but still syncs",
+		hint: "to stop that without deleting anything, run `lockstep folder forget --ignored {folder}`",
+	},
 	reason.Unwatched: {
 		text: "{count} directories cannot be watched and are scanned periodically",
 		one:  "1 directory cannot be watched and is scanned periodically",

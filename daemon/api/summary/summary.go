@@ -165,6 +165,7 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	if slices.ContainsFunc(f.Blocked, func(b api.BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
+	out.addCount(reason.StillSynced, f.Name, f.StillSynced)
 	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
 	if !f.EventsLost.IsZero() {
 		code := reason.Rescanned

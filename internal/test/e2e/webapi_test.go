@@ -328,6 +328,7 @@ func TestWebAPIOperations(t *testing.T) {
 	w.call(200, "undelete", "{"+file+"}", `"changes":1,`)
 	w.call(200, "activity", `{"folder":"docs","buckets":2}`, `"revisions":`)
 	rules := decode[api.IgnoreRules](t, w.call(200, "ignore/get", `{"folder":"docs"}`))
+	w.call(200, "folder/forget-ignored", `{"folder":"docs","dry_run":true}`, `"paths":0`)
 	w.call(200, "ignore/set", fmt.Sprintf(`{"folder":"docs","text":"*.log\n","version":%q}`, rules.Version), "*.log")
 	w.call(200, "folder/pause", `{"name":"docs","paused":true}`)
 	w.call(200, "status", "{}", `"quorum_advice":null`, `"folders":{"docs":[{"message":"`, "lockstep folder resume docs")

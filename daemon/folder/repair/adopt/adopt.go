@@ -56,6 +56,10 @@ type Report struct {
 	OnlyHere  Paths
 	OnlyThere Paths
 	Unread    Paths // could not be read, or changed while it was read
+	// Private is the part of Different that Options.Private ignores. PrivateInHead counts the files of
+	// the head that it ignores.
+	Private       Paths
+	PrivateInHead int
 }
 
 // Options configures an Adopter.
@@ -64,6 +68,8 @@ type Options struct {
 	Workspace *workspace.Workspace
 	// Only selects the paths to compare. Nil selects all.
 	Only *ignore.Only
+	// Private, if set, has rules that apply in addition to the directory's ignore files.
+	Private *ignore.Rules
 	// Tracked, if set, reports whether a path was synced all along. Without a row, such a path is new.
 	Tracked func(p id.Path, isDir bool) bool
 	// KeepDeleted treats a file as new if its path is gone from the head, even if history has it.
@@ -120,7 +126,20 @@ func Open(o Options) (*Adopter, error) {
 	}
 	f = vfs.Adapt(f, ws.Capabilities())
 	v := ws.Machine.View()
-	return &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.Entries(ws.ID), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}, nil
+	a := &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.Entries(ws.ID), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
+	a.rules.SetLocal(o.Private)
+	return a, nil
+}
+
+// isPrivate reports whether Options.Private ignores a path.
+func (a *Adopter) isPrivate(p id.Path, isDir bool) bool {
+	if a.o.Private == nil {
+		return false
+	}
+	var rules ignore.Set
+	rules.Put("", a.o.Private)
+	m := rules.Match(p, isDir)
+	return m.Ignored() && !m.Rule.BuiltIn()
 }
 
 // Close releases the directory and the snapshot.
@@ -142,6 +161,9 @@ func (a *Adopter) Compare(ctx context.Context) (Report, error) {
 		if v.Entry.Kind != entry.Dir && a.o.Only.Includes(v.Path, false) {
 			if st, err := workspace.Lstat(a.fs, v.Path); err == nil && st.Kind == vfs.Absent {
 				a.report.OnlyThere.add(v.Path)
+			}
+			if a.isPrivate(v.Path, false) {
+				a.report.PrivateInHead++
 			}
 		}
 		return nil
@@ -309,6 +331,9 @@ func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 	it.differs = it.head.IsLive() || it.parent.differs
 	if !it.differs {
 		return &a.report.OnlyHere
+	}
+	if a.isPrivate(it.path, it.row.Kind == entry.Dir) {
+		a.report.Private.add(it.path)
 	}
 	a.differing = append(a.differing, it)
 	return &a.report.Different

@@ -85,6 +85,15 @@ function MergePlan({ name, plan }) {
     </ul>`;
 }
 
+// translated says what became of Syncthing's ignore rules, if the directory had any.
+function translated(stignore) {
+  if (!stignore) return "";
+  const where = stignore.shared ? "on every machine" : "only on this machine";
+  const text = `. Translated Syncthing's .stignore into ${stignore.file}, which applies ${where}`;
+  if (!stignore.already_synced) return text;
+  return `${text}. Matching files that the folder already has still sync`;
+}
+
 /** AddFolderDialog creates a folder, or joins the existing one called name. It asks before merging. */
 export function AddFolderDialog({ name = "" }) {
   const [request, setRequest] = useState({ name, path: name && `~/${name}` });
@@ -104,7 +113,7 @@ export function AddFolderDialog({ name = "" }) {
     const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
     const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
     const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
-    notify(`Added ${result.name}${saved}${next}`);
+    notify(`Added ${result.name}${translated(result.stignore)}${saved}${next}`);
   }
 
   const form = html`<${DirectoryField}

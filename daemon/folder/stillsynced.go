@@ -1,0 +1,111 @@
+package folder
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+const (
+	// recountDelay lets a burst of changes end before the paths are counted.
+	recountDelay = 250 * time.Millisecond
+	// recountRestFactor is how many times longer than a count took the next one waits, unless the
+	// rules change.
+	recountRestFactor = 100
+)
+
+// stillSynced schedules the counting of the paths that sync although a rule ignores them. That reads
+// the whole synced tree, so it is done in the background, and Info returns the last result.
+type stillSynced struct {
+	rulesChanged chan struct{}
+	treeChanged  chan struct{}
+	counting     sync.Mutex // keeps an older count from replacing a newer one
+}
+
+func newStillSynced() *stillSynced {
+	return &stillSynced{rulesChanged: make(chan struct{}, 1), treeChanged: make(chan struct{}, 1)}
+}
+
+func (s *stillSynced) noteRules() { raise(s.rulesChanged) }
+
+func (s *stillSynced) noteTree() { raise(s.treeChanged) }
+
+// raise puts a value in a channel unless it is full.
+func raise(flag chan<- struct{}) {
+	select {
+	case flag <- struct{}{}:
+	default:
+	}
+}
+
+// awaitChange returns when the rules have changed, when the tree has changed and rest has passed, or
+// when ctx is done.
+func (s *stillSynced) awaitChange(ctx context.Context, rest time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-s.rulesChanged:
+	case <-time.After(rest):
+		select {
+		case <-ctx.Done():
+		case <-s.rulesChanged:
+		case <-s.treeChanged:
+		}
+	}
+}
+
+// runStillSynced keeps Info.StillSynced current until ctx is done.
+func (e *Engine) runStillSynced(ctx context.Context) error {
+	var rest time.Duration
+	for {
+		e.stillSynced.awaitChange(ctx, rest)
+		if ctxutil.Sleep(ctx, recountDelay) != nil {
+			return nil
+		}
+		start := time.Now()
+		e.countStillSynced(ctx)
+		rest = recountRestFactor * time.Since(start)
+	}
+}
+
+func (e *Engine) countStillSynced(ctx context.Context) {
+	e.stillSynced.counting.Lock()
+	defer e.stillSynced.counting.Unlock()
+	_, count, err := e.findStillSynced(ctx)
+	if err != nil {
+		e.ws.Log.Debug("failed to count the synced paths that are ignored", "error", err)
+		return
+	}
+	if count != e.board.get().stillSynced {
+		e.board.update(func(s *snapshot) { s.stillSynced = count })
+	}
+}
+
+// findStillSynced returns the topmost synced paths that a rule ignores on all nodes, and the number of
+// paths at and below them.
+func (e *Engine) findStillSynced(ctx context.Context) (tops []id.Path, count int, err error) {
+	var dir id.Path
+	rules := e.watch.RulesIn(dir)
+	err = e.ws.Local.Below(e.ws.ID, "", func(p id.Path, row local.Row) error {
+		if len(tops) > 0 && p.Within(tops[len(tops)-1]) {
+			count++
+			return nil
+		}
+		if p.Dir() != dir {
+			dir = p.Dir()
+			rules = e.watch.RulesIn(dir)
+		}
+		// An ignore file that matches its own rules is still needed by the other nodes.
+		if rules.Match(p, row.Kind == entry.Dir).IgnoredEverywhere() && row.Name != ignore.Name {
+			tops = append(tops, p)
+			count++
+		}
+		return ctx.Err()
+	})
+	return tops, count, err
+}

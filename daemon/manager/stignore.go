@@ -1,0 +1,153 @@
+package manager
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+	"github.com/lockstep-sync/lockstep/watcher/ignore/stignore"
+)
+
+// syncthingRules is the translated .stignore of a directory that is being added. A nil pointer
+// stands for a directory without rules.
+//
+// The rules become the ignore file of a new folder that has none. Otherwise they go to
+// ignore.LocalFile, where they neither override other rules nor conflict with other nodes' files.
+type syncthingRules struct {
+	stignore.Translation
+	root string
+	// file is where the rules belong, and present is true if they are there already.
+	file    id.Path
+	present bool
+	// obsolete is true if the directory's ignore file is just an earlier copy of the translation, and
+	// would conflict with the folder's.
+	obsolete bool
+}
+
+// readSyncthingRules translates the .stignore in root. It changes nothing.
+func readSyncthingRules(root string) (*syncthingRules, error) {
+	if _, err := os.Lstat(filepath.Join(root, stignore.Name)); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	dir, err := os.OpenRoot(root)
+	if err != nil {
+		return nil, fmt.Errorf("add folder: %w", err)
+	}
+	defer dir.Close()
+	translation, err := stignore.Translate(dir.FS(), runtime.GOOS)
+	if err != nil {
+		return nil, reason.Errorf(reason.StignoreUntranslatable, "add folder: cannot translate Syncthing's ignore rules in %s: %w", root, err)
+	}
+	if translation.Rules == 0 {
+		return nil, nil
+	}
+	return &syncthingRules{Translation: translation, root: root}, nil
+}
+
+// placeSyncthingRules decides where the rules belong. f is the folder to join, if joined is true.
+func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined bool) error {
+	dir, err := vfs.OpenReal(r.root)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	onDisk, st, err := readIgnoreFile(dir, ignore.Name)
+	absent := err == nil && st.Kind == vfs.Absent
+	translated := err == nil && onDisk.Text == string(r.Text)
+	r.file = ignore.LocalFile
+	if !absent && !translated {
+		return nil
+	}
+	if !joined {
+		r.file = ignore.Name
+		r.present = translated
+		return nil
+	}
+	v := s.machine.View()
+	defer v.Close()
+	head, _, err := v.At(f, ignore.Name, math.MaxUint64)
+	if err != nil {
+		return err
+	}
+	if head.Entry.Kind == entry.File && head.Entry.Hash == id.Sum(r.Text) {
+		r.file = ignore.Name
+		r.present = true
+		return nil
+	}
+	r.obsolete = translated && head.Entry.Kind != entry.Absent
+	return nil
+}
+
+// parsed returns the rules for matching.
+func (r *syncthingRules) parsed() *ignore.Rules {
+	if r == nil {
+		return nil
+	}
+	return ignore.Parse(r.Text)
+}
+
+// removeObsolete removes an ignore file that the local rules will replace.
+func (r *syncthingRules) removeObsolete() error {
+	if r == nil || !r.obsolete {
+		return nil
+	}
+	return os.Remove(filepath.Join(r.root, ignore.Name))
+}
+
+// save durably writes the rules. It keeps any that the file has.
+func (r *syncthingRules) save() error {
+	if r == nil || r.present {
+		return nil
+	}
+	if err := r.appendToFile(); err != nil {
+		return fmt.Errorf("add folder: save the rules of %s in %s: %w", stignore.Name, r.file, err)
+	}
+	return nil
+}
+
+func (r *syncthingRules) appendToFile() error {
+	dir, err := vfs.OpenReal(r.root)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := dir.Mkdir(id.ReservedName, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	old, st, err := readIgnoreFile(dir, r.file)
+	if err != nil {
+		return err
+	}
+	text := []byte(old.Text)
+	if bytes.HasSuffix(text, r.Text) {
+		return nil
+	}
+	if len(text) > 0 {
+		text = append(text, '\n')
+	}
+	return replaceIgnoreFile(dir, r.file, st, string(append(text, r.Text...)))
+}
+
+// privateFilesError refuses a join that would upload files that Syncthing kept on this machine.
+func privateFilesError(res api.FolderAddResult, private adopt.Paths) error {
+	var items []reason.Item
+	for _, p := range planPaths(private).Sample {
+		items = append(items, reason.Item{Path: p.Path, PathB64: p.PathB64, Note: "ignored by " + stignore.Name})
+	}
+	return reason.Errorf(reason.StignoreFilesTracked,
+		"add folder: folder %q already syncs other versions of files that Syncthing ignored in %s, so yours would be sent; the directory was not added",
+		res.Name, res.Path).
+		WithItems(items)
+}

@@ -1,0 +1,41 @@
+// Files that still sync although an ignore rule matches them.
+import { call } from "../lib/api.js";
+import { count, number } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { display, pathOf } from "../lib/path.js";
+import { html } from "../lib/view.js";
+import { Dialog, notify, openDialog } from "./actions.js";
+import { Loaded, Notice } from "./basic.js";
+
+function Matches({ matches }) {
+  const more = matches.count - matches.sample.length;
+  return html`<ul class="changes scroll" tabindex="0" aria-label="Ignored paths">
+    ${matches.sample.map((entry) => html`<li><span>${display(pathOf(entry))}</span></li>`)}
+    ${more > 0 && html`<li class="muted">and ${number(more)} more</li>`}
+  </ul>`;
+}
+
+function ForgetDialog({ name }) {
+  const preview = useLoad((signal) => call("folder/forget-ignored", { folder: name, dry_run: true }, signal));
+  async function forget() {
+    const result = await call("folder/forget-ignored", { folder: name });
+    notify(`Stopped syncing ${count(result.paths, "path")}`);
+  }
+  return html`<${Dialog} title="Stop syncing ignored files?" submit="Stop syncing" action=${forget}>
+    <p>Nothing is deleted. Every machine keeps its own copy, and earlier versions stay in history.</p>
+    <${Loaded} from=${preview}>${(data) => html`<${Matches} matches=${data.matches} />`}<//>
+  <//>`;
+}
+
+/** StillSynced has a notice for each folder with such files, or for the folder named only. */
+export function StillSynced({ status, only }) {
+  return status.folders.map(({ name, still_synced: paths }) => {
+    if (!paths) return null;
+    if (only && name !== only) return null;
+    const button = html`<button onClick=${() => openDialog(ForgetDialog, { name })}>Review and stop syncing</button>`;
+    return html`<${Notice} key=${name} actions=${button}>
+      <strong>${!only && `${name}: `}Ignore rules match ${count(paths, "synced path")}</strong>
+      <p>Rules apply only to new files, so older ones keep syncing.</p>
+    <//>`;
+  });
+}
