@@ -129,7 +129,7 @@ change becomes a numbered revision that you can look at or take back.
 		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newBisectCommand(a),
 		newCheckpointsCommand(a))
 	addGroup("marking", "Marking history:", newCommitCommand(a), newTagCommand(a), newTagsCommand(a))
-	addGroup("back", "Getting files back:", newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
+	addGroup("back", "Getting files back:", newUndoCommand(a), newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
 	addGroup("cluster", "Machines:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,7 +70,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 			return nil, cobra.ShellCompDirectiveNoFileComp // the name of a new tag
 		}
 		return c.fromDaemon(toComplete, tagNames)
-	case strings.HasPrefix(word, "PATH@"), strings.HasPrefix(word, "FOLDER@"), strings.HasPrefix(word, "FOLDER[@"):
+	case strings.HasPrefix(word, "PATH@"), strings.HasPrefix(word, "PATH[@"), strings.HasPrefix(word, "FOLDER@"), strings.HasPrefix(word, "FOLDER[@"):
 		return c.version(word, toComplete)
 	case word == "FOLDER", word == "NAME" && parent == "folder":
 		return c.fromDaemon(toComplete, folderNames)
@@ -197,7 +198,8 @@ func (c *completer) version(word, toComplete string) ([]string, cobra.ShellCompD
 	return names, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp // an @ may follow
 }
 
-// revisionsOf suggests PATH@REV for each tag of path's folder, and for head and head~1.
+// revisionsOf suggests PATH@REV for each tag of path's folder, for head, and for the revision
+// before the last change to path.
 func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path string) (out []string, err error) {
 	t, err := c.env.target(path)
 	if err != nil {
@@ -219,12 +221,34 @@ func (c *completer) revisionsOf(ctx context.Context, svc api.Service, path strin
 			out = append(out, fmt.Sprintf("%s@%s\trevision %d, committed %s", path, tag.Name, tag.Revision, formatTime(tag.RevisionTime)))
 		}
 		out = append(out, fmt.Sprintf("%s@head\trevision %d", path, f.HeadRevision))
+		wholeFolder := t.Folder == f.Name && t.Rel == ""
+		if !wholeFolder {
+			return append(out, previousVersionOf(ctx, svc, path, t)...), nil
+		}
 		if f.HeadRevision > 1 {
 			out = append(out, fmt.Sprintf("%s@head~1\trevision %d", path, f.HeadRevision-1))
 		}
 		return out, nil
 	}
 	return nil, nil
+}
+
+// previousVersionOf suggests the revision of the last change to t but one, if it finds one.
+func previousVersionOf(ctx context.Context, svc api.Service, path string, t api.Target) []string {
+	var revisions []uint64
+	_, err := api.OpLog.Call(ctx, svc, api.LogRequest{Target: t, Limit: maxCompletions}, func(e api.LogEntry) error {
+		if e.Version != nil {
+			revisions = append(revisions, e.Version.Revision)
+		} else {
+			revisions = append(revisions, e.Commit.Revision)
+		}
+		return nil
+	})
+	revisions = slices.Compact(revisions)
+	if err != nil || len(revisions) < 2 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s@%s\tbefore its last change", path, api.FormatRevision(revisions[1]))}
 }
 
 // containsTarget reports whether t refers to something in f.

@@ -46,7 +46,7 @@ directories are compared by file name.
 See "lockstep help revisions" for the syntax of PATH@REV.`,
 		Example: `  lockstep diff docs@12
   lockstep diff "docs@yesterday 14:00" @head
-  lockstep diff docs:notes.txt@head~1`,
+  lockstep diff docs:notes.txt@yesterday`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.formats() > 1 {

@@ -22,6 +22,7 @@ var everydayCommands = []struct {
 
 // waysBack tells apart the commands that get something back, from the smallest accident to the largest.
 var waysBack = []struct{ situation, command string }{
+	{"One change was a mistake, and you want to keep the others", "undo"},
 	{"Files were deleted, and you want to keep all other changes", "undelete"},
 	{"Everything should be as it was at an earlier time", "rollback"},
 	{"You want a copy of an old version, next to the current one", "restore"},

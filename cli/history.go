@@ -250,7 +250,9 @@ func newRollbackCommand(a *app) *cobra.Command {
 		Short: "Return a path to an earlier time, on all machines",
 		Long: `Return PATH to its state at revision REV, on all nodes. Local changes are
 committed first. The rollback is one new revision, so the current state stays in
-history, and the output shows how to undo it.
+history, and the output shows how to undo it. On a terminal, rolling back a
+directory or folder shows the changes and asks first. To take back only the last
+change, use "lockstep undo".
 
 Without a quorum, the rollback edits the files on this node, and syncs later
 like any other edit. It changes nothing if any content is unavailable.
@@ -258,7 +260,7 @@ like any other edit. It changes nothing if any content is unavailable.
 The command waits for the local files to be updated, unless there is no progress
 for a minute. To get a separate copy of an old version, use "lockstep restore".
 See "lockstep help revisions" for the syntax of PATH@REV.`,
-		Example: `  lockstep rollback docs:letters/tax.txt@head~1
+		Example: `  lockstep rollback "docs:letters/tax.txt@yesterday 14:00"
   lockstep rollback "docs@2h ago" --dry-run`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -271,6 +273,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "list the changes without making them")
 	cmd.Flags().Uint64Var(&r.IfUnchangedSince, "if-unchanged-since", 0, "fail if PATH has changed after revision number `N`")
 	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "use `TEXT` as the commit message")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before rolling back a directory")
 	return cmd
 }
 
@@ -303,6 +306,11 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
+	}
+	if !r.DryRun && a.prompt.shouldAsk() {
+		if r, err = confirmRollback(ctx, a, svc, r); err != nil {
+			return err
+		}
 	}
 	preview := newRollbackPreview(a)
 	stop := a.out.syncProgress(ctx, svc, "rollback", r.Target.Folder)
@@ -342,6 +350,9 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s: the content of every file that differs was purged\n", source, target)
 	case unchanged:
 		_, err = fmt.Fprintf(a.out.stdout, "%s already matches revision %s; nothing to do\n", source, target)
+		if r.Rev.Kind == api.RevHead && res.Path != "" {
+			a.out.notice("head~N counts the revisions of the whole folder; to take back the last change to this path, run `lockstep undo " + source + "`")
+		}
 	case res.DryRun:
 		if err := preview.table.print(a.out.stdout); err != nil {
 			return err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -81,7 +82,9 @@ the command lists them.
 
 Data that only that node stores is first copied to the remaining nodes. If that
 cannot be completed, the command fails; run it again to continue, or use
---force. If the node keeps committing changes, pause its folders first.`,
+--force. If the node keeps committing changes, pause its folders first.
+
+On a terminal, the command shows what will happen and asks first.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
@@ -90,6 +93,7 @@ cannot be completed, the command fails; run it again to continue, or use
 	}
 	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the node even if data stored only there is lost")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -97,6 +101,11 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
+	}
+	if !r.DryRun && a.prompt.shouldAsk() {
+		if err := confirmNodeRm(ctx, a, svc, r); err != nil {
+			return err
+		}
 	}
 	bar := a.out.progress("node rm")
 	bar.set(position{detail: "the other nodes may need to copy its data first"})
@@ -108,6 +117,24 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
+	return printNodeRemoval(a.out.stdout, res)
+}
+
+// confirmNodeRm shows what r would do, and asks.
+func confirmNodeRm(ctx context.Context, a *app, svc api.Service, r api.NodeRemoveRequest) error {
+	r.DryRun = true
+	preview, err := api.OpNodeRemove.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if err := printNodeRemoval(a.prompt.stderr, preview); err != nil {
+		return err
+	}
+	question := fmt.Sprintf("Remove %s? It keeps its files, but stops syncing and needs a new invite to come back.", preview.Name)
+	return a.prompt.confirm(ctx, question, errors.New("node rm: nothing was changed"))
+}
+
+func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
 	format := "removed node %s (%s)\n"
 	switch {
 	case res.DryRun && res.Voter:
@@ -115,20 +142,20 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 	case res.DryRun:
 		format = "would remove node %s (%s)\n"
 	}
-	fmt.Fprintf(a.out.stdout, format, res.Name, short(res.ID))
+	fmt.Fprintf(w, format, res.Name, short(res.ID))
 	if len(res.FilesAtRisk) > 0 {
-		fmt.Fprintf(a.out.stdout, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
+		fmt.Fprintf(w, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
 	}
 	if len(res.HistoryAtRisk) > 0 {
-		fmt.Fprintf(a.out.stdout, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))
+		fmt.Fprintf(w, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))
 	}
 	if !res.DryRun {
-		fmt.Fprintf(a.out.stdout, "the cluster now rejects its connections; its files were not deleted\n")
+		fmt.Fprintf(w, "the cluster now rejects its connections; its files were not deleted\n")
 	}
 	if res.Voter {
-		noteSoleVoter(a.out.stdout, res.Voters)
+		noteSoleVoter(w, res.Voters)
 	}
-	return printRemainingAccess(a.out.stdout, res)
+	return printRemainingAccess(w, res)
 }
 
 // printRemainingAccess lists the ways in that a thief may have left behind.

@@ -53,7 +53,7 @@ func ParseTarget(arg, cwd string) (api.Target, error) {
 func ParseTargetRev(arg, cwd string, now time.Time) (api.Target, api.Rev, error) {
 	i := strings.LastIndexByte(arg, '@')
 	if i < 0 {
-		return api.Target{}, api.Rev{}, badUsage("%q has no revision: use PATH@REV, such as %s@head~1", arg, arg)
+		return api.Target{}, api.Rev{}, badUsage("%q has no revision: use PATH@REV, with a revision that `lockstep log %s` lists", arg, printable(arg))
 	}
 	t, err := ParseTarget(arg[:i], cwd)
 	if err != nil {
@@ -203,7 +203,7 @@ PATH@REV means PATH as it was at a revision:
 
   notes@12                    revision 12, as numbered by "lockstep log"
   notes@head                  the latest revision
-  notes@head~3                three revisions before the latest
+  notes@head~3                three revisions of the folder before the latest
   notes@queued~hq3k2m9x1a     a save that "lockstep log" shows as queued
   notes:plan.txt@before-move  a tag created with "lockstep tag"
   "notes@2h ago"              also "30m ago", "3 days ago", "1 month ago"

@@ -286,10 +286,15 @@ type RollbackRequest struct {
 type RollbackChange struct {
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
-	// Action is "create", "modify", "attributes" or "delete".
+	// Action is "create", "modify", "attributes" or "delete". An undo also has "rename" and "skip".
 	Action string `json:"action"`
 	Kind   string `json:"kind"`
 	Size   int64  `json:"size"`
+	// From is the present path of what is renamed to Path.
+	From    string `json:"from,omitempty"`
+	FromB64 string `json:"from_b64,omitempty"`
+	// Why is set if Action is "skip".
+	Why SkipReason `json:"why,omitempty"`
 }
 
 // RollbackResult describes a rollback or its dry run.

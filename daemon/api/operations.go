@@ -162,6 +162,11 @@ var (
 		Name: "rollback", Timeout: storeTimeout, Web: true,
 		Summary: "Restore an earlier state as a new revision, or preview that",
 	})
+	// OpUndo emits the paths that it leaves alone, and then those that it changes.
+	OpUndo = stream[UndoRequest, RollbackChange, UndoResult](Operation{
+		Name: "undo", Timeout: storeTimeout, Web: true,
+		Summary: "Take back one change and keep the later ones, or preview that",
+	})
 	// OpUndelete changes no existing paths. In a dry run it emits the paths that it would create.
 	OpUndelete = stream[UndeleteRequest, RollbackChange, UndeleteResult](Operation{
 		Name: "undelete", Web: true,

@@ -233,14 +233,9 @@ func flush(ctx context.Context, e *folder.Engine) error {
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
 // describe the request in errors.
 func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op string, t api.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
-	ctx, cancel := s.quorum.CommitContext(ctx)
-	defer cancel()
-	if err := s.quorum.WaitLeader(ctx); err != nil {
-		return meta.Commit{}, s.quorum.CommitError(op, err, "")
-	}
-	out, err := e.Submit(ctx, cmd)
+	out, err := s.submit(ctx, e, op, cmd)
 	if err != nil {
-		return meta.Commit{}, s.quorum.CommitError(op, err, cluster.HintQueued)
+		return meta.Commit{}, err
 	}
 	if out.Kind == meta.Refused {
 		return meta.Commit{}, fmt.Errorf("%s %s: %s", op, t, out.Reason)

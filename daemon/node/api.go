@@ -53,6 +53,7 @@ func (n *node) api() api.Handlers {
 	n.history.Handle(h)
 	api.OpActivity.Handle(h, n.history.Activity)
 	api.OpRollback.Handle(h, n.history.Rollback)
+	api.OpUndo.Handle(h, n.history.Undo)
 	api.OpUndelete.Handle(h, n.history.Undelete)
 	api.OpTag.Handle(h, n.history.Tag)
 	api.OpConflicts.Handle(h, n.conflicts.Conflicts)

@@ -45,6 +45,7 @@ const (
 	DeletionNotCommitted   Code = "deletion_not_committed" // Path, Folder
 	NotDeleted             Code = "not_deleted"            // Path
 	UndeleteObstructed     Code = "undelete_obstructed"
+	UndoTooLarge           Code = "undo_too_large"      // Detail (PATH@REV before the change)
 	PathWasDeleted         Code = "path_was_deleted"    // Detail
 	PathHadOtherName       Code = "path_had_other_name" // Detail
 	RollbackRenamed        Code = "rollback_renamed"    // Detail

@@ -77,6 +77,7 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpTags.Operation:            asList(h.node, api.OpTags),
 		api.OpCheckpoints.Operation:     asList(h.node, api.OpCheckpoints),
 		api.OpRollback.Operation:        withChanges(h.node, api.OpRollback),
+		api.OpUndo.Operation:            withChanges(h.node, api.OpUndo),
 		api.OpUndelete.Operation:        withChanges(h.node, api.OpUndelete),
 		api.OpPurges.Operation:          asList(h.node, api.OpPurges),
 		api.OpInvites.Operation:         asList(h.node, api.OpInvites),

@@ -3,6 +3,7 @@ import { ActionBadge, Badge, Card, Empty, Loaded, Pager } from "../components/ba
 import { ActivityChart } from "../components/charts.js";
 import { historyVersion, loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
+import { UndoDialog } from "../components/undo.js";
 import { call, revision } from "../lib/api.js";
 import { clock, count, dateTime, day, number, revisionName, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages } from "../lib/hooks.js";
@@ -20,6 +21,12 @@ const origins = {
 };
 
 const previous = (commit) => (commit.queued ? (commit.previous ?? 0) : commit.revision - 1);
+
+function originOf({ origin, target, message }) {
+  if (origin === "rollback") return target ? `Restored from ${target}` : "Restored";
+  if (origin === "transaction" && /^Undo revision \d+$/.test(message)) return null; // The message says it all.
+  return origins[origin];
+}
 
 export function Timeline({ folder, query: { until } }) {
   const { name } = folder;
@@ -62,13 +69,9 @@ export function Timeline({ folder, query: { until } }) {
 function Commit({ folder, head, commit, tags }) {
   const [expanded, setExpanded] = useState(false);
   const { revision: rev, sample = [] } = commit;
-  const origin =
-    commit.origin === "rollback"
-      ? commit.target
-        ? `Restored from ${commit.target}`
-        : "Restored"
-      : origins[commit.origin];
-  const rollBack = (to) => () => openDialog(RollbackDialog, { folder, to });
+  const origin = originOf(commit);
+  const undoLabel = rev === head ? `Undo the latest change, ${revisionName(rev)}` : `Undo ${revisionName(rev)}`;
+  const rollBack = () => openDialog(RollbackDialog, { folder, to: rev });
   return html`<li>
     <time class="muted" datetime=${commit.time}>${clock(commit.time)}</time>
     <div class="grow">
@@ -97,8 +100,8 @@ function Commit({ folder, head, commit, tags }) {
     </div>
     <div class="inline">
       <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
-      ${rev < head && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack(rev)}>Roll back to here</button>`}
-      ${rev === head && previous(commit) > 0 && html`<button aria-label="Undo this change, ${revisionName(rev)}" onClick=${rollBack(previous(commit))}>Undo this change</button>`}
+      <button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>
+      ${rev < head && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
     </div>
   </li>`;
 }

@@ -1,0 +1,230 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func newUndoCommand(a *app) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "undo PATH[@REV]",
+		Short: "Take back the last change to a path, or one revision",
+		Long: `Take back the last change to PATH on every machine, whether that was an edit, a
+deletion, a rename or its creation. For a directory or folder, take back the
+last revision that changed something in it.
+
+With @REV, take back what that revision did to PATH and keep the later
+revisions. A file that has changed since is named and left alone.
+
+Your edits are saved in history first. The undo is a new revision, so running
+the command again brings the change back. To go back further, find a revision
+with "lockstep log" and use "lockstep rollback".`,
+		Example: `  lockstep undo plan.md
+  lockstep undo docs@12 --dry-run`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runUndo(cmd.Context(), a, args[0], dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the changes without making them")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting several files")
+	return cmd
+}
+
+// undoRequest parses PATH[@REV]. An @ that no revision follows is part of the name, as in icon@2x.png.
+func undoRequest(ctx context.Context, a *app, svc api.Service, arg string) (api.UndoRequest, error) {
+	target, rev, err := a.env.targetRev(arg)
+	hasRevision := err == nil
+	if hasRevision && rev.Kind == api.RevTag {
+		tags, err := api.OpTags.Call(ctx, svc, api.TagsRequest{})
+		if err != nil {
+			return api.UndoRequest{}, err
+		}
+		hasRevision = slices.ContainsFunc(tags, func(t api.Tag) bool { return t.Name == rev.Text })
+	}
+	if hasRevision {
+		return api.UndoRequest{Target: target, Rev: &rev}, nil
+	}
+	target, err = a.env.target(arg)
+	return api.UndoRequest{Target: target}, err
+}
+
+// undoReport is the result of an undo with its paths.
+type undoReport struct {
+	api.UndoResult
+	List []api.RollbackChange `json:"list"`
+}
+
+func callUndo(ctx context.Context, svc api.Service, r api.UndoRequest) (undoReport, error) {
+	list := []api.RollbackChange{}
+	res, err := api.OpUndo.Call(ctx, svc, r, func(c api.RollbackChange) error {
+		list = append(list, c)
+		return nil
+	})
+	return undoReport{res, list}, err
+}
+
+func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	r, err := undoRequest(ctx, a, svc, arg)
+	if err != nil {
+		return err
+	}
+	r.DryRun = dryRun
+	if !dryRun && a.prompt.shouldAsk() {
+		if r, err = confirmUndo(ctx, a, svc, r); err != nil {
+			return err
+		}
+	}
+	stop := a.out.syncProgress(ctx, svc, "undo", r.Target.Folder)
+	report, err := callUndo(ctx, svc, r)
+	stop()
+	if !dryRun && errors.Is(err, context.Canceled) {
+		return fmt.Errorf("undo %s: interrupted, but the undo may already be committed; check `lockstep log`", printable(arg))
+	}
+	if err != nil {
+		return err
+	}
+	a.out.notice(report.Notice)
+	stillApplying := report.Revision > 0 && !report.OnDisk
+	if a.out.json {
+		if stillApplying {
+			report.OnDisk = followRevision(ctx, a, svc, "undo", report.Folder, report.Revision) == ""
+		}
+		err = printJSON(a.out.stdout, report)
+	} else {
+		err = report.print(a.out.stdout)
+	}
+	switch {
+	case err != nil:
+		return err
+	case report.Changes == 0 && report.Skipped > 0:
+		return fmt.Errorf("no part of revision %s can be undone; to get an earlier version, see `lockstep log` and use `lockstep rollback`",
+			api.FormatRevision(report.Undone))
+	case stillApplying && !a.out.json:
+		return reportLocalUpdate(ctx, a, svc, "undo", report.Folder, report.Revision)
+	}
+	return nil
+}
+
+// confirmUndo asks first if r would delete several paths, as undoing a folder's first revision does.
+// It returns the request to send.
+func confirmUndo(ctx context.Context, a *app, svc api.Service, r api.UndoRequest) (api.UndoRequest, error) {
+	dryRun := r
+	dryRun.DryRun = true
+	preview, err := callUndo(ctx, svc, dryRun)
+	if err != nil || preview.Counts["delete"] < 2 {
+		return r, nil //nolint:nilerr // The preview lacks the latest edits. The undo reports any error that remains.
+	}
+	writeChanges(a.prompt.stderr, preview.List, maxListedChanges)
+	r.IfUnchangedSince = preview.Previous
+	question := fmt.Sprintf("Undo revision %s on every machine (%s)?", api.FormatRevision(preview.Undone), summarizeChanges(preview.Counts, 0))
+	return r, a.prompt.confirm(ctx, question, errors.New("undo: nothing was changed"))
+}
+
+func (r undoReport) print(w io.Writer) error {
+	limit := maxListedChanges + int(r.Skipped) // The skipped paths come first, and are all named.
+	if r.DryRun {
+		limit = len(r.List)
+	}
+	writeChanges(w, r.List, limit)
+	what := fmt.Sprintf("revision %s by %s", api.FormatRevision(r.Undone), r.Node)
+	summary := summarizeChanges(r.Counts, 0)
+	if r.Skipped > 0 {
+		summary += ", " + count(r.Skipped) + " left alone"
+	}
+	var err error
+	switch {
+	case r.Changes == 0 && r.Skipped > 0:
+	case r.Changes == 0:
+		_, err = fmt.Fprintf(w, "%s has already been undone; nothing to do\n", what)
+	case r.DryRun:
+		_, err = fmt.Fprintf(w, "would undo %s: %s\n", what, summary)
+	case r.Local:
+		_, err = fmt.Fprintf(w, "undid %s on this machine, and queued that to sync: %s\n", what, summary)
+	default:
+		_, err = fmt.Fprintf(w, "undid %s: %s\nto bring it back: lockstep undo %s@%d\n", what, summary, r.Folder, r.Revision)
+	}
+	return err
+}
+
+// maxListedChanges limits the paths that accompany a question or a result.
+const maxListedChanges = 20
+
+var (
+	plannedVerbs = map[string]string{"create": "restore", "modify": "revert", api.ActionSkip: "leave"}
+	skipReasons  = map[api.SkipReason]string{
+		api.SkipChanged:   "it has changed since",
+		api.SkipOccupied:  "something else is in its old place",
+		api.SkipNotEmpty:  "it still has files in it",
+		api.SkipPurged:    "its earlier content was purged",
+		api.SkipPruned:    "its earlier version was pruned",
+		api.SkipUntracked: "that revision only started or stopped syncing it",
+	}
+)
+
+// writeChanges lists up to limit changes of an undo or a rollback.
+func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
+	var sb strings.Builder
+	for _, c := range list[:min(limit, len(list))] {
+		verb, ok := plannedVerbs[c.Action]
+		if !ok {
+			verb = c.Action
+		}
+		text := printable(c.Path)
+		if c.Kind == "directory" {
+			text += "/"
+		}
+		if c.From != "" {
+			text = printable(c.From) + " -> " + text
+		}
+		if c.Why != "" {
+			text += " (" + skipReasons[c.Why] + ")"
+		}
+		fmt.Fprintf(&sb, "  %-10s %s\n", verb, text)
+	}
+	if len(list) > limit {
+		fmt.Fprintf(&sb, "  and %s more\n", count(uint64(len(list)-limit)))
+	}
+	fmt.Fprint(w, sb.String())
+}
+
+// confirmRollback shows what rolling back a directory would do, and asks. It does not ask about a
+// single file. It returns the request to send, which does no more than the user has seen.
+func confirmRollback(ctx context.Context, a *app, svc api.Service, r api.RollbackRequest) (api.RollbackRequest, error) {
+	dryRun := r
+	dryRun.DryRun = true
+	var list []api.RollbackChange
+	preview, err := api.OpRollback.Call(ctx, svc, dryRun, func(c api.RollbackChange) error {
+		list = append(list, c)
+		return nil
+	})
+	if err != nil {
+		return r, err
+	}
+	inDirectory := func(c api.RollbackChange) bool {
+		return preview.Path == "" || strings.HasPrefix(c.Path, preview.Path+"/")
+	}
+	if !slices.ContainsFunc(list, inDirectory) {
+		return r, nil
+	}
+	writeChanges(a.prompt.stderr, list, maxListedChanges)
+	r.IfUnchangedSince = preview.Previous
+	if r.Rev.Kind == api.RevHead { // The head may move while the user reads.
+		r.Rev = api.Rev{Kind: api.RevNumber, Number: preview.Target, Text: api.FormatRevision(preview.Target)}
+	}
+	question := fmt.Sprintf("Roll back to revision %s on every machine (%s)?", api.FormatRevision(preview.Target), summarizeChanges(preview.Counts, 0))
+	return r, a.prompt.confirm(ctx, question, errors.New("rollback: nothing was changed"))
+}

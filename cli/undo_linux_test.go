@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func TestQuestionsBeforeLargeChanges(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ command, answer, shown string }{
+		{"rollback docs:d@3", "n", "d/a"},
+		{"rollback docs:d@3", "y", "Roll back to revision 3"},
+		{"rollback docs:d@3 --yes", "", ""},
+		{"rollback docs:d/a@3", "", ""},
+		{"node rm laptop", "n", "would remove node laptop"},
+		{"node rm laptop", "y", "Remove laptop?"},
+		{"node rm laptop --yes", "", ""},
+		{"undo docs", "n", "2 deleted"},
+		{"undo docs", "y", "Undo revision 7"},
+		{"undo docs --yes", "", ""},
+	} {
+		w := newFixture(t)
+		done := false
+		api.OpRollback.Handle(w.fake, func(_ context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
+			res := api.RollbackResult{Folder: "docs", Path: string(r.Target.Rel), Target: 3, Previous: 7}
+			if r.DryRun {
+				return res, emit(api.RollbackChange{Action: "modify", Path: "d/a"})
+			}
+			done = true
+			if c.answer != "" && r.IfUnchangedSince != 7 {
+				t.Errorf("%s: the rollback is not limited to its preview", c.command)
+			}
+			return res, nil
+		})
+		api.OpUndo.Handle(w.fake, func(_ context.Context, r api.UndoRequest, _ func(api.RollbackChange) error) (api.UndoResult, error) {
+			done = !r.DryRun
+			return api.UndoResult{Undone: 7, Changes: 2, Counts: map[string]uint64{"delete": 2}}, nil
+		})
+		api.OpNodeRemove.Handle(w.fake, func(_ context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
+			done = !r.DryRun
+			return api.NodeRemoveResult{Name: r.Name, DryRun: r.DryRun}, nil
+		})
+		s := newScreen(t, 80)
+		w.In = s.tty
+		w.Err = s.tty
+		if _, err := s.ptmx.WriteString(c.answer + "\n"); err != nil {
+			t.Fatal(err)
+		}
+		code := Main(t.Context(), w.Deps, strings.Fields(c.command))
+		shown := s.remaining()
+		if want := c.answer != "n"; done != want || (code == 0) != want {
+			t.Errorf("%s, answer %q: done %t, exit %d: %s", c.command, c.answer, done, code, shown)
+		}
+		if !strings.Contains(shown, c.shown) || strings.Contains(shown, "[y/N]") != (c.answer != "") {
+			t.Errorf("%s: the terminal shows %q", c.command, shown)
+		}
+	}
+}

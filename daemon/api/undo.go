@@ -1,0 +1,51 @@
+package api
+
+// UndoRequest takes back one change as a new revision, and keeps all later changes.
+type UndoRequest struct {
+	Target Target `json:"target"`
+	// Rev is the revision whose changes within Target are taken back. Nil means Target's last change.
+	Rev    *Rev `json:"rev,omitempty"`
+	DryRun bool `json:"dry_run,omitempty"`
+	// IfUnchangedSince, if not zero, is the Previous of a dry run. The undo fails if a path within
+	// Target has changed since.
+	IfUnchangedSince uint64 `json:"if_unchanged_since,omitempty"`
+}
+
+// UndoResult describes an undo or its dry run.
+type UndoResult struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"` // "" for the whole folder
+	PathB64 string `json:"path_b64,omitempty"`
+	// Undone is the revision that is taken back, and Node is the machine that made it.
+	Undone uint64 `json:"undone"`
+	Node   string `json:"node"`
+	// Previous is the former head. Revision is the new revision, or 0 if nothing was changed.
+	Previous uint64 `json:"previous"`
+	Revision uint64 `json:"revision"`
+	// Changes counts the paths that change, and Counts has them by action. Skipped counts the paths
+	// that are left alone.
+	Changes uint64            `json:"changes"`
+	Counts  map[string]uint64 `json:"counts"`
+	Skipped uint64            `json:"skipped"`
+	DryRun  bool              `json:"dry_run"`
+	// OnDisk, Local and Notice are as in RollbackResult.
+	OnDisk bool   `json:"on_disk"`
+	Local  bool   `json:"local,omitempty"`
+	Notice string `json:"notice,omitempty"`
+}
+
+// ActionSkip is the RollbackChange.Action of a path that an undo leaves alone.
+const ActionSkip = "skip"
+
+// SkipReason says why an undo leaves a path alone.
+type SkipReason string
+
+// The reasons for leaving a path alone.
+const (
+	SkipChanged   SkipReason = "changed"   // it has changed since
+	SkipOccupied  SkipReason = "occupied"  // something else is in its old place
+	SkipNotEmpty  SkipReason = "not_empty" // the directory has contents that stay
+	SkipPurged    SkipReason = "purged"    // its earlier content was purged
+	SkipPruned    SkipReason = "pruned"    // its earlier version was pruned
+	SkipUntracked SkipReason = "untracked" // the revision only started or stopped syncing it
+)

@@ -1,0 +1,272 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Undo takes back one change as a new revision, and keeps all later ones. It then emits the paths that
+// it left alone, followed by those that it changed. Without a quorum, it edits the local files.
+//
+// Local edits are saved first. The revision is a transaction, so it cannot replace a concurrent change.
+func (s *Service) Undo(ctx context.Context, r api.UndoRequest, emit func(api.RollbackChange) error) (api.UndoResult, error) {
+	res, list, err := s.undo(ctx, r)
+	if err != nil {
+		return res, s.pointToCheckpoints(err)
+	}
+	for _, c := range list {
+		if err := emit(c); err != nil {
+			return res, err
+		}
+	}
+	return res, nil
+}
+
+func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, []api.RollbackChange, error) {
+	res := api.UndoResult{DryRun: r.DryRun, Counts: map[string]uint64{}}
+	f, e, p, err := s.folders.Resolve(r.Target)
+	if err != nil {
+		return res, nil, err
+	}
+	res.Folder = f.Name
+	res.Path, res.PathB64 = api.EncodePath(string(p))
+	offline := false
+	if !r.DryRun {
+		if offline, err = s.prepareUndo(ctx, f, e); err != nil {
+			return res, nil, err
+		}
+	}
+	var rev api.Rev
+	if r.Rev != nil {
+		rev = *r.Rev
+	}
+	v, err := s.planningView(f.ID, rev, r.DryRun, offline)
+	if err != nil {
+		return res, nil, err
+	}
+	defer v.Close()
+	head, err := v.Head(f.ID)
+	if err != nil {
+		return res, nil, err
+	}
+	res.Previous = publicNumber(v, f.ID, head.Revision)
+	selector := undoSelector{view: v, tree: v.Entries(f.ID), folder: f, head: head.Revision}
+	changes, err := s.selectUndo(selector, e, p, r)
+	if err != nil {
+		return res, nil, err
+	}
+	undone, _, err := v.Commit(f.ID, changes[0].after.Revision)
+	if err != nil {
+		return res, nil, err
+	}
+	res.Undone = publicNumber(v, f.ID, undone.Revision)
+	res.Node = s.source.nodeName(undone.Node)
+
+	plan := planUndo(selector.tree, changes)
+	list := plan.describe()
+	if err := plan.tree.Err(); err != nil {
+		return res, nil, err
+	}
+	res.Changes = uint64(len(list))
+	res.Skipped = uint64(len(plan.skipped))
+	for _, c := range list {
+		res.Counts[c.Action]++
+	}
+	list = slices.Concat(plan.skipped, list)
+	switch {
+	case res.Changes == 0:
+		return res, list, erasedError(f, plan.skipped, res.Undone)
+	case offline:
+		err = s.undoLocally(ctx, e, f, plan, &res)
+		return res, list, err
+	}
+	if err := s.checkUndoContent(ctx, selector, plan); err != nil {
+		return res, nil, err
+	}
+	cmd := meta.CommitCmd{
+		Folder: f.ID, Origin: meta.OriginTransaction, Message: fmt.Sprintf("Undo revision %d", undone.Revision),
+		Changes: plan.changes(entry.TimeOf(time.Now())),
+	}
+	if err := plan.tree.Err(); err != nil {
+		return res, nil, err
+	}
+	if !fitsOneCommit(cmd.Changes) {
+		return res, nil, errUndoTooLarge(selector.name(p), changes[len(changes)-1].base)
+	}
+	if !r.DryRun {
+		err = s.commitUndo(ctx, e, cmd, &res)
+	}
+	return res, list, err
+}
+
+// prepareUndo checks that this node can change the folder, and calls saveChanges.
+func (s *Service) prepareUndo(ctx context.Context, f meta.Folder, e *folder.Engine) (offline bool, err error) {
+	if e == nil {
+		return false, fmt.Errorf("folder %q is not on this machine; undo the change on a machine that syncs it", f.Name)
+	}
+	if !e.SendsEdits() { // The last change on its disk need not be the last one in history.
+		return false, fmt.Errorf("this machine only receives folder %q; undo the change on a machine that sends changes", f.Name)
+	}
+	offline, err = s.saveChanges(ctx, e)
+	if err != nil {
+		return false, s.quorum.CommitError("save local changes before the undo", err, "nothing was undone")
+	}
+	return offline, nil
+}
+
+// selectUndo returns the changes that r asks to take back. e may be nil.
+func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.UndoRequest) ([]pastChange, error) {
+	if err := checkKnown(u.view, u.folder, p); err != nil {
+		return nil, err
+	}
+	if err := checkSeen(u.view, u.folder, p, r.IfUnchangedSince, u.head); err != nil {
+		return nil, err
+	}
+	if r.Rev != nil {
+		commit, err := s.lookupCommit(u.view, u.folder, *r.Rev)
+		if err != nil {
+			return nil, err
+		}
+		if commit.Revision == 0 {
+			return nil, reason.Errorf(reason.NotInHistory, "folder %q had no revision at that time", u.folder.Name).WithDetail(u.folder.Name)
+		}
+		return u.revision(p, commit.Revision)
+	}
+	if e != nil {
+		if err := checkNoPendingDeletion(u, e, p); err != nil {
+			return nil, err
+		}
+	}
+	return u.last(p)
+}
+
+// checkNoPendingDeletion fails if the last change to p may be a deletion that is not in history, because
+// the undo would then take back the change before it.
+func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
+	now, _, err := u.view.At(u.folder.ID, p, u.head)
+	if err != nil {
+		return err
+	}
+	name := u.name(p)
+	isDir := p == "" || now.Entry.Kind == entry.Dir
+	if isDir && e.HeldDeletes() > 0 {
+		return reason.Errorf(reason.DeletionNotCommitted, "folder %q has held deletions, which are not in its history yet", u.folder.Name).
+			WithPath(name).WithFolder(u.folder.Name)
+	}
+	rel := filepath.FromSlash(string(p))
+	belongsOnDisk := now.Entry.Exists() && filepath.IsLocal(rel) && e.Includes(folder.Edit{Path: p, Old: now.Entry})
+	if !belongsOnDisk {
+		return nil
+	}
+	if _, err := os.Lstat(filepath.Join(e.Root(), rel)); errors.Is(err, fs.ErrNotExist) {
+		return reason.Errorf(reason.DeletionNotCommitted, "%s is missing on this machine, but its history has no deletion", name).
+			WithPath(name).WithFolder(u.folder.Name)
+	}
+	return nil
+}
+
+// erasedError returns an error if a path was skipped because history no longer has its earlier version.
+func erasedError(f meta.Folder, skipped []api.RollbackChange, undone uint64) error {
+	revision := api.FormatRevision(undone)
+	for _, c := range skipped {
+		switch c.Why {
+		case api.SkipPurged:
+			return reason.Errorf(reason.ContentPurged, "nothing was undone: the content that %s had before revision %s was purged", c.Path, revision).
+				WithFolder(f.Name)
+		case api.SkipPruned:
+			return reason.Errorf(reason.NotInHistory, "nothing was undone: the version of %s before revision %s was pruned by the retention policy", c.Path, revision).
+				WithDetail(f.Name + ":" + c.Path)
+		}
+	}
+	return nil
+}
+
+// checkUndoContent fails if no member has some content that the plan brings back.
+func (s *Service) checkUndoContent(ctx context.Context, u undoSelector, plan *undoPlan) error {
+	for _, step := range plan.steps {
+		if step.value.Kind != entry.File || step.value.SameContent(step.now) {
+			continue
+		}
+		base := step.source.base
+		path := u.tree.PathOf(step.source.before.Location, base)
+		if err := s.checker.CheckRestorable(ctx, u.view, u.folder, path, base, u.head); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func fitsOneCommit(changes []entry.Change) bool {
+	size := 0
+	for _, c := range changes {
+		size += meta.ChangeSize(c)
+	}
+	return len(changes) <= meta.MaxChanges && size <= meta.MaxChangeBytes
+}
+
+func (s *Service) undoLocally(ctx context.Context, e *folder.Engine, f meta.Folder, plan *undoPlan, res *api.UndoResult) error {
+	edits := plan.edits()
+	if err := plan.tree.Err(); err != nil {
+		return err
+	}
+	for _, x := range edits {
+		if !e.Includes(x) {
+			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", displayPath(x.Path))
+		}
+	}
+	revision, err := s.editLocally(ctx, e, f.ID, edits)
+	if err != nil {
+		return err
+	}
+	res.Revision = revision
+	res.Local = true
+	res.OnDisk = true
+	if e.HeldDeletes() > 0 {
+		res.Notice = api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name})
+	}
+	return nil
+}
+
+func (s *Service) commitUndo(ctx context.Context, e *folder.Engine, cmd meta.CommitCmd, res *api.UndoResult) error {
+	out, err := s.submit(ctx, e, "undo", cmd)
+	switch {
+	case err != nil:
+		return err
+	case out.Reason == meta.ReasonStale:
+		return reason.Errorf(reason.NotInHistory, "nothing was undone, because the same files have just changed again").WithDetail(res.Folder)
+	case out.Kind == meta.Refused:
+		return fmt.Errorf("undo revision %d: %s", res.Undone, out.Reason)
+	}
+	res.Revision = uint64(out.Revision)
+	res.OnDisk = manager.WaitApplied(ctx, e, out.Revision)
+	return nil
+}
+
+// submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.
+func (s *Service) submit(ctx context.Context, e *folder.Engine, op string, cmd meta.Command) (meta.Outcome, error) {
+	ctx, cancel := s.quorum.CommitContext(ctx)
+	defer cancel()
+	if err := s.quorum.WaitLeader(ctx); err != nil {
+		return meta.Outcome{}, s.quorum.CommitError(op, err, "")
+	}
+	out, err := e.Submit(ctx, cmd)
+	if err != nil {
+		return meta.Outcome{}, s.quorum.CommitError(op, err, cluster.HintQueued)
+	}
+	return out, nil
+}

@@ -1,0 +1,165 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// undoSelector finds the changes that an undo takes back. Its methods return at least one, newest first.
+type undoSelector struct {
+	view   *meta.View
+	tree   *history.Tree
+	folder meta.Folder
+	head   id.Revision
+}
+
+// name formats p as an argument of a command.
+func (u undoSelector) name(p id.Path) string {
+	if p == "" {
+		return u.folder.Name
+	}
+	return u.folder.Name + ":" + displayPath(p)
+}
+
+// revision returns what r changed within p.
+func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
+	retained, _, _, err := u.view.Retained(u.folder.ID, r)
+	if err != nil {
+		return nil, err
+	}
+	if !retained {
+		return nil, reason.Errorf(reason.NotInHistory, "revision %d of folder %q cannot be undone, because its retention policy has pruned it", r, u.folder.Name).
+			WithDetail(u.name(p))
+	}
+	changes, err := u.changesIn(p, r)
+	if err != nil {
+		return nil, err
+	}
+	if len(changes) == 0 {
+		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s", label(u.view, u.folder.ID, r), u.name(p)).
+			WithDetail(u.name(p))
+	}
+	return changes, nil
+}
+
+// last returns the last change within p. Moving with a parent directory is not a change of p.
+func (u undoSelector) last(p id.Path) ([]pastChange, error) {
+	asked := p
+	for newest := u.head; newest > 0; {
+		x, err := lastChange(u.view, u.folder.ID, p, 0, newest)
+		if err != nil {
+			return nil, err
+		}
+		if x.Revision == 0 {
+			break
+		}
+		changes, err := u.changesIn(p, x.Revision)
+		if err != nil {
+			return nil, err
+		}
+		if len(changes) > 0 {
+			return u.wholeDeletion(p, changes)
+		}
+		then, _, err := u.view.At(u.folder.ID, p, x.Revision)
+		if err != nil {
+			return nil, err
+		}
+		if then.To != "" {
+			return nil, fmt.Errorf("%s moved to %s with its directory in revision %s; undo that revision, or use the new name",
+				u.name(p), displayPath(then.To), label(u.view, u.folder.ID, x.Revision))
+		}
+		newest = x.Revision - 1
+		if x.Path == p && x.From != "" {
+			p = x.From
+		}
+	}
+	return nil, reason.Errorf(reason.NotInHistory, "the history of %s has no change to undo", u.name(asked)).WithDetail(u.name(asked))
+}
+
+// wholeDeletion returns changes and, if they delete the directory p, the deletions in it that led up
+// to that. A recursive delete can span several revisions.
+func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChange, error) {
+	deletesDir := func(c pastChange) bool { return c.deletes() && c.oldPath == p && c.before.Kind == entry.Dir }
+	if !slices.ContainsFunc(changes, deletesDir) {
+		return changes, nil
+	}
+	last, _, err := u.view.Commit(u.folder.ID, changes[0].after.Revision)
+	if err != nil {
+		return nil, err
+	}
+	for r := last.Revision - 1; r > 0; r-- {
+		commit, _, err := u.view.Commit(u.folder.ID, r)
+		if err != nil {
+			return nil, err
+		}
+		if last.SavedAt().Sub(commit.SavedAt()) > deleteWindow {
+			break
+		}
+		earlier, err := u.changesIn(p, r)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(earlier, func(c pastChange) bool { return !c.deletes() }) {
+			break
+		}
+		changes = append(changes, earlier...)
+	}
+	return changes, nil
+}
+
+// changesIn returns the changes of revision r that begin or end within p, apart from the times of
+// directories. If a file was moved over p, that includes its deletion under the old name.
+func (u undoSelector) changesIn(p id.Path, r id.Revision) ([]pastChange, error) {
+	base, err := retainedBefore(u.view, u.folder.ID, r)
+	if err != nil {
+		return nil, err
+	}
+	var changes, deletedElsewhere []pastChange
+	var written entry.Entry // what replaced the content of p
+	for position := range u.tree.Between(r, r) {
+		c := pastChange{before: u.tree.At(position.ID, r-1), after: u.tree.Get(position), base: base}
+		before := liveValue(c.before.Version)
+		after := liveValue(c.after.Version)
+		if before == after && !c.lostPrevious() {
+			continue
+		}
+		if entry.OnlyDirTime(before, after) {
+			continue
+		}
+		if before.Exists() {
+			c.oldPath = u.tree.PathOf(before.Location, r-1)
+		}
+		if after.Exists() {
+			c.newPath = u.tree.PathOf(after.Location, r)
+		}
+		if c.oldPath.Within(p) || c.newPath.Within(p) {
+			changes = append(changes, c)
+		} else if c.deletes() && before.Size > 0 {
+			deletedElsewhere = append(deletedElsewhere, c)
+		}
+		if c.newPath == p && !before.SameContent(after) {
+			written = after
+		}
+		if len(changes) > meta.MaxChanges {
+			return nil, errUndoTooLarge(u.name(p), base)
+		}
+	}
+	for _, c := range deletedElsewhere {
+		if c.before.SameContent(written) {
+			changes = append(changes, c)
+		}
+	}
+	return changes, u.tree.Err()
+}
+
+func errUndoTooLarge(name string, base id.Revision) error {
+	return reason.Errorf(reason.UndoTooLarge, "the change is too large to undo in one step").
+		WithDetail(name + "@" + api.FormatRevision(uint64(base)))
+}

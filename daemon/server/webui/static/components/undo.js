@@ -1,0 +1,83 @@
+// Taking back one revision while keeping the later ones.
+import { call, revision } from "../lib/api.js";
+import { count, number, revisionName } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { display, pathOf, target } from "../lib/path.js";
+import { html } from "../lib/view.js";
+import { Dialog, notify, openDialog } from "./actions.js";
+import { ActionBadge, Loaded } from "./basic.js";
+
+const MAX_SHOWN = 200;
+const actions = { create: "Restore", modify: "Revert", rename: "Rename", attributes: "Attributes", delete: "Delete", skip: "Leave" };
+const skipReasons = {
+  changed: "it has changed since",
+  occupied: "something else is in its old place",
+  not_empty: "it still has files in it",
+  purged: "its earlier content was purged",
+  pruned: "its earlier version was pruned",
+  untracked: "this revision only started or stopped syncing it",
+};
+
+const row = (change) =>
+  html`<li>
+    <${ActionBadge} action=${change.action} names=${actions} />
+    <span>
+      ${change.from && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
+      ${display(pathOf(change))}${change.kind === "directory" && "/"}
+      ${change.why && html`<span class="muted"> (${skipReasons[change.why]})</span>`}
+    </span>
+  </li>`;
+
+function summary({ changes, skipped }) {
+  if (changes === 0) return skipped ? "No part of this revision can be undone." : "This revision has already been undone.";
+  return `This changes ${count(changes, "item")} on every machine. Later changes are kept.`;
+}
+
+function describe({ result, items }) {
+  const shown = items.slice(0, MAX_SHOWN);
+  const hidden = result.changes + result.skipped - shown.length;
+  return html`<p>${summary(result)}</p>
+    ${
+      shown.length > 0 &&
+      html`<ul class="changes scroll" tabindex="0" aria-label="Changes">
+        ${shown.map(row)} ${hidden > 0 && html`<li class="muted">and ${number(hidden)} more</li>`}
+      </ul>`
+    }`;
+}
+
+// report announces a result, and offers to take it back in turn.
+function report(folder, result) {
+  if (!result.revision) return notify("Nothing was undone, because the files have changed since the preview");
+  const parts = [
+    `Undid ${revisionName(result.undone)}`,
+    result.skipped > 0 && `${count(result.skipped, "item")} left alone`,
+    result.notice,
+    result.local && "the change is queued for the other machines",
+    !result.on_disk && "the files on this machine may not be updated yet",
+  ];
+  // Edits of the disk can take several revisions, so they are taken back together.
+  const undo = result.local
+    ? async () => {
+        await call("rollback", { target: target(folder), rev: revision(result.previous), if_unchanged_since: result.revision });
+        notify("The change was undone");
+      }
+    : () => openDialog(UndoDialog, { folder, rev: result.revision });
+  notify(parts.filter(Boolean).join("; "), { undo });
+}
+
+/** UndoDialog previews and then takes back the revision rev of a folder. */
+export function UndoDialog({ folder, rev }) {
+  const request = { target: target(folder), rev: revision(rev) };
+  const preview = useLoad((signal) => call("undo", { ...request, dry_run: true }, signal));
+  async function commit() {
+    try {
+      report(folder, (await call("undo", request)).result);
+    } catch (error) {
+      preview.reload();
+      throw error;
+    }
+  }
+  return html`<${Dialog} title="Undo ${revisionName(rev)}?" submit="Undo this change" action=${commit} disabled=${!preview.data?.result.changes}>
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}

@@ -1,0 +1,34 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestBrowserUndoOlderChange(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.save(u.desktop, "plan.md", "good")
+	good := u.save(u.desktop, "budget.csv", "good")
+	u.save(u.desktop, "plan.md", "better")
+	u.save(u.desktop, "budget.csv", "better")
+	// A rollback changes both files in one revision.
+	lockstep(t, u.ctx, u.desktop, 0, "rollback", fmt.Sprintf("%s@%d", folderName, good))
+	mistake := waitIdle(t, u.ctx, u.cluster).HeadRevision
+	u.save(u.laptop, "budget.csv", "later")
+
+	u.click(folderName, "Timeline")
+	u.see("Restored from")
+	u.audit("undo-timeline")
+	u.click(fmt.Sprint("Undo revision ", mistake))
+	u.see("This changes 1 item")
+	u.see("it has changed since")
+	u.audit("undo")
+	u.click("Undo this change")
+	u.see("1 item left alone")
+	u.expect("plan.md", "better")
+	u.expect("budget.csv", "later")
+
+	u.click("Undo", "Undo this change")
+	u.expect("plan.md", "good")
+}
