@@ -79,13 +79,13 @@ func TestBrowserFiles(t *testing.T) {
 	u.seeNo("Limit the history")
 	u.fill("History to keep", "all=30d")
 	u.click("Save")
-	u.see("This deletes 0 revisions now")
+	u.see("This deletes 0 existing revisions")
 	u.audit("retention")
 	u.click("Limit history")
 	u.see("Saved the settings")
 
 	// On a phone, everything above the page's content fits in a third of the screen.
-	u.click("Dismiss", "Files", "Pause")
+	u.click("Files", "Pause")
 	u.see("Syncing is paused")
 	u.audit("banners")
 	u.do(chromedp.EmulateViewport(375, 667))

@@ -38,7 +38,7 @@ export function RetentionDialog({ preview, save }) {
   return html`<${Dialog} title="Limit the history of ${preview.folder}?" submit="Limit history" danger action=${save}>
     <p>${explanations[preview.policy] ?? html`The rules are <code>${preview.policy}</code>.`}</p>
     <p>
-      This deletes ${count(preview.pruned, "revision")} now, and others as they age, on every machine.${" "}
+      This deletes ${count(preview.pruned, "existing revision")}, and others as they age, on every machine.${" "}
       <${Sentence} text=${preview.notice} />
     </p>
     <p>Current files and tagged revisions are kept.</p>

@@ -133,13 +133,13 @@ export function Files({ folder, path, query }) {
         : html`<button onClick=${open}><${Thumbnail} key=${entry.content} version=${versionAt(name, entryPath, shown)} />${caption}</button>`;
     return html`<li key=${entryPath} title=${label}>${content}${selection.checkbox(`Select ${label}`, [entryPath])}</li>`;
   }
+  const selectPage = (items) => selection.checkbox("Select this page", items.map((entry) => pathOf(entry)));
   function entries({ items }) {
     if (items.length === 0)
       return html`<${Empty} icon=${search ? "search" : "folder"} title=${search ? "No names match" : "This directory is empty"} />`;
     if (view === "grid") return html`<ul class="photos">${items.map(tile)}</ul>`;
-    const select = selection.checkbox("Select this page", items.map((entry) => pathOf(entry)));
     const onOrder = (sort) => navigate(urlWith({ sort }));
-    return html`<${EntryTable} event="Changed" select=${select} order=${order} onOrder=${onOrder}>${items.map(row)}<//>`;
+    return html`<${EntryTable} event="Changed" select=${selectPage(items)} order=${order} onOrder=${onOrder}>${items.map(row)}<//>`;
   }
   const viewButton = ([value, label]) =>
     html`<button aria-pressed=${value === view} onClick=${() => navigate(urlWith({ view: value }))}>${label}</button>`;
@@ -177,8 +177,9 @@ export function Files({ folder, path, query }) {
     ${
       selection.paths.length > 0 &&
       html`<div class="selection inline">
+        ${view === "grid" && pages.data && selectPage(pages.data.items)}
         <strong class="push" role="status">${number(selection.paths.length)} selected</strong>
-        <${Button} class="primary" icon="download" disabled=${!shown} action=${() => zip(selection.paths)}>Download selected<//>
+        <${Button} class="primary" aria-label="Download selected" disabled=${!shown} action=${() => zip(selection.paths)}>Download<//>
         <button onClick=${selection.clear}>Clear</button>
       </div>`
     }
