@@ -90,7 +90,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	_, err = io.WriteString(a.out.stdout, `
 inspect: lockstep conflicts show ID
 resolve: lockstep conflicts resolve ID --keep current|other|both
-         (or --with FILE)
+         (or --merge, --tool or --with FILE)
 `)
 	return err
 }

@@ -18,15 +18,30 @@ import (
 type resolveOptions struct {
 	keep, with, message string
 	seen                uint64
+	merge               bool
+	tool                string
+}
+
+// choices counts the flags that say how to resolve the conflict.
+func (o resolveOptions) choices() int {
+	n := 0
+	for _, given := range []bool{o.keep != "", o.with != "", o.merge, o.tool != ""} {
+		if given {
+			n++
+		}
+	}
+	return n
 }
 
 func newConflictsResolveCommand(a *app) *cobra.Command {
 	var o resolveOptions
 	cmd := &cobra.Command{
-		Use:   "resolve ID (--keep current|other|both | --with FILE)",
+		Use:   "resolve ID (--merge | --tool | --keep SIDE | --with FILE)",
 		Short: "Resolve a conflict on all machines",
 		Long: `Resolve a conflict on all nodes, in one commit:
 
+  --merge         keep both machines' edits, if they do not overlap
+  --tool          combine the edits in an editor or merge tool
   --keep current  keep the file as it is and delete the conflict copy
   --keep other    replace the file with the conflict copy
   --keep both     keep the conflict copy as an ordinary file
@@ -35,15 +50,32 @@ func newConflictsResolveCommand(a *app) *cobra.Command {
 Local changes are committed first, and every version stays in history. The
 command fails if another node has changed the file or the copy since you ran
 "lockstep conflicts show" on this node, or since the revision given by
---if-unchanged-since.
+--if-unchanged-since. --merge and --tool use the latest versions, and fail if
+either changes before they finish.
+
+--tool runs $LOCKSTEP_MERGE_TOOL, $VISUAL or $EDITOR. --tool=COMMAND names an
+editor, one of meld, kdiff3, vimdiff and code, or a command line with
+{base}, {current}, {other} and {merged}. The conflict stays open if the tool
+fails, saves nothing or leaves conflict markers.
 
 ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
-		Args: cobra.ExactArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if o.tool == autoTool && len(args) == 2 { // --tool COMMAND, without "="
+				return nil
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				o.tool = args[1]
+			}
 			return runConflictsResolve(cmd.Context(), a, args[0], o)
 		},
 	}
 	f := cmd.Flags()
+	f.BoolVar(&o.merge, "merge", false, "merge edits that do not overlap")
+	f.StringVar(&o.tool, "tool", "", "merge with `COMMAND`")
+	f.Lookup("tool").NoOptDefVal = autoTool
 	f.StringVar(&o.keep, "keep", "", "`SIDE` to keep: current, other or both")
 	f.StringVar(&o.with, "with", "", "resolve the conflict with the contents of `FILE`")
 	f.Uint64Var(&o.seen, "if-unchanged-since", 0, "fail if the file or its copy changed after revision `N`")
@@ -57,8 +89,8 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	default:
 		return badUsage("invalid --keep %q: use current, other or both", o.keep)
 	}
-	if (o.keep == "") == (o.with == "") {
-		return badUsage("conflicts resolve: specify either --keep current|other|both or --with FILE")
+	if o.choices() != 1 {
+		return badUsage("conflicts resolve: specify one of --merge, --tool, --keep current|other|both or --with FILE")
 	}
 	svc, err := a.daemon.service()
 	if err != nil {
@@ -67,6 +99,9 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	r := api.ResolveRequest{Keep: o.keep, IfUnchangedSince: o.seen, Message: o.message}
 	if r.ConflictRequest, err = conflictID(ctx, svc, "conflicts resolve", id); err != nil {
 		return err
+	}
+	if o.merge || o.tool != "" {
+		return runConflictsMerge(ctx, a, svc, r, o.tool)
 	}
 	var with io.Reader
 	if o.with != "" {
@@ -79,6 +114,17 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		with = f
 		r.With = &api.WithFile{Size: f.stat.Size(), Mode: uint32(f.stat.Mode().Perm()), MTime: f.stat.ModTime().UnixNano()}
 	}
+	what := map[string]string{
+		api.KeepCurrent: "kept the current version",
+		api.KeepOther:   "kept the other version",
+		api.KeepBoth:    "kept both versions",
+		api.KeepWith:    "used the contents of " + printable(o.with),
+	}[r.Keep]
+	return submitResolution(ctx, a, svc, r, with, what)
+}
+
+// submitResolution sends r and reports the result, which what describes.
+func submitResolution(ctx context.Context, a *app, svc api.Service, r api.ResolveRequest, with io.Reader, what string) error {
 	const label = "conflicts resolve"
 	stop := a.out.syncProgress(ctx, svc, label, r.Folder)
 	res, err := api.OpConflictResolve.Call(ctx, svc, r, with)
@@ -92,12 +138,6 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		}
 		return printJSON(a.out.stdout, res)
 	}
-	what := map[string]string{
-		api.KeepCurrent: "kept the current version",
-		api.KeepOther:   "kept the other version",
-		api.KeepBoth:    "kept both versions",
-		api.KeepWith:    "used the contents of " + printable(o.with),
-	}[r.Keep]
 	if res.Revision != 0 {
 		what += fmt.Sprintf(" (revision %d)", res.Revision)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/merge"
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
@@ -18,8 +19,9 @@ func newConflictsShowCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show ID",
 		Short: "Compare the versions involved in a conflict",
-		Long: `Show the version that both sides started from (base), the version now at the
-path (current) and the conflicting version (other), with diffs for text files.
+		Long: `Show what each machine changed in a text file, and whether the edits can be
+merged. The versions are the one that both started from (base), the one now at
+the path (current) and the one in the conflict copy (other).
 
 ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 		Args: cobra.ExactArgs(1),
@@ -72,13 +74,18 @@ func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
 	if err != nil {
 		return err
 	}
+	draft, err := merge.Load(ctx, svc, d)
+	if err != nil {
+		return err
+	}
 	if a.out.json {
 		return printJSON(a.out.stdout, struct {
 			api.ConflictDetail
 			Diffs []conflictDiff `json:"diffs"`
-		}{d, diffs})
+			Merge merge.State    `json:"merge"`
+		}{d, diffs, draft.State})
 	}
-	return writeConflict(a, d, sides, diffs)
+	return writeConflict(a, d, sides, diffs, draft.State)
 }
 
 // conflictText is one side of a conflict, with lazily loaded content.
@@ -192,7 +199,7 @@ func conflictDiffs(ctx context.Context, svc api.Service, d api.ConflictDetail, s
 }
 
 // writeConflict prints the text form of `conflicts show`.
-func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []conflictDiff) error {
+func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []conflictDiff, state merge.State) error {
 	var sb strings.Builder
 	fmt.Fprintf(&sb, "%s: %s, %s\n", d.ID, d.Kind, conflictState(d))
 	fmt.Fprintf(&sb, "path: %s\n", printable(d.Path))
@@ -205,7 +212,7 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 		sb.WriteString("copy: none; the other version is only in history (conflicts=history)\n")
 	}
 	sb.WriteByte('\n')
-	t := newTable("SIDE", "REVISION", "TIME", "NODE", "KIND", "SIZE")
+	t := newTable("SIDE", "REVISION", "TIME", "MACHINE", "KIND", "SIZE")
 	t.right = map[int]bool{1: true, 5: true}
 	for _, s := range sides {
 		switch {
@@ -216,7 +223,7 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 			if d.LoserRevision > 0 {
 				at = fmt.Sprint(d.LoserRevision)
 			}
-			t.add(s.name, at, "-", truncateRight(d.LoserNode, 20), "deleted", "-")
+			t.add(s.name, at, "-", truncateRight(merge.Machine(d, d.LoserNode), 20), "deleted", "-")
 		case s.side == nil:
 			t.add(s.name, "-", "-", "-", "absent", "-")
 		default:
@@ -224,27 +231,64 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 			if s.side.Kind == "directory" {
 				length = "-"
 			}
-			t.add(s.name, fmt.Sprint(s.side.Revision), formatTime(s.side.Time), truncateRight(s.side.Node, 20), s.side.Kind, length)
+			t.add(s.name, fmt.Sprint(s.side.Revision), formatTime(s.side.Time), truncateRight(merge.Machine(d, s.side.Node), 20), s.side.Kind, length)
 		}
 	}
 	if err := t.print(&sb); err != nil {
 		return err
 	}
+	writeChanges(&sb, d, diffs, a.out.terminal(a.out.stdout))
+	if d.State == "open" {
+		if err := writeChoices(&sb, d, state); err != nil {
+			return err
+		}
+	}
+	_, err := io.WriteString(a.out.stdout, sb.String())
+	return err
+}
+
+// writeChanges writes what each machine changed. It compares the two sides with each other only if
+// that fails, since such a diff does not tell who changed a line.
+func writeChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflictDiff, terminal bool) {
+	current, other := merge.Authors(d)
+	authors := map[string]string{api.KeepCurrent: current, api.KeepOther: other}
+	shown := 0
 	for _, x := range diffs {
-		fmt.Fprintf(&sb, "\nfrom %s to %s:", x.From, x.To)
+		switch {
+		case x.From == "base":
+			fmt.Fprintf(sb, "\nWhat %s changed:", authors[x.To])
+		case shown == len(authors):
+			return
+		default:
+			fmt.Fprintf(sb, "\nHow the versions of %s (-) and %s (+) differ:", current, other)
+		}
 		if x.Note != "" {
 			sb.WriteString(" " + x.Note + "\n")
 			continue
 		}
 		sb.WriteByte('\n')
-		writeDiff(&sb, x.Text, a.out.terminal(a.out.stdout))
+		writeDiff(sb, x.Text, terminal)
+		shown++
 	}
-	if d.State == "open" {
-		fmt.Fprintf(&sb, "\nview:    lockstep conflicts show %s --side base|current|other\n", d.ID)
-		fmt.Fprintf(&sb, "resolve: lockstep conflicts resolve %s --keep current|other|both\n      or lockstep conflicts resolve %s --with FILE\n", d.ID, d.ID)
+}
+
+// writeChoices lists the ways to resolve an open conflict.
+func writeChoices(sb *strings.Builder, d api.ConflictDetail, state merge.State) error {
+	current, other := merge.Authors(d)
+	fmt.Fprintf(sb, "\nTo resolve it, run `lockstep conflicts resolve %s` with one of:\n", d.ID)
+	t := &table{}
+	switch state {
+	case merge.Clean:
+		t.add("  --merge", "keep both edits, which do not overlap")
+	case merge.Overlapping:
+		t.add("  --tool", "combine the edits, which overlap, in an editor or merge tool")
+	case merge.Unavailable:
 	}
-	_, err := io.WriteString(a.out.stdout, sb.String())
-	return err
+	t.add("  --keep current", "keep the version from "+current)
+	t.add("  --keep other", "keep the version from "+other)
+	t.add("  --keep both", "keep both as separate files")
+	t.add("  --with FILE", "use the contents of FILE")
+	return t.print(sb)
 }
 
 func conflictState(d api.ConflictDetail) string {

@@ -88,6 +88,8 @@ func serveConflict(w *fixture, base, current, other string) {
 	}
 	d := api.ConflictDetail{Conflict: sampleConflict(), Revision: 3,
 		Base: file("a.txt", 1, base), Current: file("a.txt", 2, current), Other: file("a (conflict b r3).txt", 3, other)}
+	d.ThisMachine = "b"
+	d.Other.Node = "b"
 	api.OpConflictShow.Handle(w.fake, func(_ context.Context, r api.ConflictRequest) (api.ConflictDetail, error) {
 		if r.ID() != "docs#1" {
 			return api.ConflictDetail{}, api.Errorf(api.CodeFailed, "there is no conflict %s", r.ID())
@@ -115,12 +117,13 @@ func TestConflictsShow(t *testing.T) {
 		base, current, other string
 		want, not            []string
 	}{
-		{"text", "one\nx\n", "two\nx\n", "three\nx\n", []string{"-one\n+two\n x\n", "-one\n+three\n x\n", "-two\n+three\n x\n", "resolve docs#1 --keep"}, []string{"note"}},
-		{"no base", "", "two\n", "three\n", []string{"-two\n+three\n", "none"}, []string{"from base"}},
-		{"binary", "one\n", "t\x00o\n", "three\n", []string{"from base to current: current is binary", "-one\n+three", "from current to other: current is binary"}, nil},
+		{"text", "one\nx\n", "two\nx\n", "three\nx\n", []string{"-one\n+two\n x\n", "-one\n+three\n x\n", "What a changed:", "What this machine changed:", "--tool"}, []string{"note", "-two", "--merge"}},
+		{"separate edits", "1\n2\n3\n", "one\n2\n3\n", "1\n2\nthree\n", []string{"--merge", "--keep other    keep the version from this machine"}, []string{"-one"}},
+		{"no base", "", "two\n", "three\n", []string{"-two\n+three\n", "none"}, []string{"changed:"}},
+		{"binary", "one\n", "t\x00o\n", "three\n", []string{"What a changed: current is binary", "-one\n+three", "differ: current is binary"}, []string{"--tool"}},
 		{"large", "one\n", strings.Repeat("x", 4<<20+1), "three\n", []string{"current is larger than 4 MiB"}, nil},
-		{"equal", "one\n", "two\n", "two\n", []string{"from current to other: identical content"}, nil},
-		{"a side is gone", "one\n", "", "three\n", []string{"from base to current: current is absent", "absent"}, nil},
+		{"equal", "one\n", "two\n", "two\n", []string{"-one\n+two\n", "--merge"}, nil},
+		{"a side is gone", "one\n", "", "three\n", []string{"What a changed: current is absent", "absent"}, nil},
 		{"content unavailable", "one\n", "unreadable", "three\n", []string{"current cannot be read: content unavailable", "-one\n+three"}, nil},
 	} {
 		serveConflict(w, tc.base, tc.current, tc.other)

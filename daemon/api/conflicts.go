@@ -21,6 +21,8 @@ type ConflictDetail struct {
 	Revision uint64 `json:"revision"`
 	// Resolved is the revision at which it was resolved, 0 while it is open.
 	Resolved uint64 `json:"resolved_revision"`
+	// ThisMachine is the name of the node that answered.
+	ThisMachine string `json:"this_machine"`
 	// A side is nil if it was deleted or never existed.
 	Base    *ConflictSide `json:"base"`
 	Current *ConflictSide `json:"current"`
@@ -58,7 +60,10 @@ type ResolveRequest struct {
 	// changed the files since. Zero means the revision of the last ConflictShow on this node,
 	// or else the head.
 	IfUnchangedSince uint64 `json:"if_unchanged_since,omitempty"`
-	Message          string `json:"message,omitempty"`
+	// Strict makes the request fail after a change by this node too. A merge needs that, because
+	// it would drop the change.
+	Strict  bool   `json:"strict,omitempty"`
+	Message string `json:"message,omitempty"`
 	// With describes the uploaded file. It is set only for KeepWith.
 	With *WithFile `json:"with,omitempty"`
 }

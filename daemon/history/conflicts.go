@@ -169,6 +169,7 @@ func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest)
 		return d, err
 	}
 	d = api.ConflictDetail{Conflict: s.describe(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
+	d.ThisMachine = s.members.Name(s.self)
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
 			return d, err
@@ -321,7 +322,7 @@ func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r api.R
 
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
 // That is head if this node has since changed the file or its conflict copy. A change by
-// another node is an error.
+// another node is an error, and with r.Strict, so is any change.
 func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
 	c, ok, err := v.Commit(x.Folder, rev)
 	if err != nil {
@@ -342,7 +343,7 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 		if err != nil {
 			return c, err
 		}
-		if commit.Node != s.self {
+		if r.Strict || commit.Node != s.self {
 			text, _ := api.EncodePath(string(p))
 			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
 				WithDetail(r.ID())

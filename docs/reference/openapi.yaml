@@ -457,6 +457,8 @@ components:
           type: integer
         state:
           type: string
+        this_machine:
+          type: string
         time:
           format: date-time
           type: string
@@ -466,6 +468,33 @@ components:
           format: int64
           minimum: 0
           type: integer
+      type: object
+    ConflictDraft:
+      additionalProperties: false
+      properties:
+        conflict:
+          $ref: "#/components/schemas/ConflictDetail"
+        current_author:
+          description: A machine's name, or "this machine".
+          type: string
+        has_base:
+          type: boolean
+        note:
+          description: Why the merge is unavailable or has no base.
+          type: string
+        other_author:
+          type: string
+        state:
+          enum:
+            - clean
+            - overlapping
+            - unavailable
+          type: string
+        text:
+          description: The merge, with LF line endings and conflict markers. Null unless it is UTF-8 of at most 1 MiB.
+          type:
+            - string
+            - "null"
       type: object
     ConflictRequest:
       additionalProperties: false
@@ -1611,6 +1640,8 @@ components:
           type: string
         content:
           type: string
+        edited:
+          type: boolean
         from:
           type: string
         from_b64:
@@ -1663,6 +1694,26 @@ components:
       properties:
         token:
           type: string
+      type: object
+    MergeRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        if_unchanged_since:
+          description: The draft's conflict.revision. Any later change of either version fails the request.
+          format: int64
+          minimum: 1
+          type: integer
+        number:
+          format: int64
+          minimum: 0
+          type: integer
+        text:
+          description: The edited draft, at most 1 MiB. It gets the file's line endings. Without it, the merge must be clean.
+          type: string
+      required:
+        - if_unchanged_since
       type: object
     NodeRemoveRequest:
       additionalProperties: false
@@ -2203,6 +2254,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        strict:
+          type: boolean
         with:
           $ref: "#/components/schemas/WithFile"
       type: object
@@ -3109,6 +3162,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: List conflicts
+  /api/v1/conflicts/draft:
+    post:
+      operationId: conflicts-draft
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConflictRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConflictDraft"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Preview the merge of a conflict's two versions
+  /api/v1/conflicts/merge:
+    post:
+      operationId: conflicts-merge
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/MergeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ResolveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Resolve a conflict with the merge of its versions, or with edited text
   /api/v1/conflicts/resolve:
     post:
       operationId: conflicts-resolve

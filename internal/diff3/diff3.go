@@ -25,6 +25,12 @@ const (
 // The algorithm is from Khanna, Kunal and Pierce, "A Formal Investigation of Diff3" (2007),
 // except that a line counts as unchanged only if all shortest diffs agree.
 func Merge(base, ours, theirs []byte) (merged []byte, clean bool) {
+	return combine(base, ours, theirs, nil)
+}
+
+// combine is Merge, but if m is not nil, it marks overlapping changes instead of giving up. It
+// returns nil, false only if it gives up.
+func combine(base, ours, theirs []byte, m *marker) (merged []byte, clean bool) {
 	names := make(map[string]int32)
 	var t [3]text
 	for i, b := range [][]byte{base, ours, theirs} {
@@ -41,7 +47,7 @@ func Merge(base, ours, theirs []byte) (merged []byte, clean bool) {
 	if !ok {
 		return nil, false
 	}
-	return merge(t[0], t[1], t[2], left, right)
+	return merge(t[0], t[1], t[2], left, right, m)
 }
 
 // text is an input split into lines. Equal lines have equal ids, and ends holds each line's end
@@ -111,8 +117,10 @@ func (s *side) consume(to int) (end int, took bool) {
 	return to, took
 }
 
-// merge applies both lists of changes to base. Changes that touch must produce identical text.
-func merge(base, ours, theirs text, left, right []change) (merged []byte, clean bool) {
+// merge applies both lists of changes to base. Changes that touch must produce identical text,
+// or else m marks them.
+func merge(base, ours, theirs text, left, right []change, m *marker) (merged []byte, clean bool) {
+	clean = true
 	a, b := side{text: ours, next: left}, side{text: theirs, next: right}
 	out := make([]byte, 0, len(ours.bytes)+max(0, len(theirs.bytes)-len(base.bytes)))
 	at := 0
@@ -138,10 +146,13 @@ func merge(base, ours, theirs text, left, right []change) (merged []byte, clean 
 			out = append(out, mine...)
 		case !byA:
 			out = append(out, other...)
-		default:
+		case m == nil:
 			return nil, false
+		default:
+			out = m.appendOverlap(out, mine, other)
+			clean = false
 		}
 		at = to
 	}
-	return append(out, base.lines(at, len(base.ids))...), true
+	return append(out, base.lines(at, len(base.ids))...), clean
 }

@@ -33,6 +33,8 @@ func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home
 	post(web, "compare", "Compare two versions line by line", h.compare)
 	post(web, "link", "Create a download link for one version, valid for ten minutes", h.link)
 	post(web, "restore", "Write a path at a revision to a directory on this machine, or preview that", h.restore)
+	post(web, "conflicts/draft", "Preview the merge of a conflict's two versions", h.draft)
+	post(web, "conflicts/merge", "Resolve a conflict with the merge of its versions, or with edited text", h.merge, withEditedText)
 
 	adapters := h.adapters()
 	for _, op := range api.Operations() {

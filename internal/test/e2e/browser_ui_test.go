@@ -393,12 +393,12 @@ func TestBrowserProblems(t *testing.T) {
 	u.see("We leave on Friday")
 	u.audit("conflict")
 	// The second half of a double click must not choose a version.
-	u.call(`() => ` + findControl + `("Keep current").dispatchEvent(new MouseEvent("click", {detail: 2}))`)
-	u.click("Keep other")
+	u.call(`() => ` + findControl + `("Keep the version from this machine").dispatchEvent(new MouseEvent("click", {detail: 2}))`)
+	u.click("Keep the version from laptop")
 	u.expect("plan.md", tripPlan("Friday"))
 	u.seeImages(2)
 	u.audit("conflict-image")
-	u.click("Keep current")
+	u.click("Keep the version from this machine")
 	u.see("No conflicts")
 	u.expect("logo.png", gradient(t, 100))
 

@@ -244,7 +244,7 @@ func TestResolveConflicts(t *testing.T) {
 		t.Fatalf("open conflicts: %v", ids)
 	}
 	shown := lockstep(t, ctx, b, 0, "conflicts", "show", ids["other"]).Stdout
-	for _, want := range []string{"-base of other\n+other by a", "-base of other\n+other by b", "-other by a\n+other by b"} {
+	for _, want := range []string{"-base of other\n+other by a", "-base of other\n+other by b", "What a changed:", "What this machine changed:"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("conflicts show does not contain %q:\n%s", want, shown)
 		}

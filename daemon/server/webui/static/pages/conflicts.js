@@ -1,6 +1,7 @@
 import { Button, notify } from "../components/actions.js";
 import { Card, Empty, Loaded, PageHeader } from "../components/basic.js";
 import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
+import { MergeOffer } from "../components/merge.js";
 import { call, download } from "../lib/api.js";
 import { bytes, dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -36,7 +37,7 @@ export function Conflicts({ status, query }) {
       ${detail}
     </div>`;
   }
-  return html`<${PageHeader} title="Conflicts" subtitle="Choose what to keep. The other version stays in history." />
+  return html`<${PageHeader} title="Conflicts" subtitle="Merge the edits or choose a version. Both stay in history." />
     <${Loaded} from=${conflicts}>${content}<//>`;
 }
 
@@ -45,55 +46,54 @@ function Conflict({ conflict, onResolved }) {
   const { folder } = conflict;
   const path = pathOf(conflict);
   const request = { folder, number: Number(conflict.id.split("#").at(-1)) };
-  const detail = useLoad((signal) => call("conflicts/show", request, signal));
+  const detail = useLoad((signal) => call("conflicts/draft", request, signal));
   const content = (side) => (side?.kind === "file" ? versionAt(folder, pathOf(side), side.revision) : undefined);
 
-  const resolve = (keep) => async () => {
+  async function submit(operation, choice) {
     try {
-      await call("conflicts/resolve", { ...request, keep, if_unchanged_since: detail.data.revision });
+      await call(operation, { ...request, ...choice, if_unchanged_since: detail.data.conflict.revision });
     } catch (error) {
       detail.reload();
       throw error;
     }
     notify(`Resolved the conflict in ${display(path)}`);
     onResolved();
-  };
+  }
+  const resolve = (keep) => () => submit("conflicts/resolve", { keep });
 
-  function column(side, keep, label) {
-    return html`<div class="stack padded side">
-      <div>
-        <h3>${label}${side && `, from ${side.node}`}</h3>
-        <p class="muted">
-          ${side ? `${dateTime(side.time)} · ${side.kind === "file" ? bytes(side.size) : side.kind}` : "Deleted"}
-        </p>
+  function column(side, keep, author, base) {
+    const place = keep === "current" ? "In the file now" : "Set aside";
+    return html`<div>
+      <div class="stack padded side">
+        <div>
+          <h3>${base ? `What ${author} changed` : `From ${author}`}</h3>
+          <p class="muted">
+            ${side ? `${place} · ${dateTime(side.time)} · ${side.kind === "file" ? bytes(side.size) : side.kind}` : "Deleted"}
+          </p>
+        </div>
+        <div class="inline">
+          <${Button} action=${resolve(keep)}>Keep the version from ${author}<//>
+          ${content(side) && html`<${Button} icon="download" action=${() => download(content(side))}>Download<//>`}
+        </div>
       </div>
-      <div class="inline">
-        <${Button} class="primary" action=${resolve(keep)}>Keep ${keep}<//>
-        ${content(side) && html`<${Button} icon="download" action=${() => download(content(side))}>Download<//>`}
-      </div>
+      ${base && html`<${TextDiff} before=${base} after=${content(side)} />`}
+      ${isImage(path) && content(side) && html`<${ImagePreview} version=${content(side)} path=${path} size=${side.size} label="From ${author}" />`}
     </div>`;
   }
 
-  function comparison(current, other) {
-    const image = (side) =>
-      html`<div>
-        ${content(side) && html`<${ImagePreview} version=${content(side)} path=${path} size=${side.size} label="From ${side.node}" />`}
-      </div>`;
-    if (isImage(path)) return html`<div class="halves">${image(current)}${image(other)}</div>`;
-    return (
-      (content(current) || content(other)) &&
-      html`<${TextDiff} split before=${content(current)} after=${content(other)} />`
-    );
-  }
-
-  const sides = ({ current, other }) =>
-    html`<div class="halves">
-        ${column(current, "current", "Current version")}${column(other, "other", "Other version")}
+  function sides(draft) {
+    const { current, other } = draft.conflict;
+    const base = draft.has_base && !isImage(path) ? content(draft.conflict.base) : undefined;
+    const comparesSides = !base && !isImage(path) && Boolean(content(current) ?? content(other));
+    return html`<${MergeOffer} draft=${draft} path=${path} save=${(text) => submit("conflicts/merge", { text })} />
+      <div class="halves ${base ? "changes" : ""}">
+        ${column(current, "current", draft.current_author, base)}${column(other, "other", draft.other_author, base)}
       </div>
-      ${comparison(current, other)}`;
+      ${comparesSides && html`<${TextDiff} split before=${content(current)} after=${content(other)} />`}`;
+  }
   return html`<${Card}
     title="${folder} / ${display(path)}"
-    actions=${detail.data && html`<${Button} action=${resolve("both")}>Keep both<//>`}
+    actions=${detail.data && html`<${Button} action=${resolve("both")}>Keep both files<//>`}
   >
     <${Loaded} from=${detail}>${sides}<//>
   <//>`;
