@@ -53,7 +53,7 @@ function MergeEditor({ initial, path, save }) {
     try {
       await save(text);
     } catch (error) {
-      if (error.cause?.code === "conflict_changed") error.hint = "copy your text, and open the editor again";
+      if (error.code === "failed") error.hint = "copy your text before you close the editor, and then try again";
       throw error;
     }
   }
