@@ -237,7 +237,7 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 	if err := t.print(&sb); err != nil {
 		return err
 	}
-	writeChanges(&sb, d, diffs, a.out.terminal(a.out.stdout))
+	writeSideChanges(&sb, d, diffs, a.out.terminal(a.out.stdout))
 	if d.State == "open" {
 		if err := writeChoices(&sb, d, state); err != nil {
 			return err
@@ -247,9 +247,9 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 	return err
 }
 
-// writeChanges writes what each machine changed. It compares the two sides with each other only if
+// writeSideChanges writes what each machine changed. It compares the two sides with each other only if
 // that fails, since such a diff does not tell who changed a line.
-func writeChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflictDiff, terminal bool) {
+func writeSideChanges(sb *strings.Builder, d api.ConflictDetail, diffs []conflictDiff, terminal bool) {
 	current, other := merge.Authors(d)
 	authors := map[string]string{api.KeepCurrent: current, api.KeepOther: other}
 	shown := 0
