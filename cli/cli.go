@@ -135,7 +135,7 @@ change becomes a numbered revision that you can look at or take back.
 		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
 	addGroup("maintenance", "Storage and backups:",
 		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRemoteCommand(a))
-	addGroup("recovery", "After losing a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
+	addGroup("recovery", "Recovering a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
 	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())

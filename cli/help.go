@@ -126,9 +126,6 @@ func printCommandTree(w io.Writer, cmd *cobra.Command, indent string) {
 		return
 	}
 	fmt.Fprintf(w, "  %-14s %s\n", indent+cmd.Name(), cmd.Short)
-	if cmd.Name() == "completion" {
-		return // Its subcommands are only the names of shells.
-	}
 	for _, sub := range cmd.Commands() {
 		printCommandTree(w, sub, indent+"  ")
 	}

@@ -31,8 +31,8 @@ nodes that are online the most.`,
 			RunE:  func(cmd *cobra.Command, _ []string) error { return runNodeLs(cmd.Context(), a) },
 		},
 		newNodeRmCommand(a), newNodeSetCommand(a), newNodeTransferCommand(a),
-		newNodeVoteCommand(a, "promote", "always", "Make a node a voter"),
-		newNodeVoteCommand(a, "demote", "never", "Make a node a learner (non-voter)"),
+		newNodeVoteCommand(a, "promote", "always", "Make a machine a voter"),
+		newNodeVoteCommand(a, "demote", "never", "Make a machine a learner (non-voter)"),
 	)
 	return requireSubcommand(cmd)
 }
