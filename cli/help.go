@@ -16,7 +16,7 @@ var everydayCommands = []struct {
 }{
 	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "stop"}},
 	{"See what changed:", []string{"log", "diff", "ls"}},
-	{"Get something back:", []string{"rollback", "restore"}},
+	{"Get something back:", []string{"undo", "rollback", "restore"}},
 	{"Solve a problem:", []string{"conflicts", "why", "doctor"}},
 }
 
