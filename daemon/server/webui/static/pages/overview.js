@@ -29,8 +29,8 @@ export function Overview({ status }) {
       <${Alerts} status=${status} />
       <${Problems} status=${status} />
       <${StillSynced} status=${status} />
+      ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <//>
-    ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <${Card} title="Folders">
       ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
       <ul class="rows">
