@@ -83,13 +83,19 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 	return nil, reason.Errorf(reason.NotInHistory, "the history of %s has no change to undo", u.name(asked)).WithDetail(u.name(asked))
 }
 
-// wholeDeletion returns changes and, if they delete the directory p, the deletions in it that led up
+// wholeDeletion returns changes and, if they delete directories, the deletions in those that led up
 // to that. A recursive delete can span several revisions.
 func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChange, error) {
-	deletesDir := func(c pastChange) bool { return c.deletes() && c.oldPath == p && c.before.Kind == entry.Dir }
-	if !slices.ContainsFunc(changes, deletesDir) {
+	dirs := map[id.Path]bool{}
+	for _, c := range changes {
+		if c.deletes() && c.before.Kind == entry.Dir {
+			dirs[c.oldPath] = true
+		}
+	}
+	if len(dirs) == 0 {
 		return changes, nil
 	}
+	elsewhere := func(c pastChange) bool { return !withinAny(c.oldPath, dirs) && !withinAny(c.newPath, dirs) }
 	last, _, err := u.view.Commit(u.folder.ID, changes[0].after.Revision)
 	if err != nil {
 		return nil, err
@@ -106,12 +112,22 @@ func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChan
 		if err != nil {
 			return nil, err
 		}
+		earlier = slices.DeleteFunc(earlier, elsewhere)
 		if slices.ContainsFunc(earlier, func(c pastChange) bool { return !c.deletes() }) {
 			break
 		}
 		changes = append(changes, earlier...)
 	}
 	return changes, nil
+}
+
+func withinAny(p id.Path, dirs map[id.Path]bool) bool {
+	for ; p != ""; p = p.Dir() {
+		if dirs[p] {
+			return true
+		}
+	}
+	return false
 }
 
 // changesIn returns the changes of revision r that begin or end within p, apart from the times of

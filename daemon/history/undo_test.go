@@ -80,6 +80,7 @@ func TestUndo(t *testing.T) {
 		{"directory", "dir d, put d/a 1; put d/a 2; put b 3", "d", "b=3 d/ d/a=1", ""},
 		{"edit before the parent moved", "dir d, put d/a 1; put d/a 2; mv d e", "e/a", "e/ e/a=1", ""},
 		{"deletion in parts", "dir d, put d/a 1, put d/b 2; del d/a; del d/b, del d", "d", "d/ d/a=1 d/b=2", ""},
+		{"deletion in parts, by folder", "dir d, put d/a 1, put x 1; del d/a, del x; del d", "", "d/ d/a=1", ""},
 		{"parent deleted since", "dir d, put d/a 1; del d/a; del d", "d/a", "d/ d/a=1", ""},
 		{"parent made again", "dir d, put d/a 1; del d/a, del d; dir d, put d/b 2", "@2", "d/ d/a=1 d/b=2", ""},
 		{"changed since", "put a 1, put b 1; put a 2, put b 2; put b 3", "@2", "a=1 b=3", "b changed"},
@@ -152,7 +153,7 @@ func TestUndoErrors(t *testing.T) {
 	fx.Commit("put a 3", "put secret 2")                       // 3
 	fx.Commit("mv d e")                                        // 4
 	fx.Prune(2, 2)
-	fx.Do(meta.PurgeCmd{Folder: fx.Folder, Path: "secret", Versions: []meta.Position{fx.Position("secret", 1)}})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.PurgeCmd{Folder: fx.Folder, Path: "secret", Versions: []meta.Position{fx.Position("secret", 1)}})
 	for want, r := range map[string]api.UndoRequest{
 		"before revision 3 was pruned":   {Target: docs("a")},
 		"before revision 3 was purged":   {Target: docs("secret")},
