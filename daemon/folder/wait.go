@@ -215,6 +215,16 @@ func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
 	if err := e.running(ctx); err != nil {
 		return 0, err
 	}
+	if len(e.board.get().pulls.NewIgnoreFiles) > 0 {
+		// New files are not sent until the ignore files above them have arrived.
+		if revision, err := e.waitOnce(ctx); err != nil {
+			return revision, err
+		}
+	}
+	return e.waitOnce(ctx)
+}
+
+func (e *Engine) waitOnce(ctx context.Context) (id.Revision, error) {
 	if err := e.until(ctx, func(s snapshot) (bool, error) { return len(s.reserved) == 0, blockedError(s.undiscarded) }); err != nil {
 		return 0, err
 	}
