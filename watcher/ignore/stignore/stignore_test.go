@@ -99,3 +99,22 @@ func TestUntranslatableRulesAreNamed(t *testing.T) {
 		}
 	}
 }
+
+// A translation is a usable rule file that never ignores itself.
+func FuzzTranslate(f *testing.F) {
+	for _, e := range examples {
+		f.Add(e.rules)
+	}
+	f.Fuzz(func(t *testing.T, rules string) {
+		_, _ = parseEscape(rules)
+		translation, err := Translate(example{rules: rules}.ruleFiles(), "linux")
+		if err != nil {
+			return
+		}
+		var set ignore.Set
+		set.Put("", ignore.Load(translation.Text))
+		if set.Get("").Reason() != "" || set.Match(ignore.Name, false).Ignored() {
+			t.Errorf("%q became:\n%s", rules, translation.Text)
+		}
+	})
+}
