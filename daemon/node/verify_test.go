@@ -95,6 +95,8 @@ func TestVerifyReportsAllBatches(t *testing.T) {
 func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 	t.Parallel()
 	h, root, ctx, c, stop := startWithFolder(t)
+	stop()
+	stop = startNode(t, ctx, h, func(n *node) { n.settings.EraseDelay = 0 }) // A checkpoint would need the pruned version.
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("dropped"), []byte("kept"))
 	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
 		t.Fatal(err)

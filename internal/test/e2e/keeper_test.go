@@ -84,16 +84,22 @@ func TestKeepersSurviveLossOfAnyNode(t *testing.T) {
 				runGC(t, ctx, n)
 			}
 			waitSynced(t, ctx, c, c.Nodes[2])
-			var evicted int64
 			for _, n := range c.Nodes {
 				lockstep(t, ctx, n, 0, "wait", folderName, "--copies", "2")
-				if runGC(t, ctx, n).Needed < 300_000 {
-					evicted++
+			}
+			// Chunks that are read or packed during one collection survive until the next.
+			must(t, harness.Until(ctx, "the eviction", func() error {
+				evicted := 0
+				for _, n := range c.Nodes {
+					if runGC(t, ctx, n).Needed < 300_000 {
+						evicted++
+					}
 				}
-			}
-			if evicted != 1 {
-				t.Errorf("%d nodes have evicted their old versions, want 1", evicted)
-			}
+				if evicted != 1 {
+					return fmt.Errorf("%d nodes have evicted their old versions, want 1", evicted)
+				}
+				return nil
+			}))
 			lost := c.Nodes[victim]
 			must(t, errors.Join(lost.Kill(), os.RemoveAll(lost.Home), os.RemoveAll(lost.Tree)))
 			for _, n := range slices.Delete(slices.Clone(c.Nodes), victim, victim+1) {
