@@ -180,6 +180,19 @@ components:
         result:
           $ref: "#/components/schemas/UndeleteResult"
       type: object
+    ChangesWithUndoResult:
+      additionalProperties: false
+      properties:
+        items:
+          description: The changes that a dry run would make.
+          items:
+            $ref: "#/components/schemas/RollbackChange"
+          type: array
+        more:
+          type: boolean
+        result:
+          $ref: "#/components/schemas/UndoResult"
+      type: object
     Checkpoint:
       additionalProperties: false
       properties:
@@ -810,6 +823,8 @@ components:
           $ref: "#/components/schemas/FolderPlan"
         saved:
           $ref: "#/components/schemas/SavedFiles"
+        stignore:
+          $ref: "#/components/schemas/TranslatedRules"
       type: object
     FolderAllowRequest:
       additionalProperties: false
@@ -1208,6 +1223,9 @@ components:
             - "null"
         state:
           type: string
+        still_synced:
+          format: int64
+          type: integer
         summary:
           type: string
         symlinks:
@@ -1238,6 +1256,31 @@ components:
       type: object
     FoldersRequest:
       additionalProperties: false
+      type: object
+    ForgetIgnoredRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        folder:
+          type: string
+      type: object
+    ForgetIgnoredResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        folder:
+          type: string
+        matches:
+          $ref: "#/components/schemas/PlanPaths"
+        paths:
+          format: int64
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
       type: object
     Freshness:
       additionalProperties: false
@@ -2489,6 +2532,10 @@ components:
       properties:
         action:
           type: string
+        from:
+          type: string
+        from_b64:
+          type: string
         kind:
           type: string
         path:
@@ -2498,6 +2545,8 @@ components:
         size:
           format: int64
           type: integer
+        why:
+          type: string
       type: object
     RollbackRequest:
       additionalProperties: false
@@ -2891,6 +2940,20 @@ components:
           description: At most 320 pixels wide and high.
           type: string
       type: object
+    TranslatedRules:
+      additionalProperties: false
+      properties:
+        already_synced:
+          format: int64
+          type: integer
+        file:
+          type: string
+        rules:
+          format: int64
+          type: integer
+        shared:
+          type: boolean
+      type: object
     UndeleteRequest:
       additionalProperties: false
       properties:
@@ -2944,6 +3007,68 @@ components:
           minimum: 0
           type: integer
         revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    UndoRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        if_unchanged_since:
+          format: int64
+          minimum: 0
+          type: integer
+        rev:
+          $ref: "#/components/schemas/Rev"
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    UndoResult:
+      additionalProperties: false
+      properties:
+        changes:
+          format: int64
+          minimum: 0
+          type: integer
+        counts:
+          anyOf:
+            - additionalProperties:
+                format: int64
+                minimum: 0
+                type: integer
+              type: object
+            - type: "null"
+        dry_run:
+          type: boolean
+        folder:
+          type: string
+        local:
+          type: boolean
+        node:
+          type: string
+        notice:
+          type: string
+        on_disk:
+          type: boolean
+        path:
+          type: string
+        path_b64:
+          type: string
+        previous:
+          format: int64
+          minimum: 0
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        skipped:
+          format: int64
+          minimum: 0
+          type: integer
+        undone:
           format: int64
           minimum: 0
           type: integer
@@ -3393,6 +3518,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Erase the history of a removed folder
+  /api/v1/folder/forget-ignored:
+    post:
+      operationId: folder-forget-ignored
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ForgetIgnoredRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ForgetIgnoredResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Stop tracking the paths that ignore rules match, without deleting them on any node
   /api/v1/folder/move:
     post:
       operationId: folder-move
@@ -4124,6 +4272,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Recover deleted paths, or preview that
+  /api/v1/undo:
+    post:
+      operationId: undo
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UndoRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangesWithUndoResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Take back one change and keep the later ones, or preview that
   /api/v1/zip-link:
     post:
       operationId: zip-link
