@@ -280,10 +280,10 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	name := w.folders.Name(f)
 	if errors.Is(err, folder.ErrPaused) {
-		return waitFailed(name, reason.New(reason.Paused))
+		return waitFailed(name, reason.New(reason.Paused)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "paused"}})
 	}
 	if held, ok := errors.AsType[*folder.HeldError](err); ok {
-		return waitFailed(name, folder.HeldReason(held.Held))
+		return waitFailed(name, folder.HeldReason(held.Held)).WithPaths([]api.BlockedPath{{Folder: name, Reason: "held"}})
 	}
 	if blocked, ok := errors.AsType[*folder.BlockedError](err); ok {
 		cause := &reason.Reason{Code: reason.PathsBlocked, Count: len(blocked.Paths)}
