@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,7 +51,7 @@ func runConflictsMerge(ctx context.Context, a *app, svc api.Service, r api.Resol
 	switch {
 	case draft.State == merge.Unavailable:
 		return api.Errorf(api.CodeFailed, "cannot merge %s: %s", d.ID, draft.Note).
-			WithHint("see `lockstep conflicts show " + d.ID + "`")
+			WithHint("see `lockstep conflicts show %s`", d.ID)
 	case tool != "":
 		return mergeWithTool(ctx, a, tool, d, draft, save)
 	case draft.State == merge.Clean:
@@ -61,7 +62,7 @@ func runConflictsMerge(ctx context.Context, a *app, svc api.Service, r api.Resol
 		why = draft.Note
 	}
 	return api.Errorf(api.CodeFailed, "cannot merge %s: %s", d.ID, why).
-		WithHint("combine the versions with `lockstep conflicts resolve " + d.ID + " --tool`")
+		WithHint("combine the versions with `lockstep conflicts resolve %s --tool`", d.ID)
 }
 
 // mergeWithTool lets the user edit the draft, and calls save if that succeeds. After a failure, it
@@ -87,6 +88,9 @@ func mergeWithTool(ctx context.Context, a *app, tool string, d api.ConflictDetai
 	}
 	if err != nil && files.saved() {
 		return fmt.Errorf("%w; what you saved is in %s", err, files.path("merged"))
+	}
+	if err != nil && files.touched() {
+		return fmt.Errorf("%w; the files that the tool changed are in %s", err, dir)
 	}
 	_ = os.RemoveAll(dir) // The tool may still have a file open.
 	return err
@@ -148,9 +152,9 @@ func (f mergeFiles) write(draft merge.Draft) error {
 		if err := os.WriteFile(f.path(name), text, 0o600); err != nil {
 			return fmt.Errorf("prepare the merge: %w", err)
 		}
-	}
-	if err := os.Chtimes(f.path("merged"), unsavedTime, unsavedTime); err != nil {
-		return fmt.Errorf("prepare the merge: %w", err)
+		if err := os.Chtimes(f.path(name), unsavedTime, unsavedTime); err != nil {
+			return fmt.Errorf("prepare the merge: %w", err)
+		}
 	}
 	return nil
 }
@@ -158,6 +162,18 @@ func (f mergeFiles) write(draft merge.Draft) error {
 func (f mergeFiles) saved() bool {
 	st, err := os.Stat(f.path("merged"))
 	return err == nil && !st.ModTime().Equal(unsavedTime)
+}
+
+// touched reports whether the tool may have written anything, such as one of the versions or a swap file.
+func (f mergeFiles) touched() bool {
+	entries, err := os.ReadDir(f.dir)
+	if err != nil {
+		return true
+	}
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		info, err := e.Info()
+		return err != nil || !info.ModTime().Equal(unsavedTime)
+	})
 }
 
 // edit runs command and returns the finished merge.

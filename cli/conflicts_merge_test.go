@@ -62,6 +62,7 @@ func TestConflictsTool(t *testing.T) {
 		"three versions": {`cat "$1" "$2" "$3" >"$4"`, "1\na\nb\n", 0, 0},
 		"fails":          {`echo half >"$4"; exit 7`, "", 1, 1},
 		"saves nothing":  {`true`, "", 1, 0},
+		"saves a side":   {`echo work >"$2"`, "", 1, 1},
 		"leaves markers": {`echo more >>"$4"`, "", 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -55,6 +55,10 @@ func TestBrowserMerge(t *testing.T) {
 	u.see("Copy your text")
 	u.expect("plan.md", crlf(tripPlan("Saturday")))
 	u.see("What this machine (file) changed")
+	u.call(`() => { window.confirm = () => false }`)
+	u.click("Cancel")
+	u.see("Copy your text") // The editor stays open unless the user agrees to discard the text.
+	u.call(`() => { window.confirm = () => true }`)
 	u.click("Cancel", "Edit and merge")
 	u.fill("Merged text", byBus("Sunday"))
 	u.click("Save and resolve")

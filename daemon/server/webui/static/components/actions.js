@@ -70,10 +70,14 @@ export function Form({ action, submit, danger, disabled, buttons, children }) {
 export function Dialog({ title, action, children, ...form }) {
   const ref = useRef();
   const close = () => ref.current?.close();
+  // As with Escape, a listener for "cancel" can keep the dialog open.
+  function dismiss() {
+    if (ref.current?.dispatchEvent(new Event("cancel", { cancelable: true }))) close();
+  }
   useLayoutEffect(() => {
     ref.current.showModal();
-    addEventListener("hashchange", close);
-    return () => removeEventListener("hashchange", close);
+    addEventListener("hashchange", dismiss);
+    return () => removeEventListener("hashchange", dismiss);
   }, []);
   async function run() {
     try {
@@ -83,7 +87,7 @@ export function Dialog({ title, action, children, ...form }) {
       notify(error.message, { failed: true }); // The user closed the dialog without waiting.
     }
   }
-  const cancel = html`<button type="button" onClick=${close}>${form.submit ? "Cancel" : "Close"}</button>`;
+  const cancel = html`<button type="button" onClick=${dismiss}>${form.submit ? "Cancel" : "Close"}</button>`;
   return html`<dialog ref=${ref} aria-label=${title} onClose=${() => ref.current && dialog.set(null)}>
     <${Form} action=${run} buttons=${cancel} ...${form}
       ><h2>${title}</h2>

@@ -35,7 +35,7 @@ function MergeEditor({ initial, path, save }) {
   const editor = useRef();
   const edited = text !== initial;
 
-  // Escape and reloading must not discard the user's work without asking.
+  // Closing the dialog and reloading must not discard the user's work without asking.
   useEffect(() => {
     if (!edited) return;
     const dialog = editor.current.closest("dialog");
