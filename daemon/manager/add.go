@@ -84,7 +84,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		}
 		set = before.Settings
 	}
-	if rules != nil {
+	if rules.isNew() {
 		if err := s.placeSyncthingRules(rules, f, joined); err != nil {
 			return res, fmt.Errorf("add folder: %w", err)
 		}
@@ -110,7 +110,7 @@ func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Set
 	if err := rules.save(); err != nil {
 		return err
 	}
-	if rules != nil {
+	if rules.isNew() {
 		s.manager.opts.Log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
 	}
 	return s.manager.add(f, res.Name, res.Path, set)
@@ -219,7 +219,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if plan.Private.Count > 0 {
 		return res, privateFilesError(res, plan.Private)
 	}
-	if rules != nil {
+	if rules.isNew() {
 		res.Stignore.AlreadySynced = plan.PrivateInHead
 	}
 	res.Plan = planOf(plan, prefer, len(pruned) > 0 && !unrelated)

@@ -23,8 +23,8 @@ import (
 // syncthingRules is the translated .stignore of a directory that is being added. A nil pointer
 // stands for a directory without rules.
 //
-// The rules become the ignore file of a new folder that has none. Otherwise they go to
-// ignore.LocalFile, where they neither override other rules nor conflict with other nodes' files.
+// The rules always go to ignore.LocalFile, where no undo, rollback or join can remove them. They also
+// become the ignore file of a new folder that has none.
 type syncthingRules struct {
 	stignore.Translation
 	root string
@@ -34,12 +34,14 @@ type syncthingRules struct {
 	// obsolete is true if the directory's ignore file is just an earlier copy of the translation, and
 	// would conflict with the folder's.
 	obsolete bool
+	// earlier is true if the .stignore is gone, and Text is the local file that it was translated into.
+	earlier bool
 }
 
 // readSyncthingRules translates the .stignore in root. It changes nothing.
 func readSyncthingRules(root string) (*syncthingRules, error) {
 	if _, err := os.Lstat(filepath.Join(root, stignore.Name)); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return readEarlierTranslation(root)
 	}
 	dir, err := os.OpenRoot(root)
 	if err != nil {
@@ -55,6 +57,24 @@ func readSyncthingRules(root string) (*syncthingRules, error) {
 	}
 	return &syncthingRules{Translation: translation, root: root}, nil
 }
+
+// readEarlierTranslation returns the local rules of root if they came from a .stignore.
+func readEarlierTranslation(root string) (*syncthingRules, error) {
+	text, err := os.ReadFile(filepath.Join(root, ignore.LocalFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("add folder: %w", err)
+	}
+	if !bytes.Contains(text, []byte(stignore.Name)) { // Every translation names its source.
+		return nil, nil
+	}
+	return &syncthingRules{Translation: stignore.Translation{Text: text}, root: root, earlier: true}, nil
+}
+
+// isNew reports whether there are rules that were translated just now.
+func (r *syncthingRules) isNew() bool { return r != nil && !r.earlier }
 
 // placeSyncthingRules decides where the rules belong. f is the folder to join, if joined is true.
 func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined bool) error {
@@ -98,26 +118,35 @@ func (r *syncthingRules) parsed() *ignore.Rules {
 	return ignore.Parse(r.Text)
 }
 
-// removeObsolete removes an ignore file that the local rules will replace.
+// removeObsolete replaces an obsolete ignore file with the local rules.
 func (r *syncthingRules) removeObsolete() error {
 	if r == nil || !r.obsolete {
 		return nil
 	}
+	if err := r.appendTo(ignore.LocalFile); err != nil {
+		return err
+	}
 	return os.Remove(filepath.Join(r.root, ignore.Name))
 }
 
-// save durably writes the rules. It keeps any that the file has.
+// save durably writes the rules. It keeps any that the files have.
 func (r *syncthingRules) save() error {
-	if r == nil || r.present {
+	if !r.isNew() {
 		return nil
 	}
-	if err := r.appendToFile(); err != nil {
-		return fmt.Errorf("add folder: save the rules of %s in %s: %w", stignore.Name, r.file, err)
+	files := []id.Path{ignore.LocalFile}
+	if r.file == ignore.Name && !r.present {
+		files = append(files, ignore.Name)
+	}
+	for _, file := range files {
+		if err := r.appendTo(file); err != nil {
+			return fmt.Errorf("add folder: save the rules of %s in %s: %w", stignore.Name, file, err)
+		}
 	}
 	return nil
 }
 
-func (r *syncthingRules) appendToFile() error {
+func (r *syncthingRules) appendTo(file id.Path) error {
 	dir, err := vfs.OpenReal(r.root)
 	if err != nil {
 		return err
@@ -126,7 +155,7 @@ func (r *syncthingRules) appendToFile() error {
 	if err := dir.Mkdir(id.ReservedName, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	old, st, err := readIgnoreFile(dir, r.file)
+	old, st, err := readIgnoreFile(dir, file)
 	if err != nil {
 		return err
 	}
@@ -137,7 +166,7 @@ func (r *syncthingRules) appendToFile() error {
 	if len(text) > 0 {
 		text = append(text, '\n')
 	}
-	return replaceIgnoreFile(dir, r.file, st, string(append(text, r.Text...)))
+	return replaceIgnoreFile(dir, file, st, string(append(text, r.Text...)))
 }
 
 // privateFilesError refuses a join that would upload files that Syncthing kept on this machine.

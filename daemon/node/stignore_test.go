@@ -43,6 +43,14 @@ func (m *moveIn) write(root string, files ...string) {
 	}
 }
 
+// remove deletes a file if it exists.
+func (m *moveIn) remove(root, name string) {
+	m.t.Helper()
+	if err := os.RemoveAll(filepath.Join(root, name)); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
 // dir stops syncing the previous directory, if any, and creates a new one.
 func (m *moveIn) dir(files ...string) string {
 	_, _ = api.OpFolderRemove.Call(m.ctx, m.c, api.FolderRemoveRequest{Name: "docs"})
@@ -118,6 +126,45 @@ func TestMoveInFromSyncthing(t *testing.T) {
 	if _, err := m.add(m.dir(".stignore=a", "a=private"), false); !strings.Contains(fmt.Sprint(err), "yours would be sent") {
 		t.Fatalf("join with a private version of a synced file: %v", err)
 	}
+}
+
+// An undo or a rollback can delete the shared file like this.
+func TestMoveInSurvivesDeletedIgnoreFile(t *testing.T) {
+	m := newMoveIn(t)
+	root := m.dir(".stignore=.env", ".env=1", "a=1")
+	m.mustAdd(root, ".lockstepignore")
+	m.expectSynced(root, ".lockstepignore", "a")
+	m.remove(root, ".lockstepignore")
+	m.expectSynced(root, "a")
+	m.write(root, ".env=2", "b=2")
+	m.expectSynced(root, "a", "b")
+}
+
+func TestMoveInSurvivesDeletedStignore(t *testing.T) {
+	alone := newMoveIn(t)
+	root := alone.dir(".stignore=.env\n.key", ".env=private", ".key=private", "b=1")
+	alone.mustAdd(root, ".lockstepignore")
+	alone.expectSynced(root, ".lockstepignore", "b")
+	alone.dir()
+	alone.remove(root, ".stignore")
+	alone.remove(root, ".lockstep/folder")
+
+	m := newMoveIn(t)
+	theirs := m.dir(".lockstepignore=*.log", ".key=shared")
+	if _, err := m.add(theirs, false); err != nil {
+		t.Fatal(err)
+	}
+	m.expectSynced(theirs, ".key", ".lockstepignore")
+	m.dir()
+	if _, err := m.add(root, false); !strings.Contains(fmt.Sprint(err), "yours would be sent") {
+		t.Fatalf("join with a private version of a synced file: %v", err)
+	}
+	m.remove(root, ".key")
+	m.remove(root, ".lockstepignore") // Otherwise it becomes a conflict copy, whose name varies.
+	if _, err := m.add(root, false); err != nil {
+		t.Fatal(err)
+	}
+	m.expectSynced(root, ".key", ".lockstepignore", "b")
 }
 
 func TestMoveInKeepsBothIgnoreFiles(t *testing.T) {
