@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -75,8 +74,6 @@ func printPaths(w io.Writer, paths []api.BlockedPath) {
 	for _, p := range paths {
 		name := printable(p.Path)
 		switch {
-		case name == "" && slices.Contains([]string{"paused", "held"}, p.Reason):
-			continue // The message has said that.
 		case p.Folder != "" && name == "":
 			name = p.Folder // the whole folder
 		case p.Folder != "":

@@ -388,3 +388,12 @@ func TestDismissedRewriteStaysDismissed(t *testing.T) {
 	w.Commit(each(30, 40, "put d/# encrypted")...)
 	w.expect()
 }
+
+// A machine that catches up may apply the author's removal before it looks at the rewrite.
+func TestRewriteNamesRemovedAuthor(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.CommitNow(each(0, 40, "put d/# encrypted")...)
+	w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: w.Self}})
+	w.expect(`removed the machine "a"`, `"a" rewrote`)
+}

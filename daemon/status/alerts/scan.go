@@ -135,6 +135,13 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	if err != nil {
 		return err
 	}
+	removal, removed, err := v.Removal(author)
+	if err != nil {
+		return err
+	}
+	if removed { // It may have been shut out before this machine caught up.
+		names[author] = removal.Name
+	}
 	others := false
 	err = v.Commits(f.ID, last.Revision, b.Base+1, func(c meta.Commit) error {
 		others = others || c.Node != author
