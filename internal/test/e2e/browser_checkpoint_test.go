@@ -16,6 +16,7 @@ func TestBrowserCheckpoints(t *testing.T) {
 	good := u.save(u.desktop, "trips/budget.csv", "train,120\n")
 	u.save(u.laptop, "trips/plan.md", "encrypted plan")
 	u.save(u.laptop, "trips/budget.csv", "encrypted budget")
+	lockstep(t, u.ctx, u.laptop, 0, "wait", "--copies", "2") // Only keepers take checkpoints.
 	lockstep(t, u.ctx, u.laptop, 0, "purge", folderName+":trips", "--keep-current", "--yes")
 	lockstep(t, u.ctx, u.laptop, 0, "wait", "--all")
 
