@@ -26,17 +26,17 @@ func newBackupCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up this machine's identity and all history to one file",
-		Long: `Write a consistent backup of this node to FILE, or to stdout if FILE is "-". It
-contains the history of every folder, the contents of every version and the
-node's identity. Local changes are committed first, and syncing continues during
-the backup. FILE appears only once it is complete. Use "lockstep restore-backup"
-to restore it.
+		Long: `Write a consistent backup of this machine to FILE, or to stdout if FILE is "-".
+It contains the history of every folder, the contents of every version and the
+machine's identity. Local changes are committed first, and syncing continues
+during the backup. FILE appears only once it is complete. Use
+"lockstep restore-backup" to restore it.
 
 The backup is not encrypted. Anyone who has it can read all folders and take
-this node's place in the cluster, so protect it like a password.
+this machine's place in the cluster, so protect it like a password.
 
-If some versions are not available from any online node, the backup is written
-without them and the exit code is 5.`,
+If some versions are not available from any online machine, the backup is
+written without them and the exit code is 5.`,
 		Example: `  lockstep backup /mnt/usb/lockstep.backup
   lockstep backup - | ssh nas 'cat > lockstep.backup'`,
 		Args: cobra.ExactArgs(1),
@@ -109,16 +109,16 @@ func reportBackup(out *printer, w io.Writer, name string, res api.BackupResult) 
 			fmt.Fprintf(w, "%s: all versions up to revision %d (%s, %s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size))
 		}
 		if name != "-" {
-			fmt.Fprintf(w, "wrote %s to %s\nkeep this file secret: it gives access to all folders and to this node's identity\n", size(res.Bytes), printable(name))
+			fmt.Fprintf(w, "wrote %s to %s\nkeep this file secret: it gives access to all folders and to this machine's identity\n", size(res.Bytes), printable(name))
 		}
 	}
 	if len(res.Uncommitted) > 0 {
 		fmt.Fprintf(out.stderr, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
 	}
 	if res.Incomplete > 0 {
-		return api.Errorf(api.CodeProblems, "the backup is missing %s that no online node has, including %s",
+		return api.Errorf(api.CodeProblems, "the backup is missing %s that no online machine has, including %s",
 			plural(res.Incomplete, "version", "versions"), printable(strings.Join(res.IncompleteNames, ", "))).
-			WithHint("everything else was backed up; run the command again when more nodes are online")
+			WithHint("everything else was backed up; run the command again when more machines are online")
 	}
 	return nil
 }
@@ -225,14 +225,14 @@ func newRestoreBackupCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore-backup FILE",
 		Short: "Recreate a machine from a backup file",
-		Long: `Create a node in an empty home directory from a file written by
-"lockstep backup", or from stdin if FILE is "-". The node is created only after
+		Long: `Set up this machine in an empty home directory from a file written by
+"lockstep backup", or from stdin if FILE is "-". It is set up only after
 the whole backup has been verified. The exit code is 5 if the backup is damaged
 or is missing some versions.
 
-When its daemon starts, the node takes the original node's place in the cluster
-and catches up. If the original is still running or was removed, pass an invite
-token with --join. If all other nodes are permanently lost, use
+When its daemon starts, the machine takes the original machine's place in the
+cluster and catches up. If the original is still running or was removed, pass an
+invite token with --join. If all other machines are permanently lost, use
 --i-know-the-others-are-gone.
 
 To get a folder's files back, start the daemon and run
@@ -250,7 +250,7 @@ To get a folder's files back, start the daemon and run
 	n.flags(cmd, "name")
 	f := cmd.Flags()
 	f.StringVar(&o.Token, "join", "", "join with a `TOKEN` from \"lockstep invite\"")
-	f.BoolVar(&o.Alone, "i-know-the-others-are-gone", false, "continue as the cluster's only node")
+	f.BoolVar(&o.Alone, "i-know-the-others-are-gone", false, "continue as the cluster's only machine")
 	f.BoolVar(&o.Partial, "partial", false, "restore the intact parts of a damaged backup")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only verify the backup")
 	return cmd
@@ -302,7 +302,7 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 }
 
 func printRestored(out *printer, res node.RestoreResult) error {
-	fmt.Fprintf(out.stdout, "backup of node %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
+	fmt.Fprintf(out.stdout, "backup of machine %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
 		origin := ""
 		if f.Path != "" {
@@ -317,7 +317,7 @@ func printRestored(out *printer, res node.RestoreResult) error {
 		_, err := fmt.Fprintln(out.stdout, "finished verifying the backup; nothing was changed")
 		return err
 	}
-	fmt.Fprintf(out.stdout, "restored the node to %s\n", printable(res.Home))
+	fmt.Fprintf(out.stdout, "restored the machine to %s\n", printable(res.Home))
 	if res.SoleMember {
 		fmt.Fprintln(out.stdout, "it is the only member of its cluster")
 	} else {

@@ -61,7 +61,7 @@ The exit code is 1 if untestable revisions leave more than one candidate. See
 	f := cmd.Flags()
 	f.StringVar(&o.good, "good", "", "a `REV` at which CMD succeeds (required)")
 	f.StringVar(&o.bad, "bad", "head", "a later `REV` at which CMD fails")
-	f.StringVar(&o.scratch, "scratch", "", "create the scratch copy in `DIR` (default: node's home)")
+	f.StringVar(&o.scratch, "scratch", "", "create the scratch copy in `DIR` (default: machine's home)")
 	return cmd
 }
 

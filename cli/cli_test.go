@@ -60,10 +60,10 @@ func TestExitCodes(t *testing.T) {
 		api.CodeTimeout: 4, api.CodeNoQuorum: 4, api.CodeProblems: 5, "unheard-of": 1,
 	} {
 		api.OpNodes.Handle(w.fake, func(context.Context, api.NodesRequest) ([]api.ClusterMember, error) {
-			return nil, api.Errorf(code, "list nodes: it\nbroke").WithHint("fix it")
+			return nil, api.Errorf(code, "list machines: it\nbroke").WithHint("fix it")
 		})
 		out := w.run(t, exit, "node", "ls")
-		if got := w.err.String(); out != "" || got != "lockstep: list nodes: it; broke; fix it\n" {
+		if got := w.err.String(); out != "" || got != "lockstep: list machines: it; broke; fix it\n" {
 			t.Errorf("%s: stdout %q, stderr %q", code, out, got)
 		}
 	}

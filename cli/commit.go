@@ -21,12 +21,13 @@ func newCommitCommand(a *app) *cobra.Command {
 		Long: `Bring PATH up to date, run COMMAND in the current directory, and commit all that
 changed under PATH as one revision. PATH does not sync in the meantime.
 
-If COMMAND fails, or another node changed one of the same entries first, nothing
-is published and the exit code is 1. PATH then returns to the latest revision,
-and the discarded files move to .lockstep/reverted in the folder.
+If COMMAND fails, or another machine changed one of the same entries first,
+nothing is published and the exit code is 1. PATH then returns to the latest
+revision, and the discarded files move to .lockstep/reverted in the folder.
 
-Without a quorum, COMMAND is not run and the exit code is 4. It is also 4 if the
-quorum or the daemon is lost during the commit, whose outcome is then unknown.`,
+While too few machines are online, COMMAND is not run and the exit code is 4. It
+is also 4 if the cluster or the daemon is lost during the commit, whose outcome
+is then unknown.`,
 		Example: `  lockstep commit ~/site -m "Rebuild the site" -- make -C ~/site`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {

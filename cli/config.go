@@ -19,7 +19,7 @@ func newConfigCommand(a *app) *cobra.Command {
 		Use:   "config",
 		Short: "Show this machine's settings",
 		Long: `Show the settings that the daemon will use when it next starts, and where each
-comes from: config.toml in the node's home directory, the node's saved state, or
+comes from: config.toml in Lockstep's home directory, the saved state, or
 the defaults. An invalid config.toml is reported with its line number.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -108,9 +108,9 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 		case file:
 			from = "config.toml"
 		case value == "":
-			value, from = "-", "chosen when the node is created"
+			value, from = "-", "chosen at set-up"
 		case key == "name" || key == "listen" || key == "advertise":
-			from = "node state"
+			from = "saved state"
 		}
 		t.add(key, printable(value), from)
 	}
@@ -170,7 +170,7 @@ func runPaths(a *app) error {
 	}
 	t := newTable("ITEM", "LOCATION")
 	for _, row := range [][2]string{
-		{"home", p.Home}, {"settings", p.Config}, {"node state", p.Node}, {"private key", p.Identity}, {"socket", p.Socket},
+		{"home", p.Home}, {"settings", p.Config}, {"saved state", p.Node}, {"private key", p.Identity}, {"socket", p.Socket},
 		{"metadata", p.Metadata}, {"raft log", p.Raft}, {"local index", p.Local}, {"chunks", p.Chunks},
 		{"log file", p.LogFile}, {"crash log", p.CrashLog},
 	} {

@@ -20,7 +20,7 @@ func newConflictsCommand(a *app) *cobra.Command {
 		Long: `When a file is changed on two machines at once, Lockstep keeps both versions.
 The one committed first stays in place and is called "current". The "other"
 version is saved next to it as a conflict copy, named
-"name (conflict NODE rREVISION).ext".
+"name (conflict MACHINE rREVISION).ext".
 
 Without a subcommand, this lists the open conflicts. You can also resolve a
 conflict by hand: delete the copy to keep the current version, move it over the

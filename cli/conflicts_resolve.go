@@ -38,7 +38,7 @@ func newConflictsResolveCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resolve ID (--merge | --tool | --keep SIDE | --with FILE)",
 		Short: "Resolve a conflict on all machines",
-		Long: `Resolve a conflict on all nodes, in one commit:
+		Long: `Resolve a conflict on all machines, in one commit:
 
   --merge         keep both machines' edits, if they do not overlap
   --tool          combine the edits in an editor or merge tool
@@ -48,8 +48,8 @@ func newConflictsResolveCommand(a *app) *cobra.Command {
   --with FILE     use the contents of FILE and delete the conflict copy
 
 Local changes are committed first, and every version stays in history. The
-command fails if another node has changed the file or the copy since you ran
-"lockstep conflicts show" on this node, or since the revision given by
+command fails if another machine has changed the file or the copy since you ran
+"lockstep conflicts show" on this machine, or since the revision given by
 --if-unchanged-since. --merge and --tool use the latest versions, and fail if
 either changes before they finish.
 
@@ -58,7 +58,7 @@ editor, one of meld, kdiff3, vimdiff and code, or a command line with
 {base}, {current}, {other} and {merged}. The conflict stays open if the tool
 fails, saves nothing or leaves conflict markers.
 
-ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
+ID has the form FOLDER#N. If this machine syncs only one folder, N is enough.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.tool == autoTool && len(args) == 2 { // --tool COMMAND, without "="
 				return nil

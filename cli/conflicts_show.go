@@ -23,7 +23,7 @@ func newConflictsShowCommand(a *app) *cobra.Command {
 merged. The versions are the one that both started from (base), the one now at
 the path (current) and the one in the conflict copy (other).
 
-ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
+ID has the form FOLDER#N. If this machine syncs only one folder, N is enough.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch sideName {

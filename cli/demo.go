@@ -15,10 +15,10 @@ func newDemoCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo [DIR]",
 		Short: "Try Lockstep with three simulated machines",
-		Long: `Start three temporary nodes and sync a copy of DIR, or some sample files,
+		Long: `Start three temporary machines and sync a copy of DIR, or some sample files,
 between them. The demo then shows an edit, a deletion, a rename, a conflict, a
 rollback and recovery from a crash. It checks each step by comparing the files
-on all three nodes, and fails if they differ. DIR is never modified.`,
+on all three machines, and fails if they differ. DIR is never modified.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -27,7 +27,7 @@ on all three nodes, and fails if they differ. DIR is never modified.`,
 			return runDemo(cmd.Context(), a, o)
 		},
 	}
-	cmd.Flags().BoolVar(&o.Keep, "keep", false, "keep the nodes running until Ctrl-C, so that you can explore")
+	cmd.Flags().BoolVar(&o.Keep, "keep", false, "keep the machines running until Ctrl-C, so that you can explore")
 	return cmd
 }
 

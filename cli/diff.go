@@ -35,8 +35,8 @@ func newDiffCommand(a *app) *cobra.Command {
 		Use:   "diff PATH@REV [PATH@REV]",
 		Short: "Compare two versions of a file, directory or folder",
 		Long: `Compare two versions. The second defaults to the latest revision of the same
-path, which includes saves that wait for a quorum. It can be shortened to @REV.
-A time before the folder's first revision means an empty folder.
+path, which includes saves that wait for other machines. It can be shortened to
+@REV. A time before the folder's first revision means an empty folder.
 
 For a file, diff shows the changed lines. For a directory or folder, it lists
 the changed paths; add --patch for a unified diff of text files up to 4 MiB.

@@ -17,8 +17,8 @@ func newDoctorCommand(a *app) *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose problems with this machine and its connections",
 		Long: `Check the configuration, system limits, disk space, filesystem features, file name
-collisions, connections to other nodes, clocks and the quorum, and suggest a fix
-for each problem. Some checks are skipped if the daemon is not running.
+collisions, connections to other machines, clocks and the quorum, and suggest a
+fix for each problem. Some checks are skipped if the daemon is not running.
 
 The exit code is 5 if a problem is found.`,
 		Example: `  lockstep doctor --all`,

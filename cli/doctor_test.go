@@ -49,7 +49,7 @@ func TestDoctor(t *testing.T) {
 	api.OpDoctor.Handle(w.fake, func(context.Context, api.DoctorRequest) (api.DoctorReport, error) {
 		return api.DoctorReport{}, api.Errorf(api.CodeNotRunning, "not running")
 	})
-	if out := w.run(t, 5, "doctor"); !strings.Contains(out, "there is no node in") {
+	if out := w.run(t, 5, "doctor"); !strings.Contains(out, "Lockstep is not set up in") {
 		t.Errorf("got %s", out)
 	}
 }

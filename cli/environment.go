@@ -54,7 +54,7 @@ func (e *environment) dataDir() (string, error) {
 		}
 		return filepath.Join(dir, ".local", "share"), nil
 	}
-	return "", badUsage("cannot locate the node's home directory because $HOME is not set; use --home DIR or set LOCKSTEP_HOME")
+	return "", badUsage("cannot locate Lockstep's home directory because $HOME is not set; use --home DIR or set LOCKSTEP_HOME")
 }
 
 // hasNode reports whether home contains a node. node.json is written last, so an interrupted

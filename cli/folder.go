@@ -15,7 +15,7 @@ func newFolderCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "folder",
 		Short: "Add, configure and remove synced folders",
-		Long: `A folder is a named directory tree that the cluster keeps in sync. Each node
+		Long: `A folder is a named directory tree that the cluster keeps in sync. Each machine
 chooses which folders to sync and where to put them.`,
 	}
 	cmd.AddCommand(newFolderAddCommand(a), newFolderLsCommand(a), newFolderRmCommand(a), newFolderRestoreCommand(a), newFolderDestroyCommand(a),
@@ -78,7 +78,7 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	for _, f := range list {
 		state, path := string(f.State), printable(f.Path)
 		if !f.Subscribed {
-			state, path = "-", "(not on this node)"
+			state, path = "-", "(not on this machine)"
 		}
 		if m := f.Settings["mode"]; m != "" && m != "both" {
 			state += " (" + m + " only)"
@@ -96,19 +96,19 @@ func newFolderRmCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Stop syncing a folder without deleting its files",
-		Long: `Stop syncing a folder on this node. Your files are never deleted. File contents
-that history still needs are first copied to the node's home directory; if there
-is not enough space, nothing is changed.
+		Long: `Stop syncing a folder on this machine. Your files are never deleted. File
+contents that history still needs are first copied to Lockstep's home directory;
+if there is not enough space, nothing is changed.
 
-With --everywhere, the folder is removed from all nodes. You can undo that for
-30 days with "lockstep folder restore". After that its history is erased. To
+With --everywhere, the folder is removed from all machines. You can undo that
+for 30 days with "lockstep folder restore". After that its history is erased. To
 erase it sooner, run "lockstep folder destroy".`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderRm(cmd.Context(), a, api.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
 		},
 	}
-	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all nodes")
+	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all machines")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
@@ -125,23 +125,23 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
-	format := "stopped syncing %s on this node; no files were deleted\n"
+	format := "stopped syncing %s on this machine; no files were deleted\n"
 	switch {
 	case res.DryRun && res.Everywhere:
-		format = "would stop syncing %s on all nodes; no files would be deleted\n"
+		format = "would stop syncing %s on all machines; no files would be deleted\n"
 	case res.DryRun:
-		format = "would stop syncing %s on this node; no files would be deleted\n"
+		format = "would stop syncing %s on this machine; no files would be deleted\n"
 	case res.Everywhere:
-		format = "stopped syncing %s on all nodes; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
+		format = "stopped syncing %s on all machines; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
 	if res.HistoryDir != "" {
-		fmt.Fprintf(a.out.stderr, "warning: part of this node's history could not be moved and remains in %s\n"+
+		fmt.Fprintf(a.out.stderr, "warning: part of this machine's history could not be moved and remains in %s\n"+
 			"hint: keep that directory if you may need the history\n", printable(res.HistoryDir))
 	}
 	if n := res.NotPacked; n > 0 {
-		fmt.Fprintf(a.out.stderr, "warning: could not read %s in %s, so this node's history is incomplete\n"+
-			"hint: unless another node has the data, put %s back as it was and run `lockstep folder add` again\n",
+		fmt.Fprintf(a.out.stderr, "warning: could not read %s in %s, so this machine's history is incomplete\n"+
+			"hint: unless another machine has the data, put %s back as it was and run `lockstep folder add` again\n",
 			plural(uint64(n), "file", "files"), printable(res.Path), printable(res.Path))
 	}
 	return err
@@ -151,9 +151,9 @@ func newFolderPauseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause NAME",
 		Short: "Pause syncing a folder on this machine",
-		Long: `Stop sending and receiving a folder's changes on this node until you run
-"lockstep folder resume". The folder stays paused across restarts. Other nodes
-keep syncing.`,
+		Long: `Stop sending and receiving a folder's changes on this machine until you run
+"lockstep folder resume". The folder stays paused across restarts. Other
+machines keep syncing.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], true) },
 	}
@@ -181,7 +181,7 @@ func runFolderPause(ctx context.Context, a *app, name string, paused bool) error
 		return printJSON(a.out.stdout, res)
 	}
 	if res.Paused {
-		_, err = fmt.Fprintf(a.out.stdout, "paused %s on this node; run `lockstep folder resume %s` to continue\n", res.Name, res.Name)
+		_, err = fmt.Fprintf(a.out.stdout, "paused %s on this machine; run `lockstep folder resume %s` to continue\n", res.Name, res.Name)
 	} else {
 		_, err = fmt.Fprintf(a.out.stdout, "resumed %s\n", res.Name)
 	}
@@ -233,14 +233,14 @@ func newFolderAllowCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "allow NAME",
 		Short: "Approve changes that are held for confirmation",
-		Long: `Approve a folder's held changes and sync them to all nodes.
+		Long: `Approve a folder's held changes and sync them to all machines.
 
 If more than half of a folder's files, and at least 50, disappear at once,
 Lockstep holds the deletions in case they were an accident. It also holds files
 that a power loss may have damaged. Other changes keep syncing. To undo the held
 changes instead, use "lockstep folder revert".
 
-Deleted files remain in history. A file that another node has edited in the
+Deleted files remain in history. A file that another machine has edited in the
 meantime is restored rather than deleted.
 
 If the folder was restored from a backup, this sends its old state to all
@@ -275,10 +275,10 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		return printJSON(a.out.stdout, res)
 	}
 	sent := "%s: sent %s held after a power loss\n"
-	deleted := "%s: deleted %s on all nodes (still available in history)\n"
+	deleted := "%s: deleted %s on all machines (still available in history)\n"
 	if res.DryRun {
 		sent = "%s: would send %s held after a power loss\n"
-		deleted = "%s: would delete %s on all nodes (still available in history)\n"
+		deleted = "%s: would delete %s on all machines (still available in history)\n"
 	}
 	if res.FromBackup {
 		format := "%s: sent %s from the backup to all machines\n"
@@ -303,7 +303,7 @@ func runFolderAllow(ctx context.Context, a *app, r api.FolderAllowRequest) error
 		}
 	}
 	if err == nil && res.Restored > 0 {
-		_, err = fmt.Fprintf(a.out.stdout, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Restored), "file", "files"))
+		_, err = fmt.Fprintf(a.out.stdout, "%s: keeping %s that another machine has since changed\n", res.Name, plural(uint64(res.Restored), "file", "files"))
 	}
 	return err
 }
@@ -314,7 +314,7 @@ func newFolderRevertCommand(a *app) *cobra.Command {
 		Use:   "revert NAME",
 		Short: "Undo held or local-only changes",
 		Long: `Restore the committed versions of files whose deletion is held, files that a
-power loss may have damaged, and files changed on a receive-only node.
+power loss may have damaged, and files changed on a receive-only machine.
 
 Local files that are replaced are moved to .lockstep/reverted in the folder, and
 stay there until you delete them.
@@ -389,7 +389,7 @@ func newFolderSetCommand(a *app) *cobra.Command {
 		Short: "Show or change a folder's settings",
 		Long: `Change a folder's settings, or show them if no KEY=VALUE is given.
 
-Settings shared by all nodes:
+Settings shared by all machines:
 
   conflicts=copy|history
       Save the losing side of a conflict as a conflict copy (the default), or
@@ -401,29 +401,30 @@ Settings shared by all nodes:
       Keep every revision (the default), or only those that RULES select. See
       "lockstep folder retention --help".
   copies=N
-      Store every retained version on at least N nodes or buckets. The default
-      is 2, or 1 on a single node. An empty value restores the default.
+      Store every retained version on at least N machines or buckets. The
+      default is 2, or 1 on a single machine. An empty value restores the
+      default.
   xattrs=false|true
       Sync extended attributes, such as tags. ACLs stay on their machine.
   owners=false|true
-      Sync owners and groups by name. Only nodes with privileged=true apply
+      Sync owners and groups by name. Only machines with privileged=true apply
       them.
 
-Settings for this node only:
+Settings for this machine only:
 
   mode=both|send|receive
-      With send, other nodes' changes are not applied here, apart from those to
-      .lockstepignore files. With receive, local changes are neither sent nor
+      With send, other machines' changes are not applied here, apart from those
+      to .lockstepignore files. With receive, local changes are neither sent nor
       overwritten. The default is both.
   only=PATTERNS
       Sync only the paths that match these comma-separated .gitignore-style
       patterns. "!" excludes, and the last match wins. Excluded files stay on
       disk; once the command returns, deleting them does not affect other
-      nodes. An empty value syncs everything.
+      machines. An empty value syncs everything.
   history=auto|full|thin
       With auto (the default), store the folder's whole history here if that is
       needed for "copies". With full, always store it. With thin, leave it to
-      other nodes and buckets.
+      other machines and buckets.
   privileged=false|true
       Apply the owners and privileged extended attributes that the folder
       syncs, and send changes to them. The daemon must run as root. With
@@ -457,7 +458,7 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		r.Set[k] = v
 	}
 	bar := a.out.progress("folder set")
-	bar.set(position{detail: "the node may need to copy files into history"})
+	bar.set(position{detail: "the machine may need to copy files into history"})
 	res, err := api.OpFolderSet.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
@@ -468,9 +469,9 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	}
 	t := newTable("SETTING", "VALUE", "SCOPE", "ALLOWED VALUES")
 	for _, s := range res.Settings {
-		scope := "all nodes"
+		scope := "all machines"
 		if s.Scope == api.ScopeNode {
-			scope = "this node"
+			scope = "this machine"
 		}
 		t.add(s.Key, printable(s.Value), scope, s.Values)
 	}
@@ -478,10 +479,10 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 		return err
 	}
 	if r.Set["xattrs"] == "true" {
-		a.out.notice("if an entry already has different extended attributes on two nodes, one set may replace the other; see `lockstep conflicts --all`")
+		a.out.notice("if an entry already has different extended attributes on two machines, one set may replace the other; see `lockstep conflicts --all`")
 	}
 	if p := r.Set["retention"]; p != "" && p != "all" {
-		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all nodes after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
+		a.out.notice(fmt.Sprintf("revisions outside this policy will be pruned on all machines after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
 	}
 	return nil
 }
@@ -491,10 +492,10 @@ func newFolderForgetCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget PATH",
 		Short: "Stop syncing an ignored path without deleting it",
-		Long: `Stop syncing PATH and everything below it. Every node keeps its own copy, and
+		Long: `Stop syncing PATH and everything below it. Every machine keeps its own copy, and
 earlier versions remain in history. Local changes are committed first.
 
-PATH must match a rule in a synced .lockstepignore file. Otherwise the nodes
+PATH must match a rule in a synced .lockstepignore file. Otherwise the machines
 would add it again as a new file.
 
 With --ignored, stop syncing every path that a rule matches. Give the name of a
@@ -540,6 +541,6 @@ func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) erro
 		_, err = fmt.Fprintf(a.out.stdout, "would stop tracking %s:%s (%s); no files would be deleted\n", res.Folder, printable(name), paths)
 		return err
 	}
-	_, err = fmt.Fprintf(a.out.stdout, "stopped tracking %s:%s (%s) in revision %d; every node keeps its copy\n", res.Folder, printable(name), paths, res.Revision)
+	_, err = fmt.Fprintf(a.out.stdout, "stopped tracking %s:%s (%s) in revision %d; every machine keeps its copy\n", res.Folder, printable(name), paths, res.Revision)
 	return err
 }

@@ -18,7 +18,7 @@ func runFolderLsRemoved(ctx context.Context, a *app, svc api.Service) error {
 	if a.out.json {
 		return printArray(a.out.stdout, list)
 	}
-	t := newTable("FOLDER", "REMOVED", "NODE", "EXPIRES", "ID")
+	t := newTable("FOLDER", "REMOVED", "MACHINE", "EXPIRES", "ID")
 	for _, f := range list {
 		t.add(f.Name, formatTime(f.Removed), f.Node, formatTime(f.Expires), f.ID)
 	}
@@ -45,7 +45,7 @@ its history, tags and settings. NAME may also be an ID from
 "lockstep folder ls --removed".
 
 Directories may have been reused meanwhile, so they do not resume syncing by
-themselves. On each node, "lockstep status" shows the command that does it.`,
+themselves. On each machine, "lockstep status" shows the command that does it.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.complete.removedFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,7 +60,7 @@ themselves. On each node, "lockstep status" shows the command that does it.`,
 			if a.out.json {
 				return printJSON(a.out.stdout, res)
 			}
-			_, err = fmt.Fprintf(a.out.stdout, "restored %s at revision %d\nto sync it here, run `lockstep folder add %s --name %[1]s`; on other nodes, see `lockstep status`\n",
+			_, err = fmt.Fprintf(a.out.stdout, "restored %s at revision %d\nto sync it here, run `lockstep folder add %s --name %[1]s`; on other machines, see `lockstep status`\n",
 				res.Name, res.HeadRevision, shellQuote(cmp.Or(res.Path, "PATH")))
 			return err
 		},
@@ -99,7 +99,7 @@ func runFolderDestroy(ctx context.Context, a *app, name string, dryRun bool) err
 	res, err := api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: name, DryRun: dryRun || ask})
 	revisions := plural(res.HeadRevision, "revision", "revisions")
 	if err == nil && ask {
-		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every node and bucket, and all that this machine's checkpoints keep of it?", revisions, res.Name)); err == nil {
+		if err = a.prompt.confirmDestruction(ctx, "destroy folder", fmt.Sprintf("Erase %s of %s on every machine and bucket, and all that this machine's checkpoints keep of it?", revisions, res.Name)); err == nil {
 			res, err = api.OpFolderDestroy.Call(ctx, svc, api.RemovedFolderRequest{Name: res.ID})
 		}
 	}

@@ -24,7 +24,7 @@ func TestFolderSet(t *testing.T) {
 	if want := (map[string]string{"mode": "receive", "conflicts": "a=b"}); req.Name != "docs" || !maps.Equal(req.Set, want) {
 		t.Errorf("unexpected request %+v", req)
 	}
-	if !strings.Contains(out, "mode       receive  this node  both|send|receive") {
+	if !strings.Contains(out, "mode       receive  this machine  both|send|receive") {
 		t.Errorf("printed:\n%s", out)
 	}
 	w.run(t, 0, "folder", "set", "docs", "only=a,b")
@@ -71,7 +71,7 @@ func TestFolderForget(t *testing.T) {
 		}
 		return res, nil
 	})
-	if got := w.run(t, 0, "folder", "forget", "docs:out\n"); got != "stopped tracking docs:out\\n (1,200 paths) in revision 7; every node keeps its copy\n" {
+	if got := w.run(t, 0, "folder", "forget", "docs:out\n"); got != "stopped tracking docs:out\\n (1,200 paths) in revision 7; every machine keeps its copy\n" {
 		t.Errorf("got %q", got)
 	}
 	if got := w.run(t, 0, "folder", "forget", "--dry-run", "docs:out\n"); got != "would stop tracking docs:out\\n (1 path); no files would be deleted\n" {
@@ -109,13 +109,13 @@ func TestFolderOperations(t *testing.T) {
 		return api.FolderRevertResult{Name: r.Name, Restored: 1, Displaced: 2, DisplacedDir: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
 	})
 	for _, c := range []struct{ args, want string }{
-		{"pause docs", "paused docs on this node; run `lockstep folder resume docs` to continue\n"},
+		{"pause docs", "paused docs on this machine; run `lockstep folder resume docs` to continue\n"},
 		{"pause docs --json", `{"name":"docs","id":"","paused":true}` + "\n"},
 		{"resume docs", "resumed docs\n"},
 		{"move docs new", "docs is now at /w/new\n/old still exists but is no longer synced\n"},
 		{"move docs new --json", `{"name":"docs","id":"","path":"/w/new","previous":"/old","previous_exists":true}` + "\n"},
-		{"allow docs", "docs: deleted 812 files on all nodes (still available in history)\n"},
-		{"allow docs --dry-run", "docs: would delete 812 files on all nodes (still available in history)\n"},
+		{"allow docs", "docs: deleted 812 files on all machines (still available in history)\n"},
+		{"allow docs --dry-run", "docs: would delete 812 files on all machines (still available in history)\n"},
 		{"allow docs --json", `{"name":"docs","id":"","deletes":812,"restored":0,"dry_run":false}` + "\n"},
 		{"revert docs", "docs: restored 1 path from history\ndocs: moved 2 paths with local changes to /w/.lockstep/reverted/x\n"},
 		{"revert docs --dry-run", "docs: would restore 1 path from history\ndocs: would move 2 paths with local changes to .lockstep/reverted\n"},

@@ -66,7 +66,7 @@ func findFolder(st api.Status, name string) (api.FolderStatus, bool) {
 func revisionApplied(f api.FolderStatus, rev uint64) (applied bool, obstacle string) {
 	switch {
 	case f.Mode == "send" && f.Skipped > 0:
-		return false, fmt.Sprintf("the local files were not updated because this node is send-only (%s)", plural(uint64(f.Skipped), "path differs", "paths differ"))
+		return false, fmt.Sprintf("the local files were not updated because this machine is send-only (%s)", plural(uint64(f.Skipped), "path differs", "paths differ"))
 	case f.State == api.StatePaused:
 		return false, fmt.Sprintf("the folder is paused; the local files will be updated after `lockstep folder resume %s`", f.Name)
 	case f.State == api.StateHalted:

@@ -31,7 +31,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 			62 * time.Second},
 		"send-only": {func(int, func()) api.FolderStatus {
 			return api.FolderStatus{Name: "docs", Mode: "send", AppliedRevision: 12, Skipped: 2}
-		}, "the local files were not updated because this node is send-only (2 paths differ)\n", time.Second},
+		}, "the local files were not updated because this machine is send-only (2 paths differ)\n", time.Second},
 		"paused": {func(int, func()) api.FolderStatus {
 			return api.FolderStatus{Name: "docs", State: api.StatePaused, AppliedRevision: 11}
 		}, "the folder is paused; the local files will be updated after `lockstep folder resume docs`\n", time.Second},

@@ -17,26 +17,26 @@ func newGCCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gc",
 		Short: "Free disk space that history no longer needs",
-		Long: `Apply each folder's retention policy, then delete stored data on this node that
-no version, queued change or transfer needs. Syncing continues, and it is safe
-to interrupt the command.
+		Long: `Apply each folder's retention policy, then delete stored data on this machine
+that no version, queued change or transfer needs. Syncing continues, and it is
+safe to interrupt the command.
 
 History that was pruned, or that another machine erased, stays in this machine's
 checkpoints for erase_delay, by default seven days. --now lists the checkpoints,
 asks for confirmation and drops them. It also drops the old snapshots in the
 buckets that this machine writes. It does not affect other machines.
 
-If a version's manifest (the list of its chunks) is damaged and no online node
-has a copy, nothing is freed and the error names the version. Start any nodes
-that may have it. As a last resort, --accept-loss discards such versions, but
-only after every node has confirmed that it has no copy.`,
+If a version's manifest (the list of its chunks) is damaged and no online
+machine has a copy, nothing is freed and the error names the version. Start any
+machines that may have it. As a last resort, --accept-loss discards such
+versions, but only after every machine has confirmed that it has no copy.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGC(cmd.Context(), a, r) },
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
 	cmd.Flags().BoolVar(&r.Now, "now", false, "also drop this machine's checkpoints, and free what they hold back")
-	cmd.Flags().BoolVar(&r.DestroyRemoved, "destroy-removed", false, "first destroy all removed folders, on every node")
-	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
+	cmd.Flags().BoolVar(&r.DestroyRemoved, "destroy-removed", false, "first destroy all removed folders, on every machine")
+	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all machines")
 	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation of --now or --destroy-removed")
 	return cmd
 }
@@ -54,7 +54,7 @@ func confirmDestroyRemoved(ctx context.Context, a *app, svc api.Service) (bool, 
 	for _, f := range removed {
 		names = append(names, f.Name)
 	}
-	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every node and bucket?", strings.Join(names, ", "))
+	question := fmt.Sprintf("Erase the history of all removed folders (%s) on every machine and bucket?", strings.Join(names, ", "))
 	return true, a.prompt.confirmDestruction(ctx, "gc --destroy-removed", question)
 }
 
@@ -220,7 +220,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 			return err
 		}
 	}
-	if _, err := fmt.Fprintf(a.out.stdout, "total stored on this node: %s\n", size(s.Packs)); err != nil {
+	if _, err := fmt.Fprintf(a.out.stdout, "total stored on this machine: %s\n", size(s.Packs)); err != nil {
 		return err
 	}
 	if s.Checkpoints > 0 {

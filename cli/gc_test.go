@@ -75,7 +75,7 @@ func TestStatusSpace(t *testing.T) {
 	api.OpSpace.Handle(w.fake, func(_ context.Context, r api.SpaceRequest) (api.Space, error) { return s, nil })
 	want := "FOLDER    FILES  OLDER VERSIONS  SAVED BY DEDUP  SAVED BY COMPRESSION   STORED\n" +
 		"docs    1.0 MiB         9.0 MiB         6.0 MiB               1.0 MiB  3.0 MiB\n" +
-		"total stored on this node: 3.0 MiB\n"
+		"total stored on this machine: 3.0 MiB\n"
 	if got := w.run(t, 0, "status", "--space"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

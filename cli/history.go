@@ -33,8 +33,9 @@ names its first five changes; "lockstep show" lists them all. Renames are
 followed, and deleted paths still have a log. For a directory, the log covers
 everything in it. You can omit PATH if this machine syncs only one folder.
 
-Saves that wait for a quorum have a name such as queued~hq3k2m9x1a instead of a
-number. If a revision was committed late, the log also shows when it was saved.
+Saves that wait for other machines have a name such as queued~hq3k2m9x1a instead
+of a number. If a revision was committed late, the log also shows when it was
+saved.
 
 A --match pattern without a slash, such as '*.go', matches file names. One with
 a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
@@ -55,7 +56,7 @@ a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 	f.StringVar(&o.until, "until", "", "list entries up to `TIME`")
 	f.Uint64Var(&o.before, "before", 0, "list only revisions with a number below `N`")
 	f.StringArrayVar(&o.match, "match", nil, "list only paths that match `PATTERN` (repeatable)")
-	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader for an up-to-date result")
+	f.BoolVar(&o.linearizable, "linearizable", false, "check with the cluster for an up-to-date result")
 	f.BoolVar(&o.hashes, "hashes", false, "also print the hash of each revision or file version")
 	addCheckpointFlag(cmd, &o.checkpoint)
 	return cmd
@@ -136,7 +137,7 @@ func logItem(e api.LogEntry) any {
 }
 
 func newVersionTable(withHashes bool) *table {
-	head := []string{"REVISION", "TIME", "NODE", "ACTION", "KIND", "SIZE", "MODE"}
+	head := []string{"REVISION", "TIME", "MACHINE", "ACTION", "KIND", "SIZE", "MODE"}
 	if withHashes {
 		head = append(head, "HASH")
 	}
@@ -206,7 +207,7 @@ syntax of PATH@REV.`,
 			return runCat(cmd.Context(), a, args[0], checkpoint, linearizable)
 		},
 	}
-	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "check with the leader for an up-to-date result")
+	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "check with the cluster for an up-to-date result")
 	addCheckpointFlag(cmd, &checkpoint)
 	return cmd
 }
@@ -248,14 +249,15 @@ func newRollbackCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback PATH@REV",
 		Short: "Return a path to an earlier time, on all machines",
-		Long: `Return PATH to its state at revision REV, on all nodes. Local changes are
+		Long: `Return PATH to its state at revision REV, on all machines. Local changes are
 committed first. The rollback is one new revision, so the current state stays in
 history, and the output shows how to undo it. On a terminal, rolling back a
 directory or folder shows the changes and asks first. To take back only the last
 change, use "lockstep undo".
 
-Without a quorum, the rollback edits the files on this node, and syncs later
-like any other edit. It changes nothing if any content is unavailable.
+While too few machines are online, the rollback edits the files on this machine,
+and syncs later like any other edit. It changes nothing if any content is
+unavailable.
 
 The command waits for the local files to be updated, unless there is no progress
 for a minute. To get a separate copy of an old version, use "lockstep restore".
@@ -344,7 +346,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	}
 	switch {
 	case res.Local:
-		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this node and queued to sync\nundo: lockstep rollback %s@%s\n",
+		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this machine and queued to sync\nundo: lockstep rollback %s@%s\n",
 			source, target, n, source, api.FormatRevision(res.Previous))
 	case unchanged && res.Purged > 0:
 		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s: the content of every file that differs was purged\n", source, target)

@@ -14,7 +14,7 @@ import (
 // maxTTL limits how long a leaked invite token can be used.
 const maxTTL = 7 * 24 * time.Hour
 
-const fullAccessNotice = "the new node gets full access to every folder, so keep the token private"
+const fullAccessNotice = "the new machine gets full access to every folder, so keep the token private"
 
 func newInviteCommand(a *app) *cobra.Command {
 	var r api.InviteRequest
@@ -27,7 +27,7 @@ func newInviteCommand(a *app) *cobra.Command {
 every folder. The new machine must be able to connect to this one or to another
 member that the token lists.
 
-With --role auto, the cluster decides whether the new node votes. See
+With --role auto, the cluster decides whether the new machine votes. See
 "lockstep node --help" for the roles.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,7 +39,7 @@ With --role auto, the cluster decides whether the new node votes. See
 			return runInvite(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().StringVar(&r.Role, "role", "auto", "`ROLE` of the new node: auto, voter or learner")
+	cmd.Flags().StringVar(&r.Role, "role", "auto", "`ROLE` of the new machine: auto, voter or learner")
 	cmd.Flags().StringVar(&ttl, "ttl", "1h", "token expires after `TIME`, up to 7d")
 	cmd.AddCommand(newInviteLsCommand(a), newInviteRevokeCommand(a))
 	return cmd

@@ -21,7 +21,7 @@ func runJoinExisting(ctx context.Context, a *app, home, token string, o nodeOpti
 		return err
 	}
 	if res.Outcome == api.JoinUnchanged {
-		return fmt.Errorf("join: %s already contains a node; to reconnect it, run `lockstep invite` on another member and use the new token", home)
+		return fmt.Errorf("join: %s is already set up; to reconnect it, run `lockstep invite` on another member and use the new token", home)
 	}
 	warnIgnoredOptions(a.out, home, o, res)
 	if running {
@@ -77,7 +77,7 @@ func (j *joiner) join(ctx context.Context, r api.JoinRequest) (res api.JoinResul
 	res, err = j.send(ctx, r)
 	switch res.Outcome {
 	case api.JoinUnchanged:
-		fmt.Fprintln(j.out.stderr, "this node has already joined that cluster, so the token was not used")
+		fmt.Fprintln(j.out.stderr, "this machine has already joined that cluster, so the token was not used")
 	case api.JoinReconnected:
 		fmt.Fprintln(j.out.stderr, "this machine has joined that cluster before, and will reconnect to it")
 	case api.JoinNewMember:
@@ -133,7 +133,7 @@ func warnIgnoredOptions(out *printer, home string, o nodeOptions, res api.JoinRe
 		ignored = "--listen and --advertise"
 	}
 	if o != (nodeOptions{}) {
-		fmt.Fprintf(out.stderr, "the node already exists, so new values for %s are ignored; edit %s and restart the daemon instead\n",
+		fmt.Fprintf(out.stderr, "this machine is already set up, so new values for %s are ignored; edit %s and restart the daemon instead\n",
 			ignored, printable(node.Paths(home).Config))
 	}
 }
@@ -163,7 +163,7 @@ func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) e
 		case res.ID == "":
 			return err
 		case a.env.now().After(deadline):
-			return api.Errorf(api.CodeTimeout, "join: the node has not restarted yet").WithHint("see `lockstep status`")
+			return api.Errorf(api.CodeTimeout, "join: the machine has not restarted yet").WithHint("see `lockstep status`")
 		}
 		if err := ctxutil.Sleep(ctx, upPollInterval); err != nil {
 			return err

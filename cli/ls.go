@@ -18,7 +18,7 @@ func newLsCommand(a *app) *cobra.Command {
 		Use:   "ls [PATH[@REV]]",
 		Short: "List files as they were at any time, or deleted files",
 		Long: `List a directory as it was at revision REV, by default the latest. That includes
-queued saves. You can omit PATH if this node syncs only one folder.
+queued saves. You can omit PATH if this machine syncs only one folder.
 
 With --deleted, list the paths that "lockstep undelete" can recover. Both
 --deleted and --search include subdirectories. A deleted file is listed under
@@ -76,7 +76,7 @@ func runLs(ctx context.Context, a *app, svc api.Service, r api.ListRequest) erro
 	if r.Deleted {
 		when, none = "DELETED", "no deleted files found"
 	}
-	t := newTable("REVISION", when, "NODE", "SIZE", "PATH")
+	t := newTable("REVISION", when, "MACHINE", "SIZE", "PATH")
 	t.right = map[int]bool{0: true, 3: true}
 	out, found := jsonArray{w: a.out.stdout}, false
 	for more := true; more; more = r.Cursor != "" {
@@ -171,17 +171,18 @@ func newUndeleteCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undelete PATH",
 		Short: "Bring back deleted files, on all machines",
-		Long: `Recover the last version of a deleted file or directory, on all nodes. If PATH
-is an existing directory, recover the deleted paths anywhere in it. Existing
-files are never overwritten or rolled back, even if they are not committed.
+		Long: `Recover the last version of a deleted file or directory, on all machines. If
+PATH is an existing directory, recover the deleted paths anywhere in it.
+Existing files are never overwritten or rolled back, even if they are not
+committed.
 
 A deleted directory returns without the files that were deleted more than a
 minute before it was, unless you use --all or --since. Conflict copies that
 "lockstep conflicts resolve" removed return only if you name them or use --all.
 
-Local changes are committed first, except with --dry-run. Without a quorum, the
-files return on this node and sync later. To see what can be recovered, run
-"lockstep ls --deleted PATH".`,
+Local changes are committed first, except with --dry-run. While too few machines
+are online, the files return on this machine and sync later. To see what can be
+recovered, run "lockstep ls --deleted PATH".`,
 		Example: `  lockstep undelete docs:letters/tax.txt
   lockstep undelete docs --since 2h --dry-run`,
 		Args: cobra.ExactArgs(1),
@@ -250,7 +251,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 		}
 		_, err = fmt.Fprintf(a.out.stdout, "would undelete %s: %s\n", source, n)
 	case res.Local:
-		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered on this node and queued to sync\n", source, n)
+		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered on this machine and queued to sync\n", source, n)
 	default:
 		_, err = fmt.Fprintf(a.out.stdout, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
 	}

@@ -38,12 +38,13 @@ const (
 
 # EXIT STATUS
 0 on success, 1 on failure, 2 on a usage error, 3 if the daemon is not running,
-4 on a timeout or if too few voters are online, and 5 if a check found problems.`
+4 on a timeout or if too few machines are online, and 5 if a check found
+problems.`
 
 	manEnvironment = `
 
 # ENVIRONMENT
-**LOCKSTEP_HOME** sets the node's home directory, unless --home is given.
+**LOCKSTEP_HOME** sets Lockstep's home directory, unless --home is given.
 
 **LOCKSTEP_UI_PORT** replaces the web interface's default port, 7418. 0 means any free port.
 

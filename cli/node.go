@@ -15,13 +15,14 @@ import (
 
 func newNodeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "node",
-		Short: "List and manage the machines in the cluster",
-		Long: `Every node syncs files. One, three or five of them are also voters: a change is
-committed once a majority of the voters, called a quorum, has recorded it. The
-voters elect a leader to order the commits. The remaining nodes are learners,
-which can be offline without delaying commits. Votes move automatically to the
-nodes that are online the most.`,
+		Use:     "node",
+		Aliases: []string{"machine"},
+		Short:   "List and manage the machines in the cluster",
+		Long: `Every machine syncs files. One, three or five of them are also voters: a change
+is committed once a majority of the voters, called a quorum, has recorded it.
+The voters elect a leader to order the commits. The remaining machines are
+learners, which can be offline without delaying commits. Votes move
+automatically to the machines that are online the most.`,
 	}
 	cmd.AddCommand(
 		&cobra.Command{
@@ -50,7 +51,7 @@ func runNodeLs(ctx context.Context, a *app) error {
 		return printArray(a.out.stdout, nodes)
 	}
 	var sb strings.Builder
-	if err := writeNodes(&sb, nodes, a.out.colour(a.out.stdout)); err != nil {
+	if err := writeNodes(&sb, nodes, tableStyle{colour: a.out.colour(a.out.stdout), roles: true}); err != nil {
 		return err
 	}
 	if summary.QuorumAdvice(api.ClusterStatus{Nodes: nodes}) != nil {
@@ -72,17 +73,18 @@ func newNodeRmCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a machine from the cluster",
-		Long: `Remove a node, for example because the machine was retired or stolen. Run this
-on any other node. NAME can also be the first 8 characters of the node's ID.
+		Long: `Remove a machine, for example because the machine was retired or stolen. Run
+this on any other machine. NAME can also be the first 8 characters of the
+machine's ID.
 
-The cluster then rejects the node's connections and its unused invite tokens.
-Its files and history are not erased. If it is a voter, another node must be
+The cluster then rejects the machine's connections and its unused invite tokens.
+Its files and history are not erased. If it is a voter, another machine must be
 able to take over its vote. The machines that it invited remain members, and
 the command lists them.
 
-Data that only that node stores is first copied to the remaining nodes. If that
-cannot be completed, the command fails; run it again to continue, or use
---force. If the node keeps committing changes, pause its folders first.
+Data that only that machine stores is first copied to the remaining machines. If
+that cannot be completed, the command fails; run it again to continue, or use
+--force. If the machine keeps committing changes, pause its folders first.
 
 On a terminal, the command shows what will happen and asks first.`,
 		Args: cobra.ExactArgs(1),
@@ -91,7 +93,7 @@ On a terminal, the command shows what will happen and asks first.`,
 			return runNodeRm(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the node even if data stored only there is lost")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the machine even if data stored only there is lost")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
 	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
@@ -108,7 +110,7 @@ func runNodeRm(ctx context.Context, a *app, r api.NodeRemoveRequest) error {
 		}
 	}
 	bar := a.out.progress("node rm")
-	bar.set(position{detail: "the other nodes may need to copy its data first"})
+	bar.set(position{detail: "the other machines may need to copy its data first"})
 	res, err := api.OpNodeRemove.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
@@ -135,16 +137,16 @@ func confirmNodeRm(ctx context.Context, a *app, svc api.Service, r api.NodeRemov
 }
 
 func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
-	format := "removed node %s (%s)\n"
+	format := "removed machine %s (%s)\n"
 	switch {
 	case res.DryRun && res.Voter:
-		format = "would remove node %s (%s) after transferring its vote to another node\n"
+		format = "would remove machine %s (%s) after transferring its vote to another machine\n"
 	case res.DryRun:
-		format = "would remove node %s (%s)\n"
+		format = "would remove machine %s (%s)\n"
 	}
 	fmt.Fprintf(w, format, res.Name, short(res.ID))
 	if len(res.FilesAtRisk) > 0 {
-		fmt.Fprintf(w, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
+		fmt.Fprintf(w, "warning: %s may have data in %s that no other online machine has\n", res.Name, strings.Join(res.FilesAtRisk, ", "))
 	}
 	if len(res.HistoryAtRisk) > 0 {
 		fmt.Fprintf(w, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.HistoryAtRisk, ", "))

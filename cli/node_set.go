@@ -16,19 +16,19 @@ func newNodeSetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set NAME [KEY=VALUE...]",
 		Short: "Show or change a machine's vote and addresses",
-		Long: `Change the settings of node NAME, or show them if you give none.
+		Long: `Change the settings of machine NAME, or show them if you give none.
 
 vote=always|auto|never
-  With auto, the default, votes go to the nodes that are online the most.
-  A node with always is chosen before those, but is still replaced while it is
-  offline. A node with never syncs without voting. This setting applies to the
-  whole cluster and needs a quorum.
+  With auto, the default, votes go to the machines that are online the most.
+  A machine with always is chosen before those, but is still replaced while it
+  is offline. A machine with never syncs without voting. This setting applies to
+  the whole cluster and needs a quorum.
 
 address=HOST:PORT[,HOST:PORT...]
-  Tell this node where to reach NAME, in addition to the addresses that it finds
-  by itself. If NAME is this node, it announces the addresses to the others and
-  puts them in invites. An empty value clears the list. This setting is stored
-  on this node and needs no quorum.`,
+  Tell this machine where to reach NAME, in addition to the addresses that it
+  finds by itself. If NAME is this machine, it announces the addresses to the
+  others and puts them in invites. An empty value clears the list. This setting
+  is stored on this machine and needs no quorum.`,
 		Example: `  lockstep node set nas vote=always
   lockstep node set nas address=nas.example.com:7417`,
 		Args: cobra.MinimumNArgs(1),
@@ -45,7 +45,7 @@ address=HOST:PORT[,HOST:PORT...]
 func nodeSetRequest(name string, settings []string) (api.NodeSetRequest, error) {
 	r := api.NodeSetRequest{Name: name}
 	if strings.Contains(name, "=") {
-		return r, badUsage("the node's name is missing: use `lockstep node set NAME %s`", name)
+		return r, badUsage("the machine's name is missing: use `lockstep node set NAME %s`", name)
 	}
 	for i, setting := range settings {
 		switch key, value, ok := strings.Cut(setting, "="); {
@@ -106,7 +106,7 @@ func runNodeSet(ctx context.Context, a *app, r api.NodeSetRequest) error {
 	case res.Vote == "always" && res.Role != "voter":
 		fmt.Fprintf(a.out.stdout, "%s will become a voter when it is online and up to date, unless all voters have vote=always too\n", res.Name)
 	case res.Vote == "never" && res.Role == "voter":
-		fmt.Fprintf(a.out.stdout, "%s will become a learner when another node can take over its vote\n", res.Name)
+		fmt.Fprintf(a.out.stdout, "%s will become a learner when another machine can take over its vote\n", res.Name)
 	default:
 		fmt.Fprintf(a.out.stdout, "%s is a %s\n", res.Name, res.Role)
 	}

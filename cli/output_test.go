@@ -68,10 +68,10 @@ func TestStatusWraps(t *testing.T) {
 	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Folders: []api.FolderStatus{{
 			Name: "docs", State: api.StateIdle, Path: "/d",
-			Summary: "in sync at revision 7 on 2 of 2 nodes; 12 deletions are held: `lockstep folder allow docs` or `revert docs`",
+			Summary: "in sync at revision 7 on 2 of 2 machines; 12 deletions are held: `lockstep folder allow docs` or `revert docs`",
 		}}}, nil
 	})
-	const want = "docs  in sync at revision 7 on 2 of 2 nodes; 12 deletions are held:\n      `lockstep folder allow docs` or `revert docs`\n      0 files"
+	const want = "docs  in sync at revision 7 on 2 of 2 machines; 12 deletions are held:\n      `lockstep folder allow docs` or `revert docs`\n      0 files"
 	if out := w.run(t, 0, "status"); !strings.Contains(out, want) {
 		t.Errorf("got\n%s", out)
 	}

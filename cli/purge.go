@@ -199,7 +199,7 @@ func runPurgeList(ctx context.Context, a *app, folder string) error {
 	if a.out.json {
 		return printArray(a.out.stdout, list)
 	}
-	t := newTable("TIME", "NODE", "VERSIONS", "ON THIS NODE", "PATH", "STILL HELD BY")
+	t := newTable("TIME", "MACHINE", "VERSIONS", "ON THIS MACHINE", "PATH", "STILL HELD BY")
 	var advice []string
 	t.right = map[int]bool{2: true}
 	for _, p := range list {

@@ -21,12 +21,12 @@ func newRecoverCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover --i-know-the-others-are-gone",
 		Short: "Continue with this machine alone after losing the others",
-		Long: `Make this node the cluster's only member, so that it can commit changes again.
-Use this when so many voters are permanently lost that a majority can never be
-online. Run it on one node only: the one that was online most recently. It is
-refused while a majority is online.
+		Long: `Make this machine the cluster's only member, so that it can commit changes
+again. Use this when so many voters are permanently lost that a majority can
+never be online. Run it on one machine only: the one that was online most
+recently. It is refused while a majority is online.
 
-If an excluded node comes back, it rejoins automatically and keeps its files.
+If an excluded machine comes back, it rejoins automatically and keeps its files.
 If it has a quorum or newer history, both sides report a split instead, and you
 run "lockstep rejoin" on the side that should give way.
 
@@ -38,13 +38,13 @@ that was removed.`,
 	}
 	cmd.Flags().BoolVar(&o.confirmed, "i-know-the-others-are-gone", false, "confirm that the other voters are lost")
 	cmd.Flags().BoolVar(&o.removeOthers, "remove-others", false, "keep all other machines out until they get new invites")
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the nodes that would be excluded")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the machines that would be excluded")
 	return cmd
 }
 
 func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if !o.confirmed && !o.dryRun {
-		return badUsage("recover excludes all other nodes from the cluster; confirm with --i-know-the-others-are-gone, or preview with --dry-run")
+		return badUsage("recover excludes all other machines from the cluster; confirm with --i-know-the-others-are-gone, or preview with --dry-run")
 	}
 	svc, err := a.daemon.service()
 	if err != nil {
@@ -70,15 +70,15 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 	if len(res.Others) > 0 {
 		others = strings.Join(res.Others, ", ")
 	}
-	format := "this node is now the only member; excluded nodes: %s\n"
+	format := "this machine is now the only member; excluded machines: %s\n"
 	if o.dryRun {
-		format = "this node would become the only member; excluded nodes: %s\n"
+		format = "this machine would become the only member; excluded machines: %s\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, others)
 	if err != nil || o.dryRun || len(res.Others) == 0 {
 		return err
 	}
-	advice := "an excluded node can rejoin if it comes back; use `lockstep node rm NAME` to prevent that"
+	advice := "an excluded machine can rejoin if it comes back; use `lockstep node rm NAME` to prevent that"
 	if res.OthersRemoved {
 		advice = "to bring back each machine that you trust, run `lockstep invite` here and `lockstep join TOKEN` there"
 	}
@@ -98,7 +98,7 @@ func waitForRecovery(ctx context.Context, svc api.Service, began time.Time) erro
 		}
 		select {
 		case <-ctx.Done():
-			return api.Errorf(api.CodeTimeout, "recover: the node did not restart within %s", recoverTimeout).WithHint("see `lockstep status`")
+			return api.Errorf(api.CodeTimeout, "recover: the machine did not restart within %s", recoverTimeout).WithHint("see `lockstep status`")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

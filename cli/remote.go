@@ -20,8 +20,9 @@ func newRemoteCommand(a *app) *cobra.Command {
 		Use:   "remote",
 		Short: "Store an encrypted copy of all history in an S3 bucket",
 		Long: `A remote is an S3-compatible bucket that stores every folder with its history,
-and counts as one of its copies. One node, the writer, has the credentials and
-encrypts everything before uploading it. Other nodes read through that node.`,
+and counts as one of its copies. One machine, the writer, has the credentials
+and encrypts everything before uploading it. Other machines read through that
+machine.`,
 	}
 	cmd.AddCommand(newRemoteAddCommand(a), newRemoteRmCommand(a), newRemoteRecoverCommand(a), &cobra.Command{
 		Use:   "ls",
@@ -38,16 +39,17 @@ func newRemoteAddCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME s3://BUCKET/PREFIX",
 		Short: "Add a bucket, or replace its credentials",
-		Long: `Check access to a bucket and start uploading to it from this node. The command
-prints a recovery key once. Without that key, nobody can read the bucket.
+		Long: `Check access to a bucket and start uploading to it from this machine. The
+command prints a recovery key once. Without that key, nobody can read the
+bucket.
 
 If AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, they are saved in the
-node's home directory. Otherwise the daemon uses its own environment, its
+machine's home directory. Otherwise the daemon uses its own environment, its
 user's ~/.aws files or the machine's IAM role. To replace the credentials, run
 the command again.
 
-If the bucket already holds this cluster's history, this node takes over as its
-writer. That needs the recovery key, which is read from --key-file,
+If the bucket already holds this cluster's history, this machine takes over as
+its writer. That needs the recovery key, which is read from --key-file,
 $LOCKSTEP_RECOVERY_KEY or the terminal.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -132,9 +134,9 @@ func newRemoteRmCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Stop using a bucket, without deleting its objects",
-		Long: `Stop using a bucket, and delete its credentials and recovery key from this node.
-Run this on the remote's writer. The objects stay in the bucket. The command
-fails if the bucket has the only copy of some versions.
+		Long: `Stop using a bucket, and delete its credentials and recovery key from this
+machine. Run this on the remote's writer. The objects stay in the bucket. The
+command fails if the bucket has the only copy of some versions.
 
 If another cluster was recovered from the bucket, --force makes this cluster
 continue separately and stop reporting that. This works on any member.`,

@@ -23,10 +23,10 @@ func newRemoteRecoverCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover s3://BUCKET/PREFIX",
 		Short: "Get all folders and their history back from a bucket",
-		Long: `Create a node in an empty home directory from a bucket, after every machine has
-been lost. The command brings back all folders with their files, history and
-tags. The node becomes its cluster's only member and the bucket's writer. If the
-command is interrupted, run it again.
+		Long: `Set up this machine in an empty home directory from a bucket, after every
+machine has been lost. The command brings back all folders with their files,
+history and tags. The machine becomes its cluster's only member and the bucket's
+writer. If the command is interrupted, run it again.
 
 The recovery key is read from --key-file, $LOCKSTEP_RECOVERY_KEY or the
 terminal. Credentials are found as for "lockstep remote add".
@@ -34,7 +34,7 @@ terminal. Credentials are found as for "lockstep remote add".
 If the bucket is damaged or an upload was unfinished, everything else is
 recovered, the lost versions are listed and the exit code is 5.
 
-If a former member returns, run "lockstep invite" on the new node and
+If a former member returns, run "lockstep invite" on the new machine and
 "lockstep join TOKEN" on that member. It keeps its files and edits.
 
 The bucket keeps earlier snapshots for the writer's erase_delay, which is seven
@@ -65,7 +65,7 @@ To test a recovery while the cluster still exists, use --read-only.`,
 	}
 	n.flags(cmd, "name")
 	f := cmd.Flags()
-	f.Lookup("name").Usage = "`NAME` of this node (default: the former writer's)"
+	f.Lookup("name").Usage = "`NAME` of this machine (default: the former writer's)"
 	f.StringVar(&o.Remote.Endpoint, "endpoint", "", "`URL` of the S3 server\n(default: $AWS_ENDPOINT_URL or AWS)")
 	f.StringVar(&o.Remote.Region, "region", "", "the bucket's `REGION` (default: $AWS_REGION or detected)")
 	f.StringVar(&keyFile, "key-file", "", "read the recovery key from `FILE`")
@@ -112,7 +112,7 @@ func runRemoteRecover(ctx context.Context, a *app, o node.RecoverOptions, keyFil
 		}
 	}
 	if o.To != "" && isBelow(o.To, o.Home) {
-		return badUsage("remote recover: --to must be outside the node's home directory %s", o.Home)
+		return badUsage("remote recover: --to must be outside Lockstep's home directory %s", o.Home)
 	}
 	readAWSEnvironment(a.env, &o.Remote)
 	if o.Remote.Key, err = recoveryKey(ctx, a, keyFile); err != nil {

@@ -41,7 +41,7 @@ with open conflicts are always retained.`,
 		},
 	}
 	cmd.Flags().StringVar(&r.Policy, "policy", "", "preview `RULES` instead of the folder's policy")
-	cmd.Flags().BoolVar(&r.Apply, "apply", false, "prune the revisions now, on all nodes")
+	cmd.Flags().BoolVar(&r.Apply, "apply", false, "prune the revisions now, on all machines")
 	cmd.Flags().BoolVar(&list, "list", false, "list the revisions and the rules that retain them")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing, even with --apply")
 	return cmd

@@ -37,9 +37,9 @@ func newServicePrintCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "print",
 		Short: "Print a systemd unit for this machine",
-		Long: `Print a systemd unit that runs this node's daemon. Installation instructions go
-to stderr. The default is a user unit, which runs under your account. A system
-unit starts at boot and runs as the --run-as user.`,
+		Long: `Print a systemd unit that runs this machine's daemon. Installation instructions
+go to stderr. The default is a user unit, which runs under your account. A
+system unit starts at boot and runs as the --run-as user.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return runServicePrint(a, o) },
 	}

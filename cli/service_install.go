@@ -29,12 +29,13 @@ func newServiceInstallCommand(a *app) *cobra.Command {
 	return withNodeService(a, runServiceInstall, &cobra.Command{
 		Use:   "install",
 		Short: "Install and start a service for this machine",
-		Long: `Install a systemd or launchd service for this node, and start it. A daemon that
-is already running is stopped first. Run this again to restart the service.
+		Long: `Install a systemd or launchd service for this machine, and start it. A daemon
+that is already running is stopped first. Run this again to restart the service.
 
 A user service starts when you log in. A system service starts at boot and runs
-as the owner of the node's home directory. If Lockstep was installed from a
-package and the node is in its default location, the package's unit is enabled.`,
+as the owner of Lockstep's home directory. If Lockstep was installed from a
+package and the machine is in its default location, the package's unit is
+enabled.`,
 		Example: `  lockstep service install
   sudo lockstep service install --home ~/.local/share/lockstep`,
 	})
@@ -144,11 +145,11 @@ func findService(ctx context.Context, env *environment, o serviceOptions) (*node
 		case p.home == home && p.installed, p.home == home && runningPackagedExecutable():
 			return p, p.checkManager(ctx)
 		case p.installed && !s.system:
-			return nil, fmt.Errorf("the user service runs the node in %s, not %s; select that node with --home, or use --system", p.home, home)
+			return nil, fmt.Errorf("the user service runs the machine in %s, not %s; select that machine with --home, or use --system", p.home, home)
 		}
 	}
 	if s.installed && !runsNode {
-		return nil, fmt.Errorf("the service in %s does not run the node in %s; select its node with --home, or remove that file", s.file, home)
+		return nil, fmt.Errorf("the service in %s does not run the machine in %s; select its machine with --home, or remove that file", s.file, home)
 	}
 	if s.installed {
 		return s, s.checkManager(ctx)
@@ -205,7 +206,7 @@ func (s *nodeService) installConfig() (*service.Config, error) {
 		}
 		c.UserName = owner.Username
 	} else if uid != os.Geteuid() {
-		return nil, fmt.Errorf("the node in %s belongs to another user; run the command as that user, or use --system", s.home)
+		return nil, fmt.Errorf("the machine in %s belongs to another user; run the command as that user, or use --system", s.home)
 	}
 	if s.packaged {
 		return c, nil
@@ -254,7 +255,7 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 		return err
 	}
 	if !hasNode(s.home) {
-		return fmt.Errorf("no node in home directory %q; create one with `lockstep up --detach PATH`, or select one with --home", s.home)
+		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up --detach PATH`, or select one with --home", s.home)
 	}
 	if err := node.CheckFormat(s.home); err != nil {
 		return err

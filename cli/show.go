@@ -20,7 +20,7 @@ func newShowCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show FOLDER@REV",
 		Short: "Show all changes of one revision",
-		Long: `Show a commit's time, node, message and changed paths. Use FOLDER:path@REV to
+		Long: `Show a commit's time, machine, message and changed paths. Use FOLDER:path@REV to
 list only the changes under that path.`,
 		Example: `  lockstep show docs@head
   lockstep show docs:letters@12 -n 20`,

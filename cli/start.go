@@ -24,9 +24,9 @@ type nodeOptions struct {
 
 func (o *nodeOptions) flags(cmd *cobra.Command, nameFlag string) {
 	f := cmd.Flags()
-	f.StringVar(&o.name, nameFlag, "", "`NAME` of this node (default: the host name)")
+	f.StringVar(&o.name, nameFlag, "", "`NAME` of this machine (default: the host name)")
 	f.StringVar(&o.listen, "listen", "", "listen on `ADDR`, such as 0.0.0.0:7417\n(default: port 7417, or else a free one)")
-	f.Func("advertise", "tell other nodes to connect to `ADDR`\n(repeatable; default: detected)", func(addr string) error {
+	f.Func("advertise", "tell other machines to connect to `ADDR`\n(repeatable; default: detected)", func(addr string) error {
 		if o.advertise != "" {
 			o.advertise += ","
 		}
@@ -40,8 +40,8 @@ func newInitCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a new cluster with this machine as its first member",
-		Long: `Create a node and a new cluster, without starting the daemon. The node's home
-directory (--home) must not already contain a node. You do not need this command
+		Long: `Set up this machine in a new cluster, without starting the daemon. Lockstep's
+home directory (--home) must not be set up already. You do not need this command
 if you use "lockstep up".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInit(a, o) },
@@ -66,16 +66,16 @@ func newJoinCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join TOKEN",
 		Short: "Join an existing cluster with an invite token",
-		Long: `Create a node and join the cluster that issued TOKEN, without starting the
+		Long: `Set up this machine and join the cluster that issued TOKEN, without starting the
 daemon. "lockstep up --join" does this for you.
 
-If this machine already has a node, running or not, it keeps its files. A member
-of the token's cluster reconnects to it. A removed node, or one that is alone in
-another cluster, joins as a new member. Its folders are merged with those of the
-same name, and its earlier history moves to a separate home directory.
+If this machine is already set up, running or not, it keeps its files. A member
+of the token's cluster reconnects to it. A removed machine, or one that is alone
+in another cluster, joins as a new member. Its folders are merged with those of
+the same name, and its earlier history moves to a separate home directory.
 On a terminal, you are asked before folders are shared with another cluster.
 
-The exit code is 4 if too few of the cluster's voters are online. Run the same
+The exit code is 4 if too few of the cluster's machines are online. Run the same
 command again when they are back.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runJoin(cmd.Context(), a, args[0], o) },
@@ -155,7 +155,7 @@ func newDaemonCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemon",
 		Short: "Run Lockstep in the foreground",
-		Long: `Run this node until "lockstep stop", Ctrl-C, SIGTERM or SIGHUP. Logs go to
+		Long: `Run this machine until "lockstep stop", Ctrl-C, SIGTERM or SIGHUP. Logs go to
 stderr. Most other commands need the daemon to be running. To run it in the
 background, see "lockstep up --detach" and "lockstep service install".`,
 		Args: cobra.NoArgs,
@@ -163,7 +163,7 @@ background, see "lockstep up --detach" and "lockstep service install".`,
 	}
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&o.toFile, "log-to-file", false, "log to the file that \"lockstep paths\" lists")
-	cmd.Flags().BoolVar(&o.checkpointsOnly, "checkpoints-only", false, "do not sync; serve the checkpoints even if the node cannot start")
+	cmd.Flags().BoolVar(&o.checkpointsOnly, "checkpoints-only", false, "do not sync; serve the checkpoints even if the machine cannot start")
 	return cmd
 }
 
@@ -196,7 +196,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		return err
 	}
 	if !hasNode(home) {
-		return fmt.Errorf("no node in home directory %q; create one with `lockstep init` or `lockstep join TOKEN`", home)
+		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home)
 	}
 	parent, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)

@@ -33,16 +33,16 @@ func newStatusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [FOLDER]",
 		Short: "Show whether your folders and machines are in sync",
-		Long: `Show this node, the members of its cluster, and the sync state of FOLDER or of
-all folders. Blocked paths and changes that need your approval are listed with
-the reason.
+		Long: `Show this machine, the members of its cluster, and the sync state of FOLDER or
+of all folders. Blocked paths and changes that need your approval are listed
+with the reason.
 
-Use --check for monitoring. It fails if there is no quorum, a folder is halted or
-paused, changes are blocked or need your decision, a conflict is open, data is
-corrupt, a full disk leaves history with too few copies, or an online node has
-been behind for an hour without progress. Halted folders and blocked changes on
-other online nodes fail the check too. Work in progress does not. If another
-machine erases history, the check fails until you dismiss the alert.`,
+Use --check for monitoring. It fails if too few machines are online, a folder is
+halted or paused, changes are blocked or need your decision, a conflict is open,
+data is corrupt, a full disk leaves history with too few copies, or an online
+machine has been behind for an hour without progress. Halted folders and blocked
+changes on other online machines fail the check too. Work in progress does not.
+If another machine erases history, the check fails until you dismiss the alert.`,
 		Example: `  lockstep status
   lockstep status docs --watch
   lockstep status --check --json`,
@@ -65,7 +65,7 @@ machine erases history, the check fails until you dismiss the alert.`,
 	f.BoolVar(&o.check, "check", false, "exit with code 5 if anything needs attention")
 	f.BoolVar(&o.ignored, "ignored", false, "list ignored paths and the rules that match them")
 	f.BoolVar(&o.space, "space", false, "show the disk usage of folders and their history")
-	f.BoolVar(&o.linearizable, "linearizable", false, "catch up with the leader first, so that the result is current")
+	f.BoolVar(&o.linearizable, "linearizable", false, "catch up with the cluster first, so that the result is current")
 	return cmd
 }
 
@@ -118,7 +118,7 @@ func (o statusOptions) filter(st api.Status) (api.Status, error) {
 	}
 	i := slices.IndexFunc(st.Folders, func(f api.FolderStatus) bool { return f.Name == o.folder })
 	if i < 0 {
-		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
+		return st, api.Errorf(api.CodeFailed, "status: folder %q is not on this machine", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Folders = st.Folders[i : i+1]
 	st.Unsubscribed = nil
@@ -172,7 +172,7 @@ func statusWatcher(a *app) func(api.Status) error {
 		}
 		for name := range last {
 			if _, ok := next[name]; !ok {
-				fmt.Fprintf(a.out.stdout, "%s  %s  removed from this node\n", formatTime(a.env.now()), name)
+				fmt.Fprintf(a.out.stdout, "%s  %s  removed from this machine\n", formatTime(a.env.now()), name)
 			}
 		}
 		last = next
@@ -193,16 +193,12 @@ func showStatus(out *printer, st api.Status) error {
 }
 
 func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
-	fmt.Fprintf(w, "node     %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
+	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
 		seconds(st.Node.UptimeS), st.Node.Version)
 	if st.Node.Notice != "" {
 		wrapPhrase(w, "         ", 9, oneLine(st.Node.Notice))
 	}
-	leader := st.Cluster.Leader
-	if leader == "" {
-		leader = "none"
-	}
-	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, render.Message(summary.Tolerance(st.Cluster)))
+	fmt.Fprintf(w, "cluster  %s  %s\n", short(st.Cluster.ID), render.Message(summary.Tolerance(st.Cluster)))
 	if st.Cluster.Notice != "" {
 		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}
@@ -213,7 +209,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	writeFreshness(w, "         ", st.Freshness)
 
 	fmt.Fprintln(w)
-	if err := writeNodes(w, st.Cluster.Nodes, colour); err != nil {
+	if err := writeNodes(w, st.Cluster.Nodes, tableStyle{colour: colour}); err != nil {
 		return err
 	}
 	if len(st.Remotes) > 0 {
@@ -240,7 +236,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 			fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
 		}
 		if f.Only != "" {
-			fmt.Fprintf(w, "%sthis node syncs only=%s\n", indent, printable(f.Only))
+			fmt.Fprintf(w, "%sthis machine syncs only=%s\n", indent, printable(f.Only))
 		}
 		if f.Replication != nil {
 			wrapPhrase(w, indent, len(indent), f.Replication.Summary)
@@ -249,7 +245,7 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		writePeerDetails(w, f)
 	}
 	if len(st.Unsubscribed) > 0 {
-		fmt.Fprintf(w, "\nfolders not on this node: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Unsubscribed, ", "), st.Unsubscribed[0])
+		fmt.Fprintf(w, "\nfolders not on this machine: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Unsubscribed, ", "), st.Unsubscribed[0])
 	}
 	if len(st.Alerts) > 0 {
 		fmt.Fprintln(w)
@@ -281,7 +277,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n", f.Name, plural(uint64(f.Skipped), "path", "paths"))
 	}
 	if f.UnprotectedBytes > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this node's files and has not been copied into history or to another node yet", f.Name, size(f.UnprotectedBytes)))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", f.Name, size(f.UnprotectedBytes)))
 	}
 }
 
@@ -321,15 +317,21 @@ func writeFreshness(w io.Writer, indent string, f api.Freshness) {
 	switch {
 	case f.Linearizable:
 	case f.LeaderContactS < 0:
-		fmt.Fprintf(w, "%sthis may be out of date: no contact with a leader since startup\n", indent)
+		fmt.Fprintf(w, "%sthis may be out of date: no contact with the cluster since startup\n", indent)
 	case f.LeaderContactS > staleAfter.Seconds():
-		fmt.Fprintf(w, "%sthis may be out of date: last contact with the leader was %s ago\n", indent, seconds(f.LeaderContactS))
+		fmt.Fprintf(w, "%sthis may be out of date: last contact with the cluster was %s ago\n", indent, seconds(f.LeaderContactS))
 	}
 }
 
+// tableStyle selects how the table of members looks.
+type tableStyle struct {
+	colour bool
+	roles  bool // say which members vote
+}
+
 // writeNodes writes the table of members, followed by the last error of each unreachable one.
-func writeNodes(w *strings.Builder, nodes []api.ClusterMember, colour bool) error {
-	if err := nodeTable(nodes, colour).print(w); err != nil {
+func writeNodes(w *strings.Builder, nodes []api.ClusterMember, style tableStyle) error {
+	if err := nodeTable(nodes, style).print(w); err != nil {
 		return err
 	}
 	separator := "\n"
@@ -362,18 +364,22 @@ func connectionLabel(c *api.Connection) string {
 	return label
 }
 
-func nodeTable(nodes []api.ClusterMember, colour bool) *table {
-	columns := []string{"NODE", "ROLE", "ONLINE", "ADDRESS", "ID", "CONNECTION"}
+func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
+	columns := []string{"MACHINE", "ONLINE", "ADDRESS", "ID", "CONNECTION"}
+	if style.roles {
+		columns = slices.Insert(columns, 1, "ROLE")
+	}
+	onlineColumn := slices.Index(columns, "ONLINE")
 	if slices.ContainsFunc(nodes, func(n api.ClusterMember) bool { return n.InvitedBy != "" }) {
 		columns = append(columns, "INVITED BY")
 	}
 	t := newTable(columns...)
-	if colour {
+	if style.colour {
 		t.paint = func(col int, s string) string {
 			switch {
-			case col == 2 && s == "yes":
+			case col == onlineColumn && s == "yes":
 				return green + s + resetColour
-			case col == 2 && s != "ONLINE":
+			case col == onlineColumn && s != "ONLINE":
 				return red + s + resetColour
 			}
 			return s
@@ -384,7 +390,10 @@ func nodeTable(nodes []api.ClusterMember, colour bool) *table {
 		if !n.Online {
 			online = "no"
 		}
-		row := []string{n.Name, roleLabel(n), online, n.Address, short(n.ID), connectionLabel(n.Connection), cmp.Or(n.InvitedBy, "-")}
+		row := []string{n.Name, online, n.Address, short(n.ID), connectionLabel(n.Connection), cmp.Or(n.InvitedBy, "-")}
+		if style.roles {
+			row = slices.Insert(row, 1, roleLabel(n))
+		}
 		t.add(row[:len(columns)]...)
 	}
 	return t
@@ -413,6 +422,6 @@ func checkStatus(st api.Status) error {
 	for _, p := range st.Problems {
 		messages = append(messages, render.Message(p))
 	}
-	return api.Errorf(api.CodeProblems, "node %q needs attention: %s", st.Node.Name, strings.Join(messages, "; ")).
+	return api.Errorf(api.CodeProblems, "machine %q needs attention: %s", st.Node.Name, strings.Join(messages, "; ")).
 		WithHint("see `lockstep status`")
 }

@@ -93,7 +93,7 @@ func TestStatusFolderFilter(t *testing.T) {
 			{Name: "docs", State: api.StateIdle, Summary: "in sync"}, {Name: "notes", State: api.StatePaused, Summary: "paused"},
 		}}, nil
 	})
-	if out := w.run(t, 0, "status"); !strings.Contains(out, "not on this node: music, photos; add one with: lockstep up --name music PATH") {
+	if out := w.run(t, 0, "status"); !strings.Contains(out, "not on this machine: music, photos; add one with: lockstep up --name music PATH") {
 		t.Errorf("%s", out)
 	}
 	if out := w.run(t, 0, "status", "docs"); !strings.Contains(out, "in sync") || strings.Contains(out, "notes") || strings.Contains(out, "music") {

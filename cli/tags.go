@@ -16,9 +16,9 @@ func newTagCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tag NAME [FOLDER[@REV]]",
 		Short: "Create or delete a name for a revision",
-		Long: `Give a revision a name that works as REV on every node, as in
+		Long: `Give a revision a name that works as REV on every machine, as in
 "lockstep rollback docs@NAME". Without @REV, local changes are committed and the
-result is tagged. You can omit FOLDER if this node syncs only one folder.
+result is tagged. You can omit FOLDER if this machine syncs only one folder.
 
 NAME must not look like a revision number or a time. To move a tag, delete it
 and create it again.`,

@@ -162,11 +162,11 @@ func onlyFolder(ctx context.Context, svc api.Service, verb string) (api.Target, 
 	}
 	switch len(names) {
 	case 0:
-		return api.Target{}, fmt.Errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
+		return api.Target{}, fmt.Errorf("%s: this machine has no folders; add one with `lockstep folder add PATH`", verb)
 	case 1:
 		return api.Target{Folder: names[0]}, nil
 	}
-	return api.Target{}, badUsage("%s: this node syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, len(names))
+	return api.Target{}, badUsage("%s: this machine syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, len(names))
 }
 
 // syncedFolders returns the names of this node's folders, even if it has halted.
@@ -196,7 +196,7 @@ func newRevisionsTopic() *cobra.Command {
 		Use:   "revisions",
 		Short: "How to specify paths and revisions",
 		Long: `PATH is either a local path inside a synced folder (~/notes/plan.txt) or
-FOLDER:path, which works on every node (notes:plan.txt). A folder name alone
+FOLDER:path, which works on every machine (notes:plan.txt). A folder name alone
 means the whole folder; write ./notes for a file with the same name.
 
 PATH@REV means PATH as it was at a revision:
@@ -212,7 +212,8 @@ PATH@REV means PATH as it was at a revision:
 
 For a file, a time selects the last version saved by then, even if it was
 committed later. For a directory, it selects the last revision in which nothing
-in it is newer. Without a quorum, head includes this node's queued saves.
+in it is newer. While too few machines are online, head includes this machine's
+queued saves.
 
 A day without a time means the start of that day. REV follows the last @ in the
 argument. Quote arguments that contain spaces.`,

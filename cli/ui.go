@@ -25,12 +25,12 @@ func newUICommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Open the web interface",
-		Long: `Open this node's web interface in your browser and sign in. If there is no
+		Long: `Open this machine's web interface in your browser and sign in. If there is no
 display, print the login URL and how to reach it through SSH. The daemon must be
 running. To change the address or turn it off, set ui_listen in config.toml.
 
-The login URL gives full control of this node, so treat it like a password. It
-stays valid until you use --reset-token.`,
+The login URL gives full control of this machine, so treat it like a password.
+It stays valid until you use --reset-token.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return runUI(cmd.Context(), a, r, printOnly) },

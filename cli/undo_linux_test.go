@@ -15,7 +15,7 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		{"rollback docs:d@3", "y", "Roll back to revision 3"},
 		{"rollback docs:d@3 --yes", "", ""},
 		{"rollback docs:d/a@3", "", ""},
-		{"node rm laptop", "n", "would remove node laptop"},
+		{"node rm laptop", "n", "would remove machine laptop"},
 		{"node rm laptop", "y", "Remove laptop?"},
 		{"node rm laptop --yes", "", ""},
 		{"undo docs", "n", "2 deleted"},

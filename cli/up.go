@@ -27,7 +27,7 @@ func newUpCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up [PATH]",
 		Short: "Set up this machine and start syncing a directory",
-		Long: `Create a node if there is none, add PATH as a synced folder, print the command
+		Long: `Set up this machine if necessary, add PATH as a synced folder, print the command
 to run on the next machine, and keep syncing until you press Ctrl-C. If the
 daemon is already running, only add the folder and print the command. It is safe
 to run this again.
@@ -35,7 +35,7 @@ to run this again.
 With --detach, the daemon runs in the background until "lockstep stop". To start
 it automatically after a reboot, run "lockstep service install".
 
-With --join, the new node joins an existing cluster, and --name selects the
+With --join, the new machine joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
 are already in PATH. This also works if you have already run "lockstep up" here;
 see "lockstep join --help".
@@ -169,7 +169,7 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 	}
 	sameCluster, err := node.TokenIsOf(u.state.home, u.opts.token)
 	if err != nil {
-		return fmt.Errorf("join: %w; the node in %s was not changed", err, u.state.home)
+		return fmt.Errorf("join: %w; the machine in %s was not changed", err, u.state.home)
 	}
 	u.state.join, err = newJoiner(u.app, u.state.home, u.state.running).join(ctx, r)
 	if err != nil {
@@ -177,7 +177,7 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 			return err
 		}
 		// A repeated join command must start the node even if its peers are offline.
-		fmt.Fprintf(u.app.out.stderr, "warning: %s; starting the existing node\n", oneLine(api.ErrorText(err)))
+		fmt.Fprintf(u.app.out.stderr, "warning: %s; starting the existing machine\n", oneLine(api.ErrorText(err)))
 	}
 	u.state.joined = u.state.join.Outcome == api.JoinNewMember
 	return nil
@@ -187,10 +187,10 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 // not create dir, which may belong to an existing folder on an unmounted disk.
 func checkFolderPath(env *environment, dir, home string) error {
 	if isBelow(dir, home) {
-		return fmt.Errorf("up: %s is inside the node's home directory %s; choose another directory or a different --home", dir, home)
+		return fmt.Errorf("up: %s is inside Lockstep's home directory %s; choose another directory or a different --home", dir, home)
 	}
 	if isBelow(home, dir) {
-		return fmt.Errorf("up: the node's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
+		return fmt.Errorf("up: Lockstep's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
 	}
 	st, err := os.Stat(dir)
 	switch {
@@ -323,9 +323,9 @@ func (u *upCommand) explainAddError(err error) error {
 		return err
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeNoQuorum {
-		return e.WithHint("this node joined but has not heard from the leader; run `lockstep doctor` on another member, then run the same command again")
+		return e.WithHint("this machine joined but has not heard from the cluster; run `lockstep doctor` on another member, then run the same command again")
 	}
-	fmt.Fprintln(u.app.out.stderr, "up: this node has joined; fix the error below and run the same command again")
+	fmt.Fprintln(u.app.out.stderr, "up: this machine has joined; fix the error below and run the same command again")
 	return err
 }
 
@@ -391,14 +391,14 @@ func (u *upReport) printLine(format string, args ...any) error {
 }
 
 func (u *upReport) printNode() error {
-	format := "started node %s"
+	format := "started machine %s"
 	switch {
 	case u.state.created:
-		format = "created a new cluster with node %s"
+		format = "created a new cluster with machine %s"
 	case u.state.joined:
-		format = "joined the cluster as node %s"
+		format = "joined the cluster as machine %s"
 	case u.state.running:
-		format = "node %s is already running"
+		format = "machine %s is already running"
 	}
 	return u.printLine(format+"\nhome directory: %s", u.Node, printable(u.Home))
 }
@@ -444,7 +444,7 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 		return nil
 	}
 	u.listedOthers = true
-	return u.printLine("folders not on this node: %s; to sync one, run:\n  lockstep up --name %s %s", strings.Join(names, ", "), names[0], a.env.suggestPath(names[0]))
+	return u.printLine("folders not on this machine: %s; to sync one, run:\n  lockstep up --name %s %s", strings.Join(names, ", "), names[0], a.env.suggestPath(names[0]))
 }
 
 // invite builds the join command for the next machine. A failure is only a warning, because the
@@ -588,10 +588,10 @@ func warnAddress(w io.Writer, n api.NodeStatus, config string) {
 	if err != nil || !loopback(host) {
 		return
 	}
-	cause := fmt.Sprintf("this node advertises a loopback address (%s)", n.Address)
+	cause := fmt.Sprintf("this machine advertises a loopback address (%s)", n.Address)
 	set := `advertise = "HOST:PORT"`
 	if listen, _, err := net.SplitHostPort(n.Listen); err == nil && loopback(listen) {
-		cause = fmt.Sprintf("this node listens on loopback only (%s)", n.Listen)
+		cause = fmt.Sprintf("this machine listens on loopback only (%s)", n.Listen)
 		set = `listen = "0.0.0.0:7417"`
 	}
 	var sb strings.Builder

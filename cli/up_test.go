@@ -122,7 +122,7 @@ func TestUpFirstMachine(t *testing.T) {
 	w.up(t, 0, "My Notes", "--name", "notes", "--node-name", "desk")
 	w.checkSteps(t, "init desk", "run", "add /My Notes notes", "invite auto 1h0m0s")
 	for _, want := range []string{
-		"created a new cluster with node desk\nhome directory: ", "created folder notes at ", "works once, until 11:00", "full access to every folder",
+		"created a new cluster with machine desk\nhome directory: ", "created folder notes at ", "works once, until 11:00", "full access to every folder",
 		"\nlockstep up --join lockstep1-T --name notes ~/'My Notes'\n", "notes: in sync at revision 3: 2 files, 7 B\n",
 	} {
 		if !strings.Contains(w.out.String(), want) {
@@ -149,7 +149,7 @@ func TestUpNextMachine(t *testing.T) {
 	w.folders = []api.Folder{{Name: "photos"}}
 	w.up(t, 0, "--join", "lockstep1-T", "--name", "sync", "a/Sync")
 	w.checkSteps(t, "join lockstep1-T", "run", "add /a/Sync sync") // a joining node creates no invite
-	for _, want := range []string{"joined the cluster as node desk", "not on this node: photos", "lockstep up --name photos ~/photos", "lockstep invite"} {
+	for _, want := range []string{"joined the cluster as machine desk", "not on this machine: photos", "lockstep up --name photos ~/photos", "lockstep invite"} {
 		if !strings.Contains(w.out.String(), want) {
 			t.Errorf("stdout does not contain %q:\n%s", want, w.out.String())
 		}
@@ -182,7 +182,7 @@ func TestUpValidatesBeforeJoining(t *testing.T) {
 	for _, path := range []string{w.home, filepath.Dir(w.home), filepath.Join(w.home, "new"), "link", "link/" + filepath.Base(w.home)} {
 		w.up(t, 1, "--join", "lockstep1-T", path)
 		w.checkSteps(t)
-		if !strings.Contains(w.err.String(), "the node's home") {
+		if !strings.Contains(w.err.String(), "Lockstep's home") {
 			t.Errorf("%s: stderr %q", path, w.err.String())
 		}
 	}
@@ -239,7 +239,7 @@ func TestUpWithRunningDaemon(t *testing.T) {
 		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "no quorum")
 	})
 	w.up(t, 0, "more")
-	if !strings.Contains(w.err.String(), "could not create a join command: no quorum; run `lockstep invite` later") {
+	if !strings.Contains(w.err.String(), "could not create a join command: too few machines are online; run `lockstep invite` later") {
 		t.Errorf("stderr %s", w.err.String())
 	}
 }

@@ -15,15 +15,15 @@ func newVerifyCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [FOLDER]",
 		Short: "Check files and history for corruption",
-		Long: `Check this node's synced files, stored data and history against their hashes,
-and check that every version is available on some node. With FOLDER, check only
-that folder. Files that are being modified are skipped. It is safe to interrupt
-the command.
+		Long: `Check this machine's synced files, stored data and history against their hashes,
+and check that every version is available on some machine. With FOLDER, check
+only that folder. Files that are being modified are skipped. It is safe to
+interrupt the command.
 
-Without FOLDER, the buckets that this node writes are downloaded and checked.
+Without FOLDER, the buckets that this machine writes are downloaded and checked.
 
 With --repair, corrupt data is replaced from an intact copy on this or another
-node. Corrupt files are saved in .lockstep/damaged in their folder.
+machine. Corrupt files are saved in .lockstep/damaged in their folder.
 
 The exit code is 5 if problems are found or, with --repair, if any remain.`,
 		Args: cobra.MaximumNArgs(1),
@@ -147,22 +147,22 @@ func verifySummary(v api.VerifyResult) string {
 		line("skipped %s being modified", plural(uint64(v.Changed), "file", "files"))
 	}
 	if v.HeadersOnly > 0 {
-		line("checked only the commit headers of %s, because some versions are not on this node",
+		line("checked only the commit headers of %s, because some versions are not on this machine",
 			plural(uint64(v.HeadersOnly), "revision", "revisions"))
 	}
 	for _, e := range v.OnPeers {
 		versions := plural(uint64(e.Versions), "old version", "old versions")
 		if e.Online {
-			line("node %s has %s not fully stored on this node", e.Node, versions)
+			line("machine %s has %s not fully stored on this machine", e.Node, versions)
 		} else {
-			line("node %s is offline, but created %s not fully stored on this node", e.Node, versions)
+			line("machine %s is offline, but created %s not fully stored on this machine", e.Node, versions)
 		}
 	}
 	if v.InRemotes > 0 {
-		line("a remote has %s not fully stored on this node", plural(uint64(v.InRemotes), "version", "versions"))
+		line("a remote has %s not fully stored on this machine", plural(uint64(v.InRemotes), "version", "versions"))
 	}
 	if v.Abandoned > 0 {
-		line("no node has the contents of %s, as permitted by history=thin --accept-loss",
+		line("no machine has the contents of %s, as permitted by history=thin --accept-loss",
 			plural(uint64(v.Abandoned), "old version", "old versions"))
 	}
 	for _, u := range v.UnderReplicated {

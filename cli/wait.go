@@ -20,17 +20,17 @@ func newWaitCommand(a *app) *cobra.Command {
 		Use:   "wait [FOLDER]",
 		Short: "Wait until local changes are committed and folders are in sync",
 		Long: `Wait until the changes made so far in FOLDER, or in all folders, are committed
-and stored in history, and this node is up to date. You can then overwrite the
-files and still restore them. Files that are open for writing are not waited
+and stored in history, and this machine is up to date. You can then overwrite
+the files and still restore them. Files that are open for writing are not waited
 for, except SQLite databases that are between transactions or in WAL mode.
 
-With --copies N, also wait until N nodes or buckets have durably stored all
+With --copies N, also wait until N machines or buckets have durably stored all
 history up to that revision.
 
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
 because the folder is paused, a path is blocked, or there is no room to store a
 version. With --all, this includes blocked paths and changes that need your
-decision on the other nodes.`,
+decision on the other machines.`,
 		Example: `  lockstep wait
   lockstep wait docs --all --timeout 10m
   lockstep wait --copies 2`,
@@ -44,9 +44,9 @@ decision on the other nodes.`,
 	}
 	f := cmd.Flags()
 	f.DurationVar(&r.Timeout, "timeout", time.Minute, "give up after `TIME`, such as 10m")
-	f.BoolVar(&r.All, "all", false, "also wait for every node that is currently online")
+	f.BoolVar(&r.All, "all", false, "also wait for every machine that is currently online")
 	f.IntVar(&r.Copies, "copies", 0, "also wait until `N` keepers hold the history")
-	f.BoolVar(&r.Linearizable, "linearizable", false, "catch up with the leader first")
+	f.BoolVar(&r.Linearizable, "linearizable", false, "catch up with the cluster first")
 	return cmd
 }
 
@@ -75,13 +75,13 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 		printPaths(a.out.stderr, res.Warnings)
 	}
 	if len(res.Disconnected) > 0 {
-		fmt.Fprintf(a.out.stderr, "stopped waiting for nodes that went offline: %s\n", strings.Join(res.Disconnected, ", "))
+		fmt.Fprintf(a.out.stderr, "stopped waiting for machines that went offline: %s\n", strings.Join(res.Disconnected, ", "))
 	}
 	if a.out.json {
 		return printJSON(a.out.stdout, res)
 	}
 	if len(res.Folders) == 0 {
-		fmt.Fprintln(a.out.stderr, "this node has no folders; add one with `lockstep folder add PATH`")
+		fmt.Fprintln(a.out.stderr, "this machine has no folders; add one with `lockstep folder add PATH`")
 	}
 	for _, f := range res.Folders {
 		if _, err := fmt.Fprintf(a.out.stdout, "%s: %s (%s)\n", f.Name, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
@@ -98,14 +98,14 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 // nodes may still be behind.
 func waitOutcome(f api.WaitFolder, all bool) string {
 	if f.Caveat != nil {
-		return fmt.Sprintf("revision %d is applied on this node; %s", f.Revision, render.Text(f.Caveat))
+		return fmt.Sprintf("revision %d is applied on this machine; %s", f.Revision, render.Text(f.Caveat))
 	}
 	if f.Skipped > 0 {
 		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped}
 		return fmt.Sprintf("all local changes are committed as of revision %d; %s", f.Revision, render.Text(skipped))
 	}
 	if !all || len(f.Nodes) == 1 {
-		return fmt.Sprintf("in sync at revision %d on this node", f.Revision)
+		return fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
 	}
 	return render.Text(summary.Wait(f)...)
 }

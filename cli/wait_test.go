@@ -30,11 +30,11 @@ func TestWaitAllReportsNodesBehind(t *testing.T) {
 	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
 		return api.WaitResult{Folders: []api.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
 	})
-	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 nodes; \"b\" is offline (0s)\n" {
+	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 machines; \"b\" is offline (0s)\n" {
 		t.Errorf("%q", out)
 	}
 	nodes = nodes[:1]
-	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on this node (0s)\n" {
+	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on this machine (0s)\n" {
 		t.Errorf("%q", out)
 	}
 }

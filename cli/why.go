@@ -17,8 +17,8 @@ func newWhyCommand(a *app) *cobra.Command {
 		Use:   "why PATH",
 		Short: "Explain why a path is or is not in sync",
 		Long: `Explain the sync state of PATH. It may be in sync, ignored, open in a program,
-queued, being transferred, waiting for an offline node, or blocked on this node
-or another.
+queued, being transferred, waiting for an offline machine, or blocked on this
+machine or another.
 
 For a directory or folder, also list up to 20 paths in it that are not in sync.`,
 		Example: `  lockstep why ./report.pdf

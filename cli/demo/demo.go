@@ -62,16 +62,16 @@ type step struct {
 }
 
 var steps = []step{
-	{"Start nodes a, b and c, connected over TLS", (*run).start},
-	{"Sync the files from node a to the others", (*run).sync},
-	{"Edit a file on node b", (*run).edit},
-	{"Delete a file on node c", (*run).remove},
-	{"Rename a directory on node a", (*run).rename},
-	{"Cause a conflict by editing one file on two disconnected nodes", (*run).conflict},
+	{"Start machines a, b and c, connected over TLS", (*run).start},
+	{"Sync the files from machine a to the others", (*run).sync},
+	{"Edit a file on machine b", (*run).edit},
+	{"Delete a file on machine c", (*run).remove},
+	{"Rename a directory on machine a", (*run).rename},
+	{"Cause a conflict by editing one file on two disconnected machines", (*run).conflict},
 	{"Roll back the whole folder to its original state", (*run).rollback},
 	{"Undo the rollback", (*run).undo},
-	{"Kill node c during a transfer, then restart it", (*run).kill},
-	{"Check that all nodes have the same history", (*run).history},
+	{"Kill machine c during a transfer, then restart it", (*run).kill},
+	{"Check that all machines have the same history", (*run).history},
 }
 
 // Run runs the demo and returns an error if any step fails. It stops the nodes and deletes
@@ -99,7 +99,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 	}
 	if o.Keep {
-		r.printf("\nAll checks passed. The nodes keep running until you press Ctrl-C. Try:\n")
+		r.printf("\nAll checks passed. The machines keep running until you press Ctrl-C. Try:\n")
 		for _, n := range r.cluster.Nodes {
 			r.printf("  lockstep --home %s status   # files are in %s\n", n.Home, n.Tree)
 		}
@@ -139,7 +139,7 @@ func (r *run) step(ctx context.Context, i int, s step) error {
 	r.printf("    %s\n", r.paint("\x1b[31m", "FAILED"))
 	for _, n := range r.cluster.Nodes {
 		if tail := n.Tail(8); tail != "" {
-			r.printf("    last log lines of node %s:\n      %s\n", n.Name, strings.ReplaceAll(tail, "\n", "\n      "))
+			r.printf("    last log lines of machine %s:\n      %s\n", n.Name, strings.ReplaceAll(tail, "\n", "\n      "))
 		}
 	}
 	return fmt.Errorf("demo: step %d (%s): %w", i+1, s.title, err)
@@ -192,7 +192,7 @@ func (r *run) waitForSync(ctx context.Context, start time.Time) (string, error) 
 	if err := harness.WaitTree(ctx, r.want, r.cluster.Nodes...); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("in sync on all nodes after %s", elapsed(start)), nil
+	return fmt.Sprintf("in sync on all machines after %s", elapsed(start)), nil
 }
 
 func elapsed(start time.Time) string {

@@ -29,12 +29,12 @@ func (r *run) start(ctx context.Context) (string, error) {
 		if *n.node, err = r.cluster.Add(ctx, n.name); err != nil {
 			return "", err
 		}
-		r.note("started node %s (PID %d, home directory %s)", n.name, (*n.node).PID(), (*n.node).Home)
+		r.note("started machine %s (PID %d, home directory %s)", n.name, (*n.node).PID(), (*n.node).Home)
 	}
 	if err := r.cluster.WaitVoters(ctx, 3); err != nil {
 		return "", err
 	}
-	return "the cluster has three voting nodes", nil
+	return "the cluster has three voting machines", nil
 }
 
 func (r *run) sync(ctx context.Context) (string, error) {
@@ -89,7 +89,7 @@ func (r *run) populate() error {
 
 // waitForHead waits until every node has applied the same head revision, and returns it.
 func (r *run) waitForHead(ctx context.Context) (rev uint64, err error) {
-	err = harness.Until(ctx, "all nodes to reach the same revision", func() error {
+	err = harness.Until(ctx, "all machines to reach the same revision", func() error {
 		rev = 0
 		for _, n := range r.cluster.Nodes {
 			f, err := n.Folder(ctx, folderName)
@@ -100,7 +100,7 @@ func (r *run) waitForHead(ctx context.Context) (rev uint64, err error) {
 				rev = f.HeadRevision
 			}
 			if f.HeadRevision != rev || f.AppliedRevision != rev || f.LocalChanges != 0 || rev == 0 {
-				return fmt.Errorf("%s: head %d, on disk %d, %d local changes; first node's head %d", n.Name,
+				return fmt.Errorf("%s: head %d, on disk %d, %d local changes; first machine's head %d", n.Name,
 					f.HeadRevision, f.AppliedRevision, f.LocalChanges, rev)
 			}
 		}
@@ -152,14 +152,14 @@ func (r *run) rename(ctx context.Context) (string, error) {
 
 func (r *run) conflict(ctx context.Context) (string, error) {
 	name := filepath.FromSlash(r.paths.conflicted)
-	fromA, fromC := []byte("written on node a\n"), []byte("written on node c while offline\n")
+	fromA, fromC := []byte("written on machine a\n"), []byte("written on machine c while offline\n")
 	err := r.c.Partition(harness.Reset)
 	disconnected := err == nil
 	switch {
 	case disconnected:
-		r.note("disconnected node c")
+		r.note("disconnected machine c")
 	case errors.Is(err, harness.ErrUnsupported):
-		r.note("stopped node c, because this system cannot simulate a network failure")
+		r.note("stopped machine c, because this system cannot simulate a network failure")
 		if err := r.c.Stop(ctx); err != nil {
 			return "", err
 		}
@@ -172,18 +172,18 @@ func (r *run) conflict(ctx context.Context) (string, error) {
 	if err := os.WriteFile(filepath.Join(r.a.Tree, name), fromA, 0o644); err != nil {
 		return "", err
 	}
-	r.note("edited %s on both node a and node c", r.paths.conflicted)
+	r.note("edited %s on both machine a and machine c", r.paths.conflicted)
 	want, err := harness.Snapshot(r.a.Tree)
 	if err != nil {
 		return "", err
 	}
 	if err := harness.WaitTree(ctx, want, r.a, r.b); err != nil {
-		return "", fmt.Errorf("sync nodes a and b while c is offline: %w", err)
+		return "", fmt.Errorf("sync machines a and b while c is offline: %w", err)
 	}
 	if got, err := os.ReadFile(filepath.Join(r.c.Tree, name)); err != nil || !bytes.Equal(got, fromC) {
-		return "", fmt.Errorf("the edit on node c was overwritten while it was offline: %q, %w", got, err)
+		return "", fmt.Errorf("the edit on machine c was overwritten while it was offline: %q, %w", got, err)
 	}
-	r.note("reconnecting node c")
+	r.note("reconnecting machine c")
 	start := time.Now()
 	if disconnected {
 		r.c.Heal()
@@ -197,13 +197,13 @@ func (r *run) conflict(ctx context.Context) (string, error) {
 	if err := r.checkConflictListed(ctx); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("all nodes have both versions after %s and list the conflict", after), nil
+	return fmt.Sprintf("all machines have both versions after %s and list the conflict", after), nil
 }
 
 // waitForBothVersions waits until all nodes have identical trees that contain both versions.
 func (r *run) waitForBothVersions(ctx context.Context, fromA, fromC []byte) error {
 	sums := [2][32]byte{harness.Sum(fromA), harness.Sum(fromC)}
-	return harness.Until(ctx, "both versions to reach every node", func() error {
+	return harness.Until(ctx, "both versions to reach every machine", func() error {
 		var first harness.Tree
 		for _, n := range r.cluster.Nodes {
 			t, err := harness.Snapshot(n.Tree)
@@ -215,12 +215,12 @@ func (r *run) waitForBothVersions(ctx context.Context, fromA, fromC []byte) erro
 				have[i] = len(t.Find(func(_ string, e harness.Entry) bool { return e.Kind == "file" && e.Sum == sum }))
 			}
 			if have != [2]int{1, 1} {
-				return fmt.Errorf("node %s has %d copies of a's version and %d of c's; expected one of each", n.Name, have[0], have[1])
+				return fmt.Errorf("machine %s has %d copies of a's version and %d of c's; expected one of each", n.Name, have[0], have[1])
 			}
 			if first == nil {
 				first = t
 			} else if d := harness.Diff(first, t); len(d) > 0 {
-				return fmt.Errorf("nodes a and %s differ: %s", n.Name, harness.Summary(d))
+				return fmt.Errorf("machines a and %s differ: %s", n.Name, harness.Summary(d))
 			}
 		}
 		r.want = first
@@ -241,10 +241,10 @@ func (r *run) checkConflictListed(ctx context.Context) error {
 		}
 		i := slices.IndexFunc(list, func(c api.Conflict) bool { return c.Path == r.paths.conflicted && c.State == "open" })
 		if i < 0 || len(list) != 1 {
-			return fmt.Errorf("node %s lists %d conflicts; expected one, for %s", n.Name, len(list), r.paths.conflicted)
+			return fmt.Errorf("machine %s lists %d conflicts; expected one, for %s", n.Name, len(list), r.paths.conflicted)
 		}
 		if _, exists := r.want[list[i].CopyPath]; !exists {
-			return fmt.Errorf("node %s lists the conflict copy %q, which does not exist", n.Name, list[i].CopyPath)
+			return fmt.Errorf("machine %s lists the conflict copy %q, which does not exist", n.Name, list[i].CopyPath)
 		}
 		if n == r.a {
 			r.note("  %s: the other version of %s is saved as %q", list[i].ID, list[i].Path, list[i].CopyPath)
@@ -323,14 +323,14 @@ func (r *run) kill(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if _, err := os.Lstat(filepath.Join(r.c.Tree, name)); !errors.Is(err, os.ErrNotExist) {
-		return "", fmt.Errorf("node c finished the transfer before it could be killed (%w)", err)
+		return "", fmt.Errorf("machine c finished the transfer before it could be killed (%w)", err)
 	}
-	r.note("killed node c after %s of %s; no partial file is visible", humanize.IBytes(uint64(got)), humanize.IBytes(killSize))
+	r.note("killed machine c after %s of %s; no partial file is visible", humanize.IBytes(uint64(got)), humanize.IBytes(killSize))
 	if r.want, err = harness.Snapshot(r.a.Tree); err != nil {
 		return "", err
 	}
 	if err := harness.WaitTree(ctx, r.want, r.a, r.b); err != nil {
-		return "", fmt.Errorf("sync nodes a and b while c is offline: %w", err)
+		return "", fmt.Errorf("sync machines a and b while c is offline: %w", err)
 	}
 	if limited {
 		if err := r.c.Limit(0); err != nil {
@@ -341,7 +341,7 @@ func (r *run) kill(ctx context.Context) (string, error) {
 	if err := r.c.Start(ctx); err != nil {
 		return "", err
 	}
-	r.note("restarted node c (PID %d)", r.c.PID())
+	r.note("restarted machine c (PID %d)", r.c.PID())
 	return r.waitForSync(ctx, start)
 }
 

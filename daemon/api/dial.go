@@ -32,7 +32,7 @@ func dial(ctx context.Context, home string) (net.Conn, error) {
 func notRunning(home string, cause error) *Error {
 	e := &Error{Code: CodeNotRunning, wrapped: cause}
 	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
-		e.Message = fmt.Sprintf("no node in home directory %q", home)
+		e.Message = fmt.Sprintf("Lockstep is not set up in home directory %q", home)
 		e.Hint = render.Hint(reason.New(reason.HomeMissing))
 		return e
 	}

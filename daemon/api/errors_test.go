@@ -42,17 +42,17 @@ func TestAsError(t *testing.T) {
 		},
 		"cause": {
 			err:  reason.Because(reason.CommitUnconfirmed, noQuorum).WithDetail("no tag was set"),
-			code: api.CodeNoQuorum, message: "tag: no quorum; b must be online to commit",
+			code: api.CodeNoQuorum, message: "tag: too few machines are online; b must be online to commit",
 			hint: "no tag was set; see `lockstep node ls`", cause: noQuorum,
 		},
 		"cause with its advice": {
 			err:  reason.Because(reason.Explained, missing),
-			code: api.CodeFailed, message: `folder "docs" is not on this node`,
+			code: api.CodeFailed, message: `folder "docs" is not on this machine`,
 			hint: "add it with `lockstep folder add PATH --name docs`", cause: missing,
 		},
 		"wrapped cause without its advice": {
 			err:  fmt.Errorf("read: %w", reason.Because(reason.Failed, missing)),
-			code: api.CodeFailed, message: `read: folder "docs" is not on this node`,
+			code: api.CodeFailed, message: `read: folder "docs" is not on this machine`,
 		},
 	} {
 		got := api.AsError(tt.err)

@@ -149,7 +149,7 @@ func (q *Quorum) knownOffline(m id.Node) bool {
 }
 
 // ErrNoQuorum means that no leader is known, so nothing can be committed.
-var ErrNoQuorum = errors.New("no quorum")
+var ErrNoQuorum = errors.New("too few machines are online")
 
 // MissingVoters returns the sorted names of the offline voters that could restore the quorum,
 // or nil if there is a quorum.
@@ -175,7 +175,7 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, folder.ErrPaused):
 		return err
 	case q.Removed():
-		return reason.Errorf(reason.NoLongerMember, "%s: this node was removed from the cluster", action)
+		return reason.Errorf(reason.NoLongerMember, "%s: this machine was removed from the cluster", action)
 	case errors.Is(err, ErrNoQuorum):
 		code = reason.CommitNotProposed
 	case errors.Is(err, folder.ErrPaused):
@@ -190,7 +190,7 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 }
 
 // HintQueued is the usual timeout hint for CommitError.
-const HintQueued = "the command is queued and will take effect when the cluster has a quorum"
+const HintQueued = "the command is queued and will take effect when enough machines are online"
 
 // Freshness reports how current this node's state is. If linearizable is set, it first catches
 // up with the leader.
@@ -209,10 +209,10 @@ func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshnes
 	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
 	defer cancel()
 	if err := q.WaitLeader(ctx); err != nil {
-		return f, q.CommitError("contact the leader", err, "")
+		return f, q.CommitError("contact the cluster", err, "")
 	}
 	if err := q.Barrier(ctx); err != nil {
-		return f, q.CommitError("contact the leader", err, "nothing was changed")
+		return f, q.CommitError("contact the cluster", err, "nothing was changed")
 	}
 	f.Linearizable = true
 	return f, nil

@@ -87,7 +87,7 @@ func NewStandings(opts StandingsOptions) (*Standings, error) {
 		opts.Log.Warn("cannot read the record of the last recovery", "error", err)
 	}
 	if _, err := opts.Local.ReadNote(standingsNote, &s.disputes); err != nil {
-		return nil, fmt.Errorf("load peers' views of this node: %w", err)
+		return nil, fmt.Errorf("load peers' views of this machine: %w", err)
 	}
 	if self := opts.Members.Self(); s.disputes.Self != self || s.disputes.Peers == nil {
 		s.disputes = disputes{Self: self, Peers: make(map[id.Node]dispute)}
@@ -180,7 +180,7 @@ func (s *Standings) inquire(ctx context.Context, peer id.Node, q *inquiry) error
 	case replaced:
 		return s.confirmReplaced(ctx, peer, theirs)
 	case follow:
-		return &FatalError{Remedy: Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this node", s.opts.Members.Name(peer))}
+		return &FatalError{Remedy: Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this machine", s.opts.Members.Name(peer))}
 	case split:
 		s.record(peer, dispute{Split: true})
 	}

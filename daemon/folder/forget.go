@@ -158,14 +158,14 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 	if !match.Rule.BuiltIn() && !committed {
 		return nil, &NotForgettableError{
 			Code: reason.ForgetRuleNotCommitted,
-			Why:  fmt.Errorf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(ruleFile)),
+			Why:  fmt.Errorf("the matching ignore rule in %q is not committed, so other machines do not have it", string(ruleFile)),
 		}
 	}
 	newID, now := workspace.NewIDs(), entry.TimeOf(time.Now())
 	for queue := []entry.ID{top.ID}; len(queue) > 0; queue = queue[1:] {
 		row := synced.Get(queue[0])
 		if !row.Exists() {
-			return nil, &NotForgettableError{Code: reason.ForgetPartlyExcluded, Why: errors.New("this node syncs only part of it")}
+			return nil, &NotForgettableError{Code: reason.ForgetPartlyExcluded, Why: errors.New("this machine syncs only part of it")}
 		}
 		changes = append(changes, entry.Change{ID: row.ID, Version: newID(), Base: row.Version, Old: row.Entry, Saved: now})
 		queue = slices.AppendSeq(queue, remote.Children(row.ID))

@@ -68,7 +68,7 @@ type TransactionResult struct {
 
 var (
 	// ErrStale means that another node changed one of a transaction's entries first.
-	ErrStale = errors.New("another node changed the same entries first")
+	ErrStale = errors.New("another machine changed the same entries first")
 	// ErrAbandoned means that a transaction's processes ended without committing it.
 	ErrAbandoned = errors.New("the transaction was abandoned")
 )
@@ -146,7 +146,7 @@ func (ts *Transactions) run(ctx context.Context, open []*transaction) error {
 func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error {
 	e := ts.engine
 	if e.opts.Mode != ModeBoth {
-		return fmt.Errorf("the folder is %s-only on this node", e.opts.Mode)
+		return fmt.Errorf("the folder is %s-only on this machine", e.opts.Mode)
 	}
 	changed, err := ts.tryBegin(ctx, lock, p)
 	for changed != "" && err == nil {
@@ -511,7 +511,7 @@ func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
 		}
 		for _, x := range displaced {
 			if p := remote.Path(x); !ts.engine.opts.Only.Includes(p, remote.Head(x).Kind == entry.Dir) {
-				return fmt.Errorf("it would delete %q, which this node's \"only\" setting excludes; run it on a node that syncs that path", string(p))
+				return fmt.Errorf("it would delete %q, which this machine's \"only\" setting excludes; run it on a machine that syncs that path", string(p))
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrPaused is returned by commands and waits on a paused folder.
-var ErrPaused = errors.New("the folder is paused on this node")
+var ErrPaused = errors.New("the folder is paused on this machine")
 
 var errStopped = errors.New("the folder has stopped")
 

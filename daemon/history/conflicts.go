@@ -268,7 +268,7 @@ func (s *ConflictService) findOpen(r api.ConflictRequest) (meta.Folder, meta.Con
 	}
 	e := s.folders.Engine(f.ID)
 	if e == nil {
-		return f, x, nil, fmt.Errorf("resolve %s: folder %q is not on this node; resolve it on a node that syncs it", r.ID(), f.Name)
+		return f, x, nil, fmt.Errorf("resolve %s: folder %q is not on this machine; resolve it on a machine that syncs it", r.ID(), f.Name)
 	}
 	return f, x, e, nil
 }

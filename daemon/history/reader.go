@@ -95,6 +95,6 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, author id.Node, err
 	default:
 		code = reason.AuthorOffline
 	}
-	return reason.Errorf(code, "the content is not available on this node or any reachable member: %w", err).
+	return reason.Errorf(code, "the content is not available on this machine or any reachable member: %w", err).
 		WithDetail(s.members.Name(author)).WithNodes(offline...)
 }

@@ -90,7 +90,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	}
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
-		return res, fmt.Errorf("folder %q is not on this node; roll it back on a node that syncs it", f.Name)
+		return res, fmt.Errorf("folder %q is not on this machine; roll it back on a machine that syncs it", f.Name)
 	}
 	commit, err := s.submitRollback(ctx, e, "roll back", r.Target, cmd)
 	if err != nil {

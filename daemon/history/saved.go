@@ -124,7 +124,7 @@ func (c *resolved) followSave(v *meta.View) error {
 		c.path = path
 	}
 	if c.notice == "" && committedUpTo(v, c.Folder, c.Revision) == c.Revision {
-		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other nodes committed first", api.FormatRevision(saveID(c.Commit)), c.Revision)
+		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first", api.FormatRevision(saveID(c.Commit)), c.Revision)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func divertedNotice(p, actual id.Path) string {
 	if p == actual {
 		return ""
 	}
-	return fmt.Sprintf("that version of %s is in history as %s, because another node changed or moved the file first", displayPath(p), displayPath(actual))
+	return fmt.Sprintf("that version of %s is in history as %s, because another machine changed or moved the file first", displayPath(p), displayPath(actual))
 }
 
 // findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is

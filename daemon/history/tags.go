@@ -42,7 +42,7 @@ func (s *Service) changeTag(ctx context.Context, r api.TagRequest) (api.Tag, err
 			WithPath(displayPath(p))
 	}
 	if e == nil {
-		return none, reason.Errorf(reason.TagNotLocal, "folder %q is not on this node", f.Name)
+		return none, reason.Errorf(reason.TagNotLocal, "folder %q is not on this machine", f.Name)
 	}
 	receipt := e.NewReceipt()
 	defer receipt.Close()

@@ -77,7 +77,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	offline := false
 	if !r.DryRun {
 		if e == nil {
-			return plan.res, fmt.Errorf("folder %q is not on this node; run the command on a node that syncs it", f.Name)
+			return plan.res, fmt.Errorf("folder %q is not on this machine; run the command on a machine that syncs it", f.Name)
 		}
 		if offline, err = s.saveChanges(ctx, e); err != nil {
 			err = s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
@@ -366,7 +366,7 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		case err != nil:
 			return err
 		case local == nil && u.root != "":
-			return reason.Errorf(reason.DeletionNotCommitted, "%s is missing on this node, but no deletion has been committed", name).
+			return reason.Errorf(reason.DeletionNotCommitted, "%s is missing on this machine, but no deletion has been committed", name).
 				WithPath(name).WithFolder(u.res.Folder)
 		case x.Entry.Kind != entry.Dir:
 			return reason.Errorf(reason.NotDeleted, "%s is not deleted", name).WithPath(name)

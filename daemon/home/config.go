@@ -60,18 +60,18 @@ func (h Dir) LoadConfig() (c Config, err error) {
 		return c, reason.Errorf(reason.HomeHasNoNode, "%w: %s", ErrNoNode, h)
 	}
 	if err != nil {
-		return c, fmt.Errorf("read node configuration: %w", err)
+		return c, fmt.Errorf("read machine configuration: %w", err)
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&c); err != nil {
-		return c, fmt.Errorf("read node configuration %s: %w", h.ConfigFile(), err)
+		return c, fmt.Errorf("read machine configuration %s: %w", h.ConfigFile(), err)
 	}
 	if c.Version < configVersion && c.Version != 0 {
 		return c, reason.Errorf(reason.HomeTooOld, "%w: %s", ErrOldFormat, h)
 	}
 	if c.Version != configVersion {
-		return c, fmt.Errorf("read node configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)
+		return c, fmt.Errorf("read machine configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)
 	}
 	return c, nil
 }
@@ -81,7 +81,7 @@ func (h Dir) SaveConfig(c Config) error {
 	c.Version = configVersion
 	data, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encode node configuration: %w", err)
+		return fmt.Errorf("encode machine configuration: %w", err)
 	}
 	return atomicfile.Write(h.ConfigFile(), append(data, '\n'), 0o600)
 }

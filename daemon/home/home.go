@@ -32,7 +32,7 @@ func (h Dir) Create() error {
 		if _, err := h.LoadConfig(); errors.Is(err, ErrOldFormat) {
 			return err
 		}
-		return reason.Errorf(reason.HomeHasNode, "%s already contains a node", h)
+		return reason.Errorf(reason.HomeHasNode, "%s is already set up", h)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read home directory: %w", err)
 	}

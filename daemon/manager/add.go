@@ -126,7 +126,7 @@ func parseOnly(patterns string) (string, error) {
 }
 
 func alreadyAddedError(name, root string) error {
-	return reason.Errorf(reason.FolderNameTaken, "add folder: %q is already on this node, at %s", name, root)
+	return reason.Errorf(reason.FolderNameTaken, "add folder: %q is already on this machine, at %s", name, root)
 }
 
 // findOrCreate returns the folder with the given name, creating it unless this is a dry run or
@@ -328,7 +328,7 @@ func needsPreferenceError(res api.FolderAddResult) error {
 		}
 	}
 	add(p.Different, "differs from every version in history")
-	add(p.LocalOnly, "only on this node")
+	add(p.LocalOnly, "only on this machine")
 	add(p.RemoteOnly, "only in the cluster")
 	add(p.DeletedRemotely, "deleted in the cluster")
 	add(p.Outdated, "an older version")

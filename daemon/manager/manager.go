@@ -285,7 +285,7 @@ func (m *Manager) register(f id.Folder, root string) (*runner, error) {
 }
 
 // errStopping is returned for a folder that is added or restarted during shutdown.
-var errStopping = errors.New("the node is stopping; the folder will sync after the next start")
+var errStopping = errors.New("the machine is stopping; the folder will sync after the next start")
 
 // open registers and starts a folder's engine. The caller must hold changeMu.
 func (m *Manager) open(f id.Folder, root string) error {
@@ -313,7 +313,7 @@ func (m *Manager) launch(r *runner) error {
 }
 
 // errRemoved is returned to callers that were waiting on a removed folder.
-var errRemoved = errors.New("the folder was removed from this node")
+var errRemoved = errors.New("the folder was removed from this machine")
 
 // close stops a folder's engine and waits for it. The caller must hold changeMu.
 func (m *Manager) close(f id.Folder) {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-var errNotLocal = errors.New("the folder is no longer on this node")
+var errNotLocal = errors.New("the folder is no longer on this machine")
 
 // restart stops a folder's engine, calls update, and starts a new engine from the local store,
 // which performs a full scan. The folder stays visible throughout. Callers waiting on the old

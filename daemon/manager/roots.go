@@ -96,7 +96,7 @@ func (m *Manager) checkRoot(root string, own ...id.Folder) error {
 		return err
 	}
 	if inside(homeDir, root) || inside(root, homeDir) {
-		return fmt.Errorf("%s overlaps the node's home directory %s; choose a separate directory", root, homeDir)
+		return fmt.Errorf("%s overlaps Lockstep's home directory %s; choose a separate directory", root, homeDir)
 	}
 	mappings, err := m.opts.Local.Folders()
 	if err != nil {

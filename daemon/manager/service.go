@@ -133,7 +133,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		return res, s.manager.forgetRemoved(rec.ID, "")
 	}
 	if e == nil && !r.Everywhere {
-		return res, reason.Errorf(reason.RemoveNotLocal, "remove folder: %q is not on this node", r.Name)
+		return res, reason.Errorf(reason.RemoveNotLocal, "remove folder: %q is not on this machine", r.Name)
 	}
 	if e != nil {
 		res.Path = e.Root()
@@ -177,7 +177,7 @@ func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine,
 	}
 	e := s.manager.Engine(rec.ID)
 	if e == nil {
-		return rec, nil, reason.Errorf(reason.UnknownFolder, "%s: %q is not on this node", action, name)
+		return rec, nil, reason.Errorf(reason.UnknownFolder, "%s: %q is not on this machine", action, name)
 	}
 	return rec, e, nil
 }
@@ -320,7 +320,7 @@ func heldError(action, name string, err error) error {
 
 // PausedError returns the error for an action attempted on a paused folder.
 func PausedError(action, name string) error {
-	return reason.Errorf(reason.FolderPaused, "%s: folder %q is paused on this node", action, name).WithFolder(name)
+	return reason.Errorf(reason.FolderPaused, "%s: folder %q is paused on this machine", action, name).WithFolder(name)
 }
 
 // forgetTimeout is long because FolderForget first packs the file contents that history needs.
@@ -334,7 +334,7 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	case err != nil:
 		return res, err
 	case e == nil:
-		return res, fmt.Errorf("folder %q is not on this node; run this command on a node that syncs it", f.Name)
+		return res, fmt.Errorf("folder %q is not on this machine; run this command on a machine that syncs it", f.Name)
 	case p == "":
 		return res, reason.Errorf(reason.ForgetWholeFolder, "forget %s: cannot forget the whole folder", f.Name).
 			WithFolder(f.Name)
@@ -419,7 +419,7 @@ func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(a
 		}
 	}
 	if !found {
-		return reason.Errorf(reason.UnknownFolder, "folder %q is not on this node", r.Folder)
+		return reason.Errorf(reason.UnknownFolder, "folder %q is not on this machine", r.Folder)
 	}
 	return nil
 }
@@ -439,7 +439,7 @@ func (s *Service) Trace(ctx context.Context, r api.TraceRequest) ([]api.Step, er
 		return nil, err
 	}
 	if e == nil {
-		return nil, fmt.Errorf("folder %q is not on this node", r.Target.Folder)
+		return nil, fmt.Errorf("folder %q is not on this machine", r.Target.Folder)
 	}
 	var out []api.Step
 	for _, st := range e.Trace(p) {

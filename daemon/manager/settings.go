@@ -223,7 +223,7 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 		return res, err
 	}
 	if len(own) > 0 && s.manager.Engine(rec.ID) == nil {
-		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this node, so it has no local settings", r.Name).
+		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this machine, so it has no local settings", r.Name).
 			WithFolder(r.Name)
 	}
 	if own[keyPrivileged] == "true" && os.Geteuid() != 0 {

@@ -77,7 +77,7 @@ func (s *Service) resolveTransaction(r api.TransactionRequest) (res api.Transact
 	case len(r.Message) > meta.MaxMessage:
 		err = reason.Errorf(reason.InvalidRequest, "the message is longer than %d bytes", meta.MaxMessage)
 	case e == nil:
-		err = fmt.Errorf("folder %q is not on this node; run this command on a node that syncs it", f.Name)
+		err = fmt.Errorf("folder %q is not on this machine; run this command on a machine that syncs it", f.Name)
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))

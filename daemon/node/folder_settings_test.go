@@ -153,7 +153,7 @@ func TestFolderOperations(t *testing.T) {
 	if _, err := os.Lstat(folder.MarkerPath(again)); !os.IsNotExist(err) {
 		t.Errorf("the marker after rm: %v", err)
 	}
-	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err == nil || !strings.Contains(err.Error(), "not on this node") {
+	if _, err := api.OpFolderSet.Call(ctx, c, api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": "send"}}); err == nil || !strings.Contains(err.Error(), "not on this machine") {
 		t.Errorf("FolderSet on a removed folder: %v", err)
 	}
 	if _, err := api.OpFolderAdd.Call(ctx, c, api.FolderAddRequest{Path: api.RawPath(again), Name: "docs"}); err != nil {

@@ -49,7 +49,7 @@ func Init(o InitOptions) error {
 	}
 	err = transport.SaveIdentity(h.IdentityDir(), ident)
 	if errors.Is(err, transport.ErrIdentityExists) {
-		return fmt.Errorf("create node in %s: an earlier init or join was interrupted, and a cluster may already have admitted this node; "+
+		return fmt.Errorf("create machine in %s: an earlier init or join was interrupted, and a cluster may already have admitted this machine; "+
 			"run the join again, or remove %s to start over", h, h.IdentityDir())
 	}
 	if err != nil {

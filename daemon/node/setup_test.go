@@ -38,7 +38,7 @@ func TestInitOnlyOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := Init(InitOptions{Home: h, Name: "b", Listen: "127.0.0.1:0"}); err == nil || !strings.Contains(api.ErrorText(err), "already contains a node") {
+	if err := Init(InitOptions{Home: h, Name: "b", Listen: "127.0.0.1:0"}); err == nil || !strings.Contains(api.ErrorText(err), "is already set up") {
 		t.Errorf("a second init: %v", err)
 	}
 	if after, err := os.ReadFile(home.Dir(h).ConfigFile()); err != nil || string(after) != string(before) {

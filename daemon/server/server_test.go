@@ -97,7 +97,7 @@ func TestErrorsKeepTheirClass(t *testing.T) {
 	t.Parallel()
 	h := home(t)
 	cause := api.Errorf(api.CodeTimeout, "wait for %q: 2 files are missing", "docs").
-		WithHint("is node b online?").
+		WithHint("is machine b online?").
 		WithPaths([]api.BlockedPath{api.NewBlockedPath("a\xff", "no member online has it")})
 	handlers := api.Handlers{}
 	api.OpWait.Handle(handlers, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
@@ -111,7 +111,7 @@ func TestErrorsKeepTheirClass(t *testing.T) {
 	c := api.NewClient(h)
 	_, err := api.OpWait.Call(t.Context(), c, api.WaitRequest{Timeout: time.Second})
 	e, ok := errors.AsType[*api.Error](err)
-	if !ok || e.Code != api.CodeTimeout || e.Hint != "is node b online?" || len(e.Paths) != 1 {
+	if !ok || e.Code != api.CodeTimeout || e.Hint != "is machine b online?" || len(e.Paths) != 1 {
 		t.Fatalf("wait: %#v", err)
 	}
 	if p, err := api.DecodePath(e.Paths[0].Path, e.Paths[0].PathB64); err != nil || p != "a\xff" {
@@ -377,7 +377,7 @@ func TestStatusJSONIncludesNoticeText(t *testing.T) {
 	}
 	for _, want := range []string{
 		`"reasons":[{"code":"stopped_preparing"`,
-		`"notice":"this node stopped: its log is corrupt. It is preparing to repair its state"`,
+		`"notice":"this machine stopped: its log is corrupt. It is preparing to repair its state"`,
 		`"problems":[{"code":"halted","cause":{"code":"stopped_preparing"`,
 		`"notice_reasons":[{"code":"chunks_repaired","count":2}]`,
 		`"notices":["corrupt packs were repaired: all 2 `,

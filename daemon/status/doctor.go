@@ -57,7 +57,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 		return api.DoctorReport{}, err
 	}
 	if err := ctx.Err(); err != nil {
-		return api.DoctorReport{}, fmt.Errorf("probe other nodes: %w", err)
+		return api.DoctorReport{}, fmt.Errorf("probe other machines: %w", err)
 	}
 	return doctor.Run(f), nil
 }

@@ -55,9 +55,9 @@ func testPauseDetection(t *testing.T) {
 		{"no pause", tickInterval, false, false, ""},
 		{"SIGCONT without a pause", tickInterval, true, false, ""},
 		{"short stall", 8 * time.Second, false, false, ""},
-		{"long stall", 40 * time.Second, false, false, "this daemon got no CPU time for 40 s until 12:00:40; this node has caught up"},
-		{"suspended", time.Second, true, false, "this daemon was suspended for 1 s until 12:00:01; this node has caught up"},
-		{"slept", 8*time.Hour + 5*time.Minute, false, true, "this machine slept for 8 h until 20:05:00; this node has caught up"},
+		{"long stall", 40 * time.Second, false, false, "this daemon got no CPU time for 40 s until 12:00:40; this machine has caught up"},
+		{"suspended", time.Second, true, false, "this daemon was suspended for 1 s until 12:00:01; this machine has caught up"},
+		{"slept", 8*time.Hour + 5*time.Minute, false, true, "this machine slept for 8 h until 20:05:00; this machine has caught up"},
 	} {
 		in, now := newTestInterruptions()
 		now.advance(c.elapsed)
@@ -95,7 +95,7 @@ func TestLateResumeSignal(t *testing.T) {
 			in.resumed <- os.Interrupt // stands in for SIGCONT
 		}()
 		in.tick()
-		if got, want := render.Text(in.reasons(nil)...), "this daemon was suspended for 1 min until 12:01:55; this node is catching up"; got != want {
+		if got, want := render.Text(in.reasons(nil)...), "this daemon was suspended for 1 min until 12:01:55; this machine is catching up"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
@@ -113,7 +113,7 @@ func TestPauseWhileAwaitingSignal(t *testing.T) {
 		in.tick()
 		in.resumed <- os.Interrupt
 		in.tick()
-		if got, want := render.Text(in.reasons(nil)...), "this daemon was suspended for 1 min until 12:01:01; this node is catching up"; got != want {
+		if got, want := render.Text(in.reasons(nil)...), "this daemon was suspended for 1 min until 12:01:01; this machine is catching up"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
@@ -151,13 +151,13 @@ func TestDisconnection(t *testing.T) {
 	expect("")
 	now.advance(30 * time.Second)
 	in.observeCluster(true, voters(true, true, true))
-	expect(`"b" and "c" could not be reached for 34 s until 12:00:39; this node is catching up; receiving 12 paths; processing 3 local changes`)
+	expect(`"b" and "c" could not be reached for 34 s until 12:00:39; this machine is catching up; receiving 12 paths; processing 3 local changes`)
 
 	in.observeInSync() // too early: missed commits may not be known yet
-	expect("this node is catching up")
+	expect("this machine is catching up")
 	now.advance(catchUpDelay)
 	in.observeInSync()
-	expect("this node has caught up")
+	expect("this machine has caught up")
 
 	for _, c := range []struct {
 		silent time.Duration

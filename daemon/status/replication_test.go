@@ -33,7 +33,7 @@ func TestDescribeReplication(t *testing.T) {
 			"gone", meta.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5, Gone: true},
 			`history from revision 1 on has 1 of 2 confirmed copies; "x" has been unavailable for three days, so its copy of history does not count`,
 		},
-		{"thin", meta.Keeper{ID: b, Writer: b}, "history from revision 1 on has 1 of 2 confirmed copies; too few nodes can store it"},
+		{"thin", meta.Keeper{ID: b, Writer: b}, "history from revision 1 on has 1 of 2 confirmed copies; too few machines can store it"},
 	} {
 		r := meta.Replication{Copies: 2, Head: 5, Keepers: []meta.Keeper{c.second, {ID: a, Writer: a, Active: true, Watermark: 5}}}
 		state := describeReplication("docs", r, func(n id.Node) string { return string(n[:1]) }, func(k meta.Keeper) reason.Code { return obstacles[k.Writer] })

@@ -5,7 +5,7 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 // clusterMessages describes the state of this node, the other nodes and the quorum.
 var clusterMessages = table{
 	reason.ClusterSuperseded: {
-		text: "the cluster was recovered from remote {detail:plain} on another machine, and this node is not part of it",
+		text: "the cluster was recovered from remote {detail:plain} on another machine, and this machine is not part of it",
 		hint: "run `lockstep invite` on that machine and `lockstep join TOKEN` here, which keeps your files and edits",
 	},
 	reason.FolderSuperseded: {text: "not syncing with the recovered cluster"},
@@ -67,9 +67,9 @@ var clusterMessages = table{
 	reason.NoResponse:       {text: "nothing answers at its address"},
 	reason.PortClosed:       {text: "nothing is listening on its port"},
 	reason.ConnectionClosed: {text: "the connection was closed"},
-	reason.WrongNode:        {text: "a different node or program answers at its address"},
+	reason.WrongNode:        {text: "a different machine or program answers at its address"},
 	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
-	reason.NotRecognized:    {text: "it does not recognize this node as a member"},
+	reason.NotRecognized:    {text: "it does not recognize this machine as a member"},
 
 	reason.OlderVersion: {text: "it runs an older version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on that machine"},
 	reason.NewerVersion: {text: "it runs a newer version of Lockstep that cannot sync with this one", hint: "upgrade Lockstep on this machine"},
@@ -85,19 +85,19 @@ var clusterMessages = table{
 	},
 	reason.JoinNeedsUpgrade: {text: "join: a machine in the cluster answered, but {cause}"},
 
-	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
+	reason.FaultTolerant:  {text: "any {count} of the {total} machines that order changes can fail"},
 	reason.VotersRequired: {text: "commits require {nodes} to be online"},
 	reason.NoQuorum: {
-		text: "no quorum",
-		hint: "changes are queued until enough voters are online",
+		text: "too few machines are online",
+		hint: "changes are queued until enough of them are back",
 	},
-	reason.StartVoters:     {text: "to restore the quorum, switch on or reconnect {nodes:all}"},
-	reason.StartSomeVoters: {text: "to restore the quorum, switch on or reconnect any {count} of {nodes:all}"},
-	reason.HeadUnknown:     {text: "this node cannot check for newer revisions because {cause}"},
-	reason.NoLeader:        {text: "this node cannot reach a leader"},
+	reason.StartVoters:     {text: "to resume syncing, switch on or reconnect {nodes:all}"},
+	reason.StartSomeVoters: {text: "to resume syncing, switch on or reconnect any {count} of {nodes:all}"},
+	reason.HeadUnknown:     {text: "this machine cannot check for newer revisions because {cause}"},
+	reason.NoLeader:        {text: "this machine cannot reach the rest of the cluster"},
 	reason.NodeRemoved: {
-		text: "this node was removed from the cluster",
-		one:  "this node was removed from the cluster by {nodes}",
+		text: "this machine was removed from the cluster",
+		one:  "this machine was removed from the cluster by {nodes}",
 		hint: "its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite",
 	},
 	reason.RemovalUnwanted: {
@@ -105,7 +105,7 @@ var clusterMessages = table{
 		one:  "if {nodes} was stolen, you can carry on without it",
 		hint: "run `lockstep recover --i-know-the-others-are-gone --remove-others` on one of your machines, and invite the others from there",
 	},
-	reason.NodeHalted: {text: "this node is halted"},
+	reason.NodeHalted: {text: "this machine is halted"},
 
 	reason.FolderProblem: {text: "{folder}: {cause}"},
 	reason.Corruption: {
@@ -122,28 +122,28 @@ var clusterMessages = table{
 	reason.DaemonSuspended: {text: "this daemon was suspended for {seconds} until {time}"},
 	reason.DaemonStarved:   {text: "this daemon got no CPU time for {seconds} until {time}"},
 	reason.Disconnected:    {text: "{nodes} could not be reached for {seconds} until {time}"},
-	reason.CatchingUp:      {text: "this node is catching up"},
-	reason.CaughtUp:        {text: "this node has caught up"},
+	reason.CatchingUp:      {text: "this machine is catching up"},
+	reason.CaughtUp:        {text: "this machine has caught up"},
 
-	reason.VotersUnreachable: {text: "local changes are queued while this node cannot reach {nodes}"},
-	reason.Rejoined:          {text: "this node rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
-	reason.VersionsArchived:  {text: "old versions that only this node had are kept in a checkpoint; see `lockstep checkpoints`"},
-	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
+	reason.VotersUnreachable: {text: "local changes are queued while this machine cannot reach {nodes}"},
+	reason.Rejoined:          {text: "this machine rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
+	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep checkpoints`"},
+	reason.RecoveredAlone:    {text: "this machine recovered the cluster as its only member at {time:date} because {detail:plain}"},
 	reason.RecoveredWithout: {
-		text: "the cluster was recovered without these nodes: {nodes:plain}",
+		text: "the cluster was recovered without these machines: {nodes:plain}",
 		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
-			"after a recovery from a bucket, they must join as new nodes instead",
+			"after a recovery from a bucket, they must join as new machines instead",
 	},
 	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},
 	reason.FolderPendingFailed: {
-		text: "folder {folder:quoted} has not synced since this node joined the cluster: {detail:plain}",
+		text: "folder {folder:quoted} has not synced since this machine joined the cluster: {detail:plain}",
 		hint: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
 	},
 	reason.FolderRestored: {
-		text: "folder {folder:quoted} was restored, but is not synced on this node",
+		text: "folder {folder:quoted} was restored, but is not synced on this machine",
 		hint: "resume with `lockstep folder add {path} --name {folder}`, or dismiss this with `lockstep folder rm {folder}`",
 	},
-	reason.PurgePending:  {text: "this node has not erased all purged data yet, and keeps trying: {detail:plain}"},
+	reason.PurgePending:  {text: "this machine has not erased all purged data yet, and keeps trying: {detail:plain}"},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
 
 	reason.ContentRemains: {
@@ -163,18 +163,18 @@ var clusterMessages = table{
 	reason.HolderOfflineUntil:     {text: "{detail} is offline, and keeps it at least until {time:date}"},
 	reason.HolderOfflineThenHolds: {text: "{detail} is offline, and keeps it for {seconds} after it returns"},
 
-	reason.StoppedPreparing:         {text: "this node stopped: {detail:plain}. It is preparing to repair its state"},
-	reason.StoppedRecovering:        {text: "this node stopped: {detail:plain}. It is recovering the cluster from its own data"},
-	reason.StoppedRejoining:         {text: "this node stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
-	reason.StoppedAwaitingAdmission: {text: "this node stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
-	reason.StoppedUnreachable: {text: "this node stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
+	reason.StoppedPreparing:         {text: "this machine stopped: {detail:plain}. It is preparing to repair its state"},
+	reason.StoppedRecovering:        {text: "this machine stopped: {detail:plain}. It is recovering the cluster from its own data"},
+	reason.StoppedRejoining:         {text: "this machine stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
+	reason.StoppedAwaitingAdmission: {text: "this machine stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
+	reason.StoppedUnreachable: {text: "this machine stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
 		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedIncompatible: {text: "this node stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
-	reason.StoppedRemoved:      {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedBadEntry: {text: "this node stopped: {detail:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
+	reason.StoppedIncompatible: {text: "this machine stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
+	reason.StoppedRemoved:      {text: "this machine stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedBadEntry: {text: "this machine stopped: {detail:plain}. Your files are untouched, and its history and checkpoints can still be read. " +
 		"Install the version of Lockstep that the other machines run, and restart it. If they run this one, a machine is faulty or hostile: " +
 		"set up a new cluster, and run `lockstep join TOKEN` here"},
-	reason.StoppedDuplicate: {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`. If this machine was never copied, run `lockstep rejoin --resume`"},
+	reason.StoppedDuplicate: {text: "this machine stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To sync it as a new machine, run `lockstep rejoin --name NAME`. If the other machine is gone for good, run `lockstep rejoin --take-over`. If this machine was never copied, run `lockstep rejoin --resume`"},
 
 	reason.CopyRefused: {
 		text: "a copy of {nodes} at {detail:plain} was refused at {time:date}, and does not sync",
@@ -201,6 +201,6 @@ var clusterMessages = table{
 		hint: "switch them on and run the command again; your files are untouched",
 	},
 
-	reason.CommitNoQuorum: {text: "{detail:plain}: no quorum; {nodes:or} must be online to commit"},
+	reason.CommitNoQuorum: {text: "{detail:plain}: too few machines are online; {nodes:or} must be online to commit"},
 	reason.CommitTimedOut: {text: "{detail:plain}: the cluster did not commit in time"},
 }

@@ -5,7 +5,7 @@ package render
 
 // Findings and fixes of "doctor".
 const (
-	OnlyNode          = "this is the only node; run `lockstep invite` to add another"
+	OnlyNode          = "this is the only machine; run `lockstep invite` to add another"
 	FixRemoved        = "to join again, run `lockstep join TOKEN` with a new invite"
 	FixNoChangeTimes  = "run `lockstep verify` to find such files"
 	FixSettings       = "correct that line; `lockstep config --sample` shows every key"
@@ -13,7 +13,7 @@ const (
 	FixHomeOnNetwork  = "stop the daemon, move the home directory to a local disk, and pass the new path with --home"
 	FixLowSpace       = "free some space; `lockstep status` lists any blocked paths"
 	FixNotRunning     = "start it with `systemctl --user start lockstep` if you use the service, or with:"
-	FixWriterOffline  = "start that node or, if it is lost, run `lockstep remote add` here with the recovery key"
+	FixWriterOffline  = "start that machine or, if it is lost, run `lockstep remote add` here with the recovery key"
 )
 
 // Commands that carry out a fix of "doctor".

@@ -4,10 +4,10 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
 // folderMessages describes the state of a folder, and why it is halted or a wait for it failed.
 var folderMessages = table{
-	reason.InSync:          {text: "in sync at revision {revision} on {count} of {total} nodes"},
-	reason.InSyncAlone:     {text: "in sync at revision {revision} on this node only"},
+	reason.InSync:          {text: "in sync at revision {revision} on {count} of {total} machines"},
+	reason.InSyncAlone:     {text: "in sync at revision {revision} on this machine only"},
 	reason.AllCommitted:    {text: "all local changes are committed"},
-	reason.Propagating:     {text: "revision {revision} has reached {count} of {total} nodes"},
+	reason.Propagating:     {text: "revision {revision} has reached {count} of {total} machines"},
 	reason.OutOfSync:       {text: "out of sync at revision {revision}"},
 	reason.AwaitingLog:     {text: "checking the cluster for newer revisions"},
 	reason.Scanning:        {text: "scanning for local changes"},
@@ -31,7 +31,7 @@ var folderMessages = table{
 		one:  "1 local change cannot be committed because {cause}",
 	},
 	reason.Paused: {
-		text: "syncing is paused on this node",
+		text: "syncing is paused on this machine",
 		hint: "resume it with `lockstep folder resume {folder}`",
 	},
 	reason.Halted: {text: "halted: {cause}"},
@@ -45,7 +45,7 @@ var folderMessages = table{
 	reason.BytesLeft: {text: "{bytes} left"},
 	reason.BytesDone: {text: "{bytes} of {total_bytes} done"},
 	reason.TimeLeft:  {text: "about {seconds} to go at {rate}"},
-	reason.NoSources: {text: "no other node with this folder is online, so downloads wait for {nodes:or}"},
+	reason.NoSources: {text: "no other machine with this folder is online, so downloads wait for {nodes:or}"},
 	reason.Sources:   {text: "downloading from {nodes}"},
 
 	reason.Uncommitted: {
@@ -63,13 +63,13 @@ var folderMessages = table{
 		hint: "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
 	},
 	reason.LocalOnlyChanges: {
-		text: "{count} local changes are not committed because this node is receive-only",
-		one:  "1 local change is not committed because this node is receive-only",
+		text: "{count} local changes are not committed because this machine is receive-only",
+		one:  "1 local change is not committed because this machine is receive-only",
 		hint: "to undo local changes, run `lockstep folder revert {folder}`",
 	},
 	reason.RemoteChangesSkipped: {
-		text: "{count} remote changes are not applied because this node is send-only",
-		one:  "1 remote change is not applied because this node is send-only",
+		text: "{count} remote changes are not applied because this machine is send-only",
+		one:  "1 remote change is not applied because this machine is send-only",
 	},
 	reason.PathsBlocked: {
 		text: "{count} paths are blocked",
@@ -108,23 +108,23 @@ var folderMessages = table{
 	},
 	reason.RootMissing: {
 		text: "the directory {path} is missing: it was moved or deleted, or its disk is not mounted",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
+		hint: "no files are deleted on other machines, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
 	},
 	reason.RootEmpty: {
 		text: "the directory {path} is empty and has no folder marker: its disk is not mounted, or it was moved or emptied",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
+		hint: "no files are deleted on other machines, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
 	},
 	reason.RootUnreadable: {
 		text: "the directory {path} cannot be read: {detail}",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
+		hint: "no files are deleted on other machines, and syncing resumes when the folder is back",
 	},
 	reason.MarkerMissing: {
 		text: "the directory {path} has no folder marker: another disk is mounted there, or its .lockstep directory was deleted",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if only .lockstep was deleted, run `lockstep folder rm` and then `lockstep folder add`, which leaves identical files untouched",
+		hint: "no files are deleted on other machines, and syncing resumes when the folder is back; if only .lockstep was deleted, run `lockstep folder rm` and then `lockstep folder add`, which leaves identical files untouched",
 	},
 	reason.MarkerUnreadable: {
 		text: "the folder marker {path} cannot be read: {detail}",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
+		hint: "no files are deleted on other machines, and syncing resumes when the folder is back",
 	},
 	reason.RootRestored: {
 		text: "the directory {path} was restored from an older backup or snapshot, so it waits for your choice",
@@ -132,11 +132,11 @@ var folderMessages = table{
 	},
 	reason.MarkerMismatch: {
 		text: "the marker {path} belongs to another folder ({detail}): another disk is mounted there, or that folder was copied there with its .lockstep directory",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if it is a copy, delete the marker, then run `lockstep folder rm` and `lockstep folder add`",
+		hint: "no files are deleted on other machines, and syncing resumes when the folder is back; if it is a copy, delete the marker, then run `lockstep folder rm` and `lockstep folder add`",
 	},
 
 	reason.FolderNotLocal: {
-		text: "folder \"{folder}\" is not on this node",
+		text: "folder \"{folder}\" is not on this machine",
 		hint: "add it with `lockstep folder add PATH --name {folder}`",
 	},
 	reason.WaitTimedOut: {text: "timed out waiting for folder \"{folder}\": {cause}"},

@@ -16,7 +16,7 @@ var requestMessages = table{
 	reason.InvalidPreference: {text: "invalid --prefer {detail:quoted}: use cluster, mine or both"},
 	reason.InvalidAdvertise:  {text: "--advertise: {detail:plain}"},
 	reason.InvalidListen:     {text: "--listen {path}: {detail:plain}; use HOST:PORT, such as 0.0.0.0:7417"},
-	reason.VerifyRunning:     {text: "another `lockstep verify` is already running on this node"},
+	reason.VerifyRunning:     {text: "another `lockstep verify` is already running on this machine"},
 
 	reason.Other: {text: "{detail}"},
 }

@@ -17,7 +17,7 @@ var storageMessages = table{
 	reason.RemoteGone:      {text: "the bucket holds no Lockstep data", hint: "to upload everything again, run `lockstep remote add` again"},
 	reason.RemoteCorrupt:   {text: "data in the bucket is corrupt or missing", hint: "run `lockstep verify --repair` on its writer"},
 	reason.RemoteAhead:     {text: "the bucket has history that this cluster lacks", hint: "get it back with `lockstep remote recover` in a new home directory, or use another prefix"},
-	reason.RemoteTakenOver: {text: "another node has taken over the bucket", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
+	reason.RemoteTakenOver: {text: "another machine has taken over the bucket", hint: "run `lockstep remote rm` on the former writer, or `lockstep remote add` to take it back"},
 	reason.RemoteInUse:     {text: "the prefix is not empty", hint: "give its recovery key with --key-file, or choose another prefix"},
 	reason.RemoteFailed:    {text: "the bucket cannot be updated", hint: "run `lockstep doctor` on its writer for details"},
 
@@ -27,8 +27,8 @@ var storageMessages = table{
 	},
 	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
 	reason.TooFewKeepers: {
-		text: "too few nodes can store it",
-		hint: "sync the whole folder on another node, set history=full on a node that has only= or history=thin, " +
+		text: "too few machines can store it",
+		hint: "sync the whole folder on another machine, set history=full on a machine that has only= or history=thin, " +
 			"add a bucket with `lockstep remote add`, or lower copies=",
 	},
 	reason.CopiesTooLow: {
@@ -44,13 +44,13 @@ var storageMessages = table{
 	reason.KeepersGone: {
 		text: "{nodes} have been unavailable for three days, so their copies of history do not count",
 		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",
-		hint: "reconnect or resume what is unavailable, or add a node or a bucket",
+		hint: "reconnect or resume what is unavailable, or add a machine or a bucket",
 	},
-	reason.KeeperFailed: {text: "this node cannot store history: {detail}"},
+	reason.KeeperFailed: {text: "this machine cannot store history: {detail}"},
 	reason.KeepersFull: {
 		text: "{nodes} have no room for history",
 		one:  "{nodes} has no room for history",
-		hint: "free some space, or add a node or a bucket",
+		hint: "free some space, or add a machine or a bucket",
 	},
 	reason.KeepersIncomplete: {
 		text: "{nodes} could not obtain some versions",
@@ -75,11 +75,11 @@ var storageMessages = table{
 		hint: "it will be retried automatically",
 	},
 	reason.GitRefsSaved: {
-		text: "the Git repository {path} in folder {folder} changed on two nodes at once, so some commits were saved under refs/lockstep",
+		text: "the Git repository {path} in folder {folder} changed on two machines at once, so some commits were saved under refs/lockstep",
 		hint: "list them with `git for-each-ref refs/lockstep`, merge what you need, and delete each with `git update-ref -d REF`",
 	},
 	reason.HistoryDiskFull: {
-		text: "there is no room for the history of {folder} on this node, so a version that you overwrite is lost unless another node has stored it",
+		text: "there is no room for the history of {folder} on this machine, so a version that you overwrite is lost unless another machine has stored it",
 		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up",
 	},
 	reason.HistoryFillsDisk: {
@@ -111,11 +111,11 @@ var storageMessages = table{
 		hint: "free some space on the disk that holds {path:plain}, and syncing resumes by itself; your files and history are safe",
 	},
 	reason.HistoryLeft: {
-		text: "part of this node's history of {folder} was left in {path:plain}, which is no longer synced",
+		text: "part of this machine's history of {folder} was left in {path:plain}, which is no longer synced",
 		hint: "keep that directory if you may need the history; a purge erases data there only while it is available",
 	},
 	reason.HistoryDetached: {
-		text: "part of this node's history of {folder} is in that folder's .lockstep directory, which is not available",
+		text: "part of this machine's history of {folder} is in that folder's .lockstep directory, which is not available",
 		hint: "mount its disk",
 	},
 	reason.SnapshotDiskFull: {
@@ -127,15 +127,15 @@ var storageMessages = table{
 		text: "it is corrupt, or was edited without changing its size and time; touch it to sync it, or replace it with `lockstep restore --force`",
 	},
 	reason.HistoryRepairable: {
-		text: "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this node",
+		text: "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this machine",
 	},
 	reason.HistoryRefetching: {
-		text: "after this check the node will rejoin and fetch the history from the other members; " +
+		text: "after this check the machine will rejoin and fetch the history from the other members; " +
 			"its files and queued changes are preserved, and the old history is kept in a checkpoint. " +
 			"Verify again when `lockstep status` shows that it has rejoined",
 	},
 	reason.DatabaseRebuilding: {
-		text: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
+		text: "the machine is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
 	},
 	reason.RemoteUnchecked: {text: "see `lockstep remote ls`"},
 }

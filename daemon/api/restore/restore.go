@@ -184,7 +184,7 @@ func (w *restorer) checkDestination(resolved string) error {
 	return nil
 }
 
-var errInsideHome = errors.New("the destination is inside the node's home directory")
+var errInsideHome = errors.New("the destination is inside Lockstep's home directory")
 
 // homeBelow describes the home directory if root is one of its ancestors. Otherwise it returns nil.
 func homeBelow(root os.FileInfo, home string) os.FileInfo {

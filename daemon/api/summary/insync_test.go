@@ -17,21 +17,21 @@ func TestInSyncRule(t *testing.T) {
 		fails  bool
 		want   string
 	}{
-		{func(*api.FolderNode, *api.ClusterStatus) {}, false, "in sync at revision 5 on 2 of 2 nodes"},
+		{func(*api.FolderNode, *api.ClusterStatus) {}, false, "in sync at revision 5 on 2 of 2 machines"},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Blocked = 3 }, true, `out of sync at revision 5; 3 paths are blocked on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Blocked, n.AppliedRevision = 1, 4 }, true, `out of sync at revision 5; 1 path is blocked on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Halted = true }, true, `out of sync at revision 5; the folder is halted on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Held = 60 }, true, `out of sync at revision 5; 60 deletions are held for approval on "b"`},
 		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.LocalOnly = 1 }, true, `out of sync at revision 5; 1 change exists only on "b"`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.NeverSynced = 1 }, true, `in sync at revision 5 on 2 of 2 nodes; 1 special file`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.AppliedRevision = 4 }, false, `revision 5 has reached 1 of 2 nodes; "b" is behind`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Unknown = true }, false, `revision 5 has reached 1 of 2 nodes; "b" has not reported`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Online = false }, false, `in sync at revision 5 on 2 of 2 nodes; "b" is offline`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Online, n.Blocked = false, 1 }, false, `in sync at revision 5 on 1 of 2 nodes; "b" is offline`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Paused, n.Held = true, 60 }, false, `in sync at revision 5 on 1 of 2 nodes; syncing is paused on "b"`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Partial = true }, false, `in sync at revision 5 on 2 of 2 nodes; "b" syncs only part`},
-		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Skipped = 2 }, false, `in sync at revision 5 on 2 of 2 nodes; "b" is send-only`},
-		{func(_ *api.FolderNode, c *api.ClusterStatus) { c.Unreported = []string{"c"} }, false, `in sync at revision 5 on 2 of 2 nodes; "c" is offline`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.NeverSynced = 1 }, true, `in sync at revision 5 on 2 of 2 machines; 1 special file`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.AppliedRevision = 4 }, false, `revision 5 has reached 1 of 2 machines; "b" is behind`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Unknown = true }, false, `revision 5 has reached 1 of 2 machines; "b" has not reported`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Online = false }, false, `in sync at revision 5 on 2 of 2 machines; "b" is offline`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Online, n.Blocked = false, 1 }, false, `in sync at revision 5 on 1 of 2 machines; "b" is offline`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Paused, n.Held = true, 60 }, false, `in sync at revision 5 on 1 of 2 machines; syncing is paused on "b"`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Partial = true }, false, `in sync at revision 5 on 2 of 2 machines; "b" syncs only part`},
+		{func(n *api.FolderNode, _ *api.ClusterStatus) { n.Skipped = 2 }, false, `in sync at revision 5 on 2 of 2 machines; "b" is send-only`},
+		{func(_ *api.FolderNode, c *api.ClusterStatus) { c.Unreported = []string{"c"} }, false, `in sync at revision 5 on 2 of 2 machines; "c" is offline`},
 		{func(_ *api.FolderNode, c *api.ClusterStatus) { c.Stale = true }, false, "checking the cluster"},
 	} {
 		f := api.FolderStatus{State: api.StateIdle, HeadRevision: 5, AppliedRevision: 5}

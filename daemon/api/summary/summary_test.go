@@ -28,10 +28,10 @@ func TestSummaryText(t *testing.T) {
 	alone := api.ClusterStatus{Nodes: []api.ClusterMember{{Name: "b", Role: "voter", LastSeen: &seen}}}
 	gone := alone
 	gone.Removed = true
-	if got := summaryText(api.FolderStatus{Name: "docs", State: api.StateOffline, LocalChanges: 12}, gone, now); got != "12 local changes cannot be committed because this node was removed from the cluster; its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite" {
+	if got := summaryText(api.FolderStatus{Name: "docs", State: api.StateOffline, LocalChanges: 12}, gone, now); got != "12 local changes cannot be committed because this machine was removed from the cluster; its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite" {
 		t.Errorf("on a removed node: %q", got)
 	}
-	if got := render.Message(Tolerance(gone)); got != "this node was removed from the cluster" {
+	if got := render.Message(Tolerance(gone)); got != "this machine was removed from the cluster" {
 		t.Errorf("on a removed node: %q", got)
 	}
 	if got := summaryText(api.FolderStatus{Name: "docs", State: api.StateOffline, LocalChanges: 12}, alone, now); got != `12 local changes are queued because "b" is offline` {
@@ -43,21 +43,21 @@ func TestSummaryText(t *testing.T) {
 	}}
 	idle := api.FolderStatus{Name: "docs", State: api.StateIdle, HeadRevision: 42, AppliedRevision: 42, Nodes: three}
 	for want, change := range map[string]func(*api.FolderStatus){
-		"in sync at revision 42 on 3 of 3 nodes": func(f *api.FolderStatus) {},
-		"in sync at revision 42 on this node only": func(f *api.FolderStatus) {
+		"in sync at revision 42 on 3 of 3 machines": func(f *api.FolderStatus) {},
+		"in sync at revision 42 on this machine only": func(f *api.FolderStatus) {
 			f.Nodes = three[:1]
 		},
-		`revision 42 has reached 1 of 3 nodes; "c" is behind; "b" is offline (last seen 2 h ago)`: func(f *api.FolderStatus) {
+		`revision 42 has reached 1 of 3 machines; "c" is behind; "b" is offline (last seen 2 h ago)`: func(f *api.FolderStatus) {
 			f.Nodes = []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 40, Online: false}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
 		"out of sync at revision 42; 1 path is blocked; 2 conflicts are open; see `lockstep conflicts`": func(f *api.FolderStatus) {
 			f.Blocked = make([]api.BlockedPath, 1)
 			f.ConflictsOpen = 2
 		},
-		"in sync at revision 42 on 3 of 3 nodes; 24 directories cannot be watched and are scanned periodically; see `lockstep doctor`": func(f *api.FolderStatus) {
+		"in sync at revision 42 on 3 of 3 machines; 24 directories cannot be watched and are scanned periodically; see `lockstep doctor`": func(f *api.FolderStatus) {
 			f.Unwatched = 24
 		},
-		"in sync at revision 42 on 3 of 3 nodes; the system dropped file events at 15:04:05, so the folder was rescanned": func(f *api.FolderStatus) {
+		"in sync at revision 42 on 3 of 3 machines; the system dropped file events at 15:04:05, so the folder was rescanned": func(f *api.FolderStatus) {
 			f.EventsLost = lost
 		},
 		"processing 12 local changes; the system dropped file events at 15:04:05, so the folder is being rescanned": func(f *api.FolderStatus) {
@@ -66,10 +66,10 @@ func TestSummaryText(t *testing.T) {
 		"applying revision 42; 1 path is blocked; 1 special file or mount point is never synced; a disk is full; free some space and syncing will resume": func(f *api.FolderStatus) {
 			f.AppliedRevision, f.Blocked = 41, []api.BlockedPath{{Cause: reason.New(reason.NeverSynced)}, {Cause: reason.New(reason.DiskFull)}}
 		},
-		`revision 42 has reached 1 of 2 nodes; "c" has been behind for 2 h`: func(f *api.FolderStatus) {
+		`revision 42 has reached 1 of 2 machines; "c" has been behind for 2 h`: func(f *api.FolderStatus) {
 			f.Nodes = []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true, BehindSince: &seen}}
 		},
-		`in sync at revision 42 on 2 of 4 nodes; syncing is paused on "b" and "c"; "d" is offline`: func(f *api.FolderStatus) {
+		`in sync at revision 42 on 2 of 4 machines; syncing is paused on "b" and "c"; "d" is offline`: func(f *api.FolderStatus) {
 			f.Nodes = []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 42, Online: true, Paused: true},
 				{Name: "c", AppliedRevision: 40, Online: true, Paused: true}, {Name: "d", AppliedRevision: 40, Paused: true}}
 		},
@@ -94,7 +94,7 @@ func TestSummaryText(t *testing.T) {
 		"scanning for local changes": func(f *api.FolderStatus) {
 			f.State = api.StateScanning
 		},
-		"syncing is paused on this node; resume it with `lockstep folder resume docs`; 3 local changes are not committed": func(f *api.FolderStatus) {
+		"syncing is paused on this machine; resume it with `lockstep folder resume docs`; 3 local changes are not committed": func(f *api.FolderStatus) {
 			f.State, f.LocalChanges = api.StatePaused, 3
 		},
 		"halted: the root is missing; more": func(f *api.FolderStatus) {
@@ -103,16 +103,16 @@ func TestSummaryText(t *testing.T) {
 		"out of sync at revision 42; 812 deletions are held for approval; run `lockstep folder allow docs` or `lockstep folder revert docs`": func(f *api.FolderStatus) {
 			f.LocalChanges, f.Held = 812, []api.Held{{Deletes: 812}}
 		},
-		"out of sync at revision 42; 2 local changes are not committed because this node is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *api.FolderStatus) {
+		"out of sync at revision 42; 2 local changes are not committed because this machine is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *api.FolderStatus) {
 			f.LocalChanges, f.LocalOnly, f.Mode = 2, make([]api.BlockedPath, 2), "receive"
 		},
-		"all local changes are committed; 1 remote change is not applied because this node is send-only": func(f *api.FolderStatus) {
+		"all local changes are committed; 1 remote change is not applied because this machine is send-only": func(f *api.FolderStatus) {
 			f.Skipped = 1
 		},
-		`revision 42 has reached 1 of 2 nodes; "c" is behind; 2 remote changes are not applied because this node is send-only`: func(f *api.FolderStatus) {
+		`revision 42 has reached 1 of 2 machines; "c" is behind; 2 remote changes are not applied because this machine is send-only`: func(f *api.FolderStatus) {
 			f.Skipped, f.Nodes = 2, []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
-		"processing 1 local change; 1 remote change is not applied because this node is send-only": func(f *api.FolderStatus) {
+		"processing 1 local change; 1 remote change is not applied because this machine is send-only": func(f *api.FolderStatus) {
 			f.LocalChanges, f.Skipped = 1, 1
 		},
 	} {
@@ -154,9 +154,9 @@ func TestTolerance(t *testing.T) {
 	}{
 		{nil, true, ""},
 		{[]api.ClusterMember{voter("a", true), learner}, true, `commits require "a" to be online`},
-		{[]api.ClusterMember{voter("a", true), voter("b", true), voter("c", true)}, true, "any 1 of the 3 online voters can fail"},
+		{[]api.ClusterMember{voter("a", true), voter("b", true), voter("c", true)}, true, "any 1 of the 3 machines that order changes can fail"},
 		{[]api.ClusterMember{voter("a", true), voter("b", false), voter("c", true)}, true, `commits require "a" and "c" to be online`},
-		{[]api.ClusterMember{voter("a", true), voter("b", false), voter("c", false)}, false, "no quorum"},
+		{[]api.ClusterMember{voter("a", true), voter("b", false), voter("c", false)}, false, "too few machines are online"},
 	} {
 		if got := render.Message(Tolerance(api.ClusterStatus{Nodes: c.nodes, HasQuorum: c.quorum})); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
@@ -176,14 +176,14 @@ func TestProblems(t *testing.T) {
 		"": func(st *api.Status) {
 			st.Folders[0].State = api.StateSyncing
 		},
-		"no quorum": func(st *api.Status) {
+		"too few machines are online": func(st *api.Status) {
 			st.Cluster.HasQuorum = false
 			st.Folders[0].State = api.StateOffline
 		},
 		"docs: halted: no disk; more": func(st *api.Status) {
 			st.Folders[0].State, st.Folders[0].Error = api.StateHalted, "no disk\nmore"
 		},
-		"docs: syncing is paused on this node": func(st *api.Status) {
+		"docs: syncing is paused on this machine": func(st *api.Status) {
 			st.Folders[0].State = api.StatePaused
 		},
 		"docs: 1 path is blocked": func(st *api.Status) {
@@ -204,7 +204,7 @@ func TestProblems(t *testing.T) {
 		"1 corrupt item has not been repaired": func(st *api.Status) {
 			st.Scrub.Problems = 1
 		},
-		"no quorum; docs: 1 path is blocked": func(st *api.Status) {
+		"too few machines are online; docs: 1 path is blocked": func(st *api.Status) {
 			st.Cluster.HasQuorum = false
 			st.Folders[0].Blocked = make([]api.BlockedPath, 1)
 		},

@@ -19,7 +19,7 @@ func TestExplain(t *testing.T) {
 		`deleted in revision 12 by "b"`: {
 			Step: "unknown", Kind: "absent", Revision: 12, Node: "b",
 		},
-		"it exists neither on this node nor in the folder's history": {
+		"it exists neither on this machine nor in the folder's history": {
 			Step: "unknown",
 		},
 		"the local change is queued; this started 3 min ago": {

@@ -210,7 +210,7 @@ func exchange(ctx context.Context, c *transport.Conn, addr string, w wireRequest
 func (resp wireResponse) response() (r Response, err error) {
 	r = Response{Cluster: resp.Cluster, Name: resp.Name, Index: resp.Index, Addresses: resp.Addresses, From: resp.from}
 	if r.Nodes, err = decodeNodes(resp.Nodes); err != nil {
-		return Response{}, fmt.Errorf("response from node %s: %w", resp.from.ID.Short(), err)
+		return Response{}, fmt.Errorf("response from machine %s: %w", resp.from.ID.Short(), err)
 	}
 	return r, nil
 }

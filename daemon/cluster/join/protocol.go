@@ -38,10 +38,10 @@ var (
 	// ErrExpiredToken means that the invite has expired.
 	ErrExpiredToken = errors.New("this token has expired")
 	// ErrWrongCluster means that the inviter is not in the token's cluster.
-	ErrWrongCluster = errors.New("the node that created this token now belongs to a different cluster")
+	ErrWrongCluster = errors.New("the machine that created this token now belongs to a different cluster")
 	// ErrUnavailable means that the cluster has no quorum or no leader. Nothing was proposed,
 	// and the token is still valid.
-	ErrUnavailable = errors.New("the cluster has no quorum, so it cannot admit nodes now")
+	ErrUnavailable = errors.New("too few machines are online, so the cluster cannot admit machines now")
 	// ErrUndecided means that the admission was proposed but not committed in time. It may
 	// still commit and consume the token. The same identity may retry.
 	ErrUndecided = errors.New("the cluster did not commit the admission in time")
@@ -53,13 +53,13 @@ var (
 	// ErrBadRequest means that a message is malformed or has an invalid name or address.
 	ErrBadRequest = errors.New("bad join request")
 	// ErrRemoved means that the identity belongs to a removed member and cannot be reused.
-	ErrRemoved = errors.New("this node was removed from the cluster")
+	ErrRemoved = errors.New("this machine was removed from the cluster")
 	// ErrInviterRemoved means that the inviter is no longer a member.
-	ErrInviterRemoved = errors.New("the node that created this token was removed from its cluster")
+	ErrInviterRemoved = errors.New("the machine that created this token was removed from its cluster")
 	// ErrOriginalRunning means that the member to be replaced is still running on another machine.
-	ErrOriginalRunning = errors.New("another machine with this node's key is still running")
+	ErrOriginalRunning = errors.New("another machine with this machine's key is still running")
 	// ErrFailed covers all other errors. The details are only in the inviter's log.
-	ErrFailed = errors.New("the inviter failed to admit this node; see its log")
+	ErrFailed = errors.New("the inviter failed to admit this machine; see its log")
 )
 
 // codes maps wire codes to errors. The codes are part of the protocol.
@@ -265,12 +265,12 @@ func encodeNodes(nodes []meta.NodeRecord) []wireNode {
 // state machine would reject are rejected here too.
 func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
 	if len(in) > MaxNodes {
-		return nil, fmt.Errorf("%w: %d nodes", ErrBadRequest, len(in))
+		return nil, fmt.Errorf("%w: %d machines", ErrBadRequest, len(in))
 	}
 	out := make([]meta.NodeRecord, len(in))
 	for i, n := range in {
 		if n.ID.IsZero() || n.Role > meta.RoleLearner || len(n.Signature) > ed25519.SignatureSize {
-			return nil, fmt.Errorf("%w: invalid record for node %s", ErrBadRequest, n.ID.Short())
+			return nil, fmt.Errorf("%w: invalid record for machine %s", ErrBadRequest, n.ID.Short())
 		}
 		if err := id.CheckName(n.Name); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)

@@ -66,7 +66,7 @@ func queryStatus(ctx context.Context, identity *transport.Identity, w wireReques
 		return MemberStatus{}, err
 	}
 	if resp.Status == nil {
-		return MemberStatus{}, fmt.Errorf("query node %s: %w: response has no membership status", resp.from.ID.Short(), ErrBadRequest)
+		return MemberStatus{}, fmt.Errorf("query machine %s: %w: response has no membership status", resp.from.ID.Short(), ErrBadRequest)
 	}
 	return *resp.Status, nil
 }

@@ -64,7 +64,7 @@ func (g *gate) waitInbound(ctx context.Context, node id.Node) error {
 			if err == nil {
 				err = ctx.Err()
 			}
-			return fmt.Errorf("check Raft state of node %s: %w", node.Short(), err)
+			return fmt.Errorf("check Raft state of machine %s: %w", node.Short(), err)
 		}
 	}
 }
@@ -100,10 +100,10 @@ func (g *gate) checkOutbound(node id.Node) error {
 	if err == nil {
 		err = errStateMismatch
 	}
-	return fmt.Errorf("check Raft state of node %s: %w", node.Short(), err)
+	return fmt.Errorf("check Raft state of machine %s: %w", node.Short(), err)
 }
 
-var errStateMismatch = errors.New("one of the two nodes has stale or diverged state")
+var errStateMismatch = errors.New("one of the two machines has stale or diverged state")
 
 // acceptLoop checks incoming connections concurrently, so that one cannot delay the others.
 func (g *gate) acceptLoop() {

@@ -145,7 +145,7 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, reason.Errorf(reason.AlreadyJoining, "join: this node is already joining a cluster")
+		return none, reason.Errorf(reason.AlreadyJoining, "join: this machine is already joining a cluster")
 	}
 	var a joinAttempt
 	if a.token, err = join.ParseToken(r.Token); err != nil {
@@ -167,7 +167,7 @@ func (j *Joiner) Join(ctx context.Context, r api.JoinRequest) (none api.JoinResu
 		return j.returnToCluster(ctx, a, r)
 	}
 	if others := a.peerNames(a.ident.ID()); len(others) > 0 {
-		return none, reason.Errorf(reason.InAnotherCluster, "join: this node is in another cluster, with %s; nothing was changed", strings.Join(others, ", "))
+		return none, reason.Errorf(reason.InAnotherCluster, "join: this machine is in another cluster, with %s; nothing was changed", strings.Join(others, ", "))
 	}
 	return j.joinAsNew(ctx, a, r)
 }
@@ -190,7 +190,7 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 	case isCopy: // whatever the cluster says about the key is about the original
 		return j.joinAsNew(ctx, a, r)
 	case st.Lost, st.Member && rejoining:
-		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this node")
+		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this machine")
 	case st.Member && st.Recoveries < a.recoveries: // this node recovered, and the cluster carried on
 		return j.rejoinThrough(a.token.Members(), "you chose to continue with the cluster that invited it")
 	case st.Former && !st.Replaced && st.Recoveries > a.recoveries:
@@ -282,7 +282,7 @@ func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 			pending[i].Name = cmp.Or(r.Name, p.Name)
 			pending[i].Prefer = r.Prefer
 		} else if p.Name == r.Name {
-			return reason.Errorf(reason.JoinFolderExists, "join: this node already has a folder %q at %s; nothing was changed", p.Name, p.Root).
+			return reason.Errorf(reason.JoinFolderExists, "join: this machine already has a folder %q at %s; nothing was changed", p.Name, p.Root).
 				WithFolder(p.Name)
 		}
 	}

@@ -313,7 +313,7 @@ func (n *stoppedNode) NodeSet(_ context.Context, r api.NodeSetRequest) (none api
 			return res, cluster.SetAddresses(n.addresses, rec.ID, *r.Addresses)
 		}
 	}
-	return none, reason.Errorf(reason.UnknownMember, "configure node: no member is named %q", r.Name).
+	return none, reason.Errorf(reason.UnknownMember, "configure machine: no member is named %q", r.Name).
 		WithDetail(strings.Join(n.peerNames(n.self), ", "))
 }
 

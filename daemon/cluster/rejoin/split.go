@@ -20,7 +20,7 @@ func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.Rejo
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.switched {
-		return none, reason.Errorf(reason.AlreadyJoining, "rejoin: this node is already joining a cluster")
+		return none, reason.Errorf(reason.AlreadyJoining, "rejoin: this machine is already joining a cluster")
 	}
 	contacts, names, err := j.otherSide(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.Rejo
 // The node may hold history that the cluster has no other copy of, so it keeps its stores: the invite
 // admits its old key, which it then replaces like any node whose log is unusable.
 func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none api.JoinResult, _ error) {
-	const why = "the cluster was recovered without this node"
+	const why = "the cluster was recovered without this machine"
 	_, wasPending := pendingRejoin(j.home)
 	// Once the old key is a member again, the node must not start with its old log.
 	if _, err := Begin(j.home, why); err != nil {

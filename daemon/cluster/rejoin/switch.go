@@ -48,10 +48,10 @@ func FinishSwitch(h home.Dir) error {
 	next := home.Dir(h.Path(installingName))
 	if _, err := os.Lstat(stagedHome(h).ConfigFile()); err == nil {
 		if err := archiveNode(h); err != nil {
-			return fmt.Errorf("archive the previous node: %w", err)
+			return fmt.Errorf("archive the previous machine: %w", err)
 		}
 		if err := os.Rename(string(stagedHome(h)), string(next)); err != nil {
-			return fmt.Errorf("install the new node: %w", err)
+			return fmt.Errorf("install the new machine: %w", err)
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -63,7 +63,7 @@ func FinishSwitch(h home.Dir) error {
 		return err
 	}
 	if err := moveEntries(next, h, next.IdentityDir(), next.AddressBookFile(), next.Path(home.PendingFoldersFile), next.ConfigFile()); err != nil {
-		return fmt.Errorf("install the new node: %w", err)
+		return fmt.Errorf("install the new machine: %w", err)
 	}
 	return os.RemoveAll(string(next))
 }

@@ -235,7 +235,7 @@ func ParseAdvertise(list string) (addrs []string, err error) {
 	for a := range strings.SplitSeq(list, ",") {
 		a = strings.TrimSpace(a)
 		if host, _, err := net.SplitHostPort(a); err == nil && unspecified(host) {
-			return nil, fmt.Errorf("other nodes cannot connect to %q; use this machine's host name or IP address", a)
+			return nil, fmt.Errorf("other machines cannot connect to %q; use this machine's host name or IP address", a)
 		}
 		if addrbook.Check(a) != nil {
 			return nil, fmt.Errorf(`invalid address %q: use HOST:PORT with a port from 1 to 65535, such as "example.org:7417"`, a)

@@ -60,7 +60,7 @@ func (p *Peers) call(ctx context.Context, t *http.Transport, node id.Node, path 
 		return nil, err
 	}
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("response from node %s to %s exceeds %d bytes", node.Short(), path, limit)
+		return nil, fmt.Errorf("response from machine %s to %s exceeds %d bytes", node.Short(), path, limit)
 	}
 	return data, nil
 }

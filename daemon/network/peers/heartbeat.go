@@ -302,12 +302,12 @@ func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {
 		Folders beatFolders `json:"folders"` // shadows plain.Folders
 	}{}
 	if err := json.Unmarshal(data, &w); err != nil {
-		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: %w", from.Short(), err)
+		return Heartbeat{}, fmt.Errorf("heartbeat of machine %s: %w", from.Short(), err)
 	}
 	h = Heartbeat(w.plain)
 	h.Folders = w.Folders
 	if len(h.Version) > 64 {
-		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: version of %d bytes", from.Short(), len(h.Version))
+		return Heartbeat{}, fmt.Errorf("heartbeat of machine %s: version of %d bytes", from.Short(), len(h.Version))
 	}
 	h.Node = from
 	return h.normalized(), nil

@@ -32,7 +32,7 @@ var (
 	// with the latest leader hint, which may be zero.
 	ErrNotLeader = errors.New("not the leader")
 	// ErrSelf is returned by Propose if the leader hint points to this node.
-	ErrSelf = errors.New("this node is the leader")
+	ErrSelf = errors.New("this machine is the leader")
 	// ErrProposal means that the proposal may or may not have been committed. Resend it with
 	// the same sequence number.
 	ErrProposal = errors.New("outcome of the proposal is unknown")
@@ -78,7 +78,7 @@ var msgpackHandle = func() *codec.MsgpackHandle {
 // committed.
 func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error) {
 	if env.Node != p.transport.Self() {
-		return meta.Outcome{}, to, fmt.Errorf("cannot propose on behalf of node %s", env.Node.Short())
+		return meta.Outcome{}, to, fmt.Errorf("cannot propose on behalf of machine %s", env.Node.Short())
 	}
 	data := encodeProposal(env, body)
 	for range maxHops {
@@ -90,7 +90,7 @@ func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body
 			return out, to, nil
 		}
 		if !errors.Is(err, ErrNotLeader) || next.IsZero() || next == to {
-			return meta.Outcome{}, next, fmt.Errorf("propose to node %s: %w", to.Short(), err)
+			return meta.Outcome{}, next, fmt.Errorf("propose to machine %s: %w", to.Short(), err)
 		}
 		to = next
 	}
@@ -122,7 +122,7 @@ func (p *Peers) servePropose(w http.ResponseWriter, r *http.Request) {
 	}
 	from := caller(r)
 	if env.Node != from {
-		http.Error(w, "cannot propose on behalf of another node", http.StatusForbidden)
+		http.Error(w, "cannot propose on behalf of another machine", http.StatusForbidden)
 		return
 	}
 	c := p.counters(env.Lane)

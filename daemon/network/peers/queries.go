@@ -27,7 +27,7 @@ func (p *Peers) Has(ctx context.Context, node id.Node, want []Want) ([]bool, err
 		return nil, cause(ctx, err)
 	}
 	if len(data) != len(want) {
-		return nil, fmt.Errorf("%w: node %s returned %d results, expected %d", errFrame, node.Short(), len(data), len(want))
+		return nil, fmt.Errorf("%w: machine %s returned %d results, expected %d", errFrame, node.Short(), len(data), len(want))
 	}
 	out := make([]bool, len(want))
 	for i, b := range data {
@@ -92,7 +92,7 @@ func (p *Peers) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Re
 	case err != nil || len(data) == 0:
 		return Read{}, false, cause(ctx, err)
 	case len(data) != readLen:
-		return Read{}, false, fmt.Errorf("%w: node %s returned a read status of %d bytes", errFrame, node.Short(), len(data))
+		return Read{}, false, fmt.Errorf("%w: machine %s returned a read status of %d bytes", errFrame, node.Short(), len(data))
 	}
 	return Read{id.Folder(data), id.Revision(binary.BigEndian.Uint64(data[len(id.Folder{}):])), data[readLen-1] != 0}, true, nil
 }

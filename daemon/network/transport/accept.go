@@ -109,7 +109,7 @@ func (t *Transport) admit(node id.Node, proto Proto) error {
 		return nil
 	}
 	if node == t.Self() || !t.members.IsMember(node) {
-		return fmt.Errorf("node %s: %w", node.Short(), ErrNotMember)
+		return fmt.Errorf("machine %s: %w", node.Short(), ErrNotMember)
 	}
 	return nil
 }

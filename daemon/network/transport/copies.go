@@ -23,9 +23,9 @@ const (
 
 var (
 	// ErrCopy means that the remote node is connected to another run of this node's key.
-	ErrCopy = errors.New("another machine with this node's key is already connected")
+	ErrCopy = errors.New("another machine with this machine's key is already connected")
 
-	errOtherRun = errors.New("another run of the node is already connected")
+	errOtherRun = errors.New("another run of the machine is already connected")
 )
 
 // runID tells apart the daemons that use one key. It is the serial number of the certificate,

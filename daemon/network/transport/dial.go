@@ -105,7 +105,7 @@ func (t *Transport) dialSession(ctx context.Context, node id.Node, route candida
 	return nil
 }
 
-var errRedundant = errors.New("the node is already connected")
+var errRedundant = errors.New("the machine is already connected")
 
 // improves reports whether a session through via, or a direct one if via is zero, is better than
 // current, which may be nil.

@@ -45,7 +45,7 @@ func frameBodyLen(header []byte) int64 {
 	return int64(binary.BigEndian.Uint32(header[8:]))
 }
 
-var errFlood = errors.New("the other node sent too many requests")
+var errFlood = errors.New("the other machine sent too many requests")
 
 // frameConn is the connection below yamux. It records activity for the keepalive, sends each frame
 // in one write, and limits incoming pings, for each of which yamux would start a goroutine. It

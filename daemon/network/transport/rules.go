@@ -27,7 +27,7 @@ func (e *RulesError) RemoteIsOlder() bool { return e.Remote < e.Local }
 
 // Error implements error.
 func (e *RulesError) Error() string {
-	return fmt.Sprintf("the other node has rules version %d, but this one has %d", e.Remote, e.Local)
+	return fmt.Sprintf("the other machine has rules version %d, but this one has %d", e.Remote, e.Local)
 }
 
 // Is makes errors.Is(err, ErrIncompatible) true.

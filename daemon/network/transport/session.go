@@ -36,9 +36,9 @@ const (
 )
 
 var (
-	errSilent   = errors.New("the other node stopped responding")
+	errSilent   = errors.New("the other machine stopped responding")
 	errReplaced = errors.New("replaced by a newer connection")
-	errBusy     = errors.New("too many open connections to the node")
+	errBusy     = errors.New("too many open connections to the machine")
 )
 
 // session is the multiplexed connection to one member.
@@ -216,7 +216,7 @@ func (s *session) requestCallback(ctx context.Context) (*Conn, error) {
 	case c := <-s.callbacks:
 		return c, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for the node to call back: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("wait for the machine to call back: %w", context.Cause(ctx))
 	}
 }
 

@@ -29,15 +29,15 @@ var (
 	ErrNoAddress = errors.New("no address known")
 	// ErrRefused means that the remote node has proven its identity and does not consider
 	// this node a member.
-	ErrRefused = errors.New("refused by the other node")
+	ErrRefused = errors.New("refused by the other machine")
 	// ErrWrongKey is matched by a *WrongKeyError.
-	ErrWrongKey = errors.New("another node answers at this address")
+	ErrWrongKey = errors.New("another machine answers at this address")
 	// ErrIncompatible means that the remote end rejected the handshake before it was authenticated.
 	// A *RulesError also matches it.
 	ErrIncompatible = errors.New("an incompatible version of Lockstep or another program answers at this address")
 	// ErrBadPeer means that the remote certificate is not a valid node certificate, or that
 	// protocol negotiation failed.
-	ErrBadPeer = errors.New("not a Lockstep node")
+	ErrBadPeer = errors.New("not a Lockstep machine")
 )
 
 // WrongKeyError reports that a dial reached a different node than intended. It matches
@@ -46,7 +46,7 @@ type WrongKeyError struct{ Want, Got id.Node }
 
 // Error implements error.
 func (e *WrongKeyError) Error() string {
-	return fmt.Sprintf("expected node %s: %v: %s", e.Want.Short(), ErrWrongKey, e.Got.Short())
+	return fmt.Sprintf("expected machine %s: %v: %s", e.Want.Short(), ErrWrongKey, e.Got.Short())
 }
 
 // Is makes errors.Is(err, ErrWrongKey) true.

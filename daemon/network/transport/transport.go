@@ -161,7 +161,7 @@ func (t *Transport) dial(ctx context.Context, node id.Node, p purpose, on carrie
 		c, err = t.open(ctx, s, header{purpose: p}, on)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("dial node %s: %w", node.Short(), err)
+		return nil, fmt.Errorf("dial machine %s: %w", node.Short(), err)
 	}
 	return c, nil
 }

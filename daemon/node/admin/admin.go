@@ -67,9 +67,9 @@ func (s *Service) findMember(action, name string) (meta.NodeRecord, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return meta.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no node %q", action, name)
+		return meta.NodeRecord{}, reason.Errorf(reason.NodeChangeRefused, "%s: there is no machine %q", action, name)
 	}
-	return meta.NodeRecord{}, reason.Errorf(reason.AmbiguousNode, "%s: %q matches the IDs of %d nodes", action, name, len(found))
+	return meta.NodeRecord{}, reason.Errorf(reason.AmbiguousNode, "%s: %q matches the IDs of %d machines", action, name, len(found))
 }
 
 // commit commits a membership change and refreshes the member list.
@@ -96,7 +96,7 @@ func (s *Service) NodeLead(ctx context.Context, r api.NodeLeadRequest) (api.Node
 	case leader.IsZero():
 		return none, s.opts.Quorum.CommitError(action, cluster.ErrNoQuorum, "")
 	case leader != s.opts.Members.Self():
-		return none, reason.Errorf(reason.NotLeader, "%s: this node is not the leader", action).
+		return none, reason.Errorf(reason.NotLeader, "%s: this machine is not the leader", action).
 			WithNodes(s.opts.Members.Name(leader))
 	}
 	target, err := s.chooseLeader(action, r.To)
@@ -180,7 +180,7 @@ func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverR
 	case s.opts.Raft.Status().HasQuorum && !res.OthersRemoved: // a hostile member may be the leader
 		return res, reason.Errorf(reason.RecoveryNotNeeded, "%s: the cluster has a quorum and does not need recovery", action)
 	case s.opts.Quorum.LogEmpty():
-		return res, reason.Errorf(reason.NothingToRecover, "%s: this node has not received any cluster data yet", action)
+		return res, reason.Errorf(reason.NothingToRecover, "%s: this machine has not received any cluster data yet", action)
 	}
 	if !r.DryRun {
 		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested)), RemoveOthers: res.OthersRemoved})

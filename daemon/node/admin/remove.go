@@ -51,7 +51,7 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 
 // findAndRemove removes the member or lost node that r names.
 func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {
-	const action = "remove node"
+	const action = "remove machine"
 	var none api.NodeRemoveResult
 	lost, isLost, err := s.findLost(r.Name)
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 	rec, err := s.findMember(action, r.Name)
 	if isLost && err == nil {
 		if rec.ID != lost.ID {
-			return none, reason.Errorf(reason.AmbiguousNode, "%s: %q is both the member %s and the node %s, which a recovery excluded",
+			return none, reason.Errorf(reason.AmbiguousNode, "%s: %q is both the member %s and the machine %s, which a recovery excluded",
 				action, r.Name, rec.ID.Short(), lost.ID.Short())
 		}
 		// The key was admitted again. The first removal deletes only the record of its loss.
@@ -208,7 +208,7 @@ func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord
 	if !s.opts.Quorum.IsVoter(rec.ID) {
 		return nil
 	}
-	return reason.Errorf(reason.StillVoter, "%s: the node is still a voter", action)
+	return reason.Errorf(reason.StillVoter, "%s: the machine is still a voter", action)
 }
 
 // findLost looks up a member that a recovery dropped, by name or ID prefix.
@@ -314,7 +314,7 @@ func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []pee
 }
 
 func stillCommittingError(action, name string) error {
-	return reason.Errorf(reason.StillCommitting, "%s: %s is still committing changes that no other node has stored", action, name)
+	return reason.Errorf(reason.StillCommitting, "%s: %s is still committing changes that no other machine has stored", action, name)
 }
 
 // proposals returns the number of a member's folder proposals that the cluster has committed.

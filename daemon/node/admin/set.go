@@ -15,7 +15,7 @@ import (
 
 // NodeSet handles api.OpNodeSet.
 func (s *Service) NodeSet(ctx context.Context, r api.NodeSetRequest) (none api.NodeSetResult, _ error) {
-	rec, err := s.findMember("configure node", r.Name)
+	rec, err := s.findMember("configure machine", r.Name)
 	if err != nil {
 		return none, err
 	}
@@ -111,7 +111,7 @@ func (s *Service) hasSuccessor(node id.Node) bool {
 }
 
 func (s *Service) noSuccessorError(action, name string) error {
-	return reason.Errorf(reason.NoReplacementVoter, "%s: no online node can replace %s as a voter", action, name)
+	return reason.Errorf(reason.NoReplacementVoter, "%s: no online machine can replace %s as a voter", action, name)
 }
 
 // voterNames returns the sorted names of the voters.

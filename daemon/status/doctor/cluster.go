@@ -12,7 +12,7 @@ import (
 
 func checkReachability(f Facts) []api.Finding {
 	if f.Node.Removed {
-		return []api.Finding{withFix(problem("this node was removed from the cluster, so other nodes refuse its connections"),
+		return []api.Finding{withFix(problem("this machine was removed from the cluster, so other machines refuse its connections"),
 			render.FixRemoved)}
 	}
 	var out []api.Finding
@@ -53,7 +53,7 @@ func unreachable(m Member) api.Finding {
 		return withFix(x, "%s", render.Hint(upgrade))
 	}
 	if m.Connection.Cause.Is(reason.NotRecognized) {
-		return withFix(x, "it may have been offline when this node joined; switch on a member that it knows")
+		return withFix(x, "it may have been offline when this machine joined; switch on a member that it knows")
 	}
 	x = withFix(x, "switch it on and start Lockstep; if it is running, open Lockstep's TCP port in the firewall and router of either machine; if its address has changed, run:")
 	return withCommand(x, render.CommandSetAddress, m.Name)
@@ -85,7 +85,7 @@ func checkClock(f Facts) []api.Finding {
 		out = append(out, about(m.Name, withCommand(withFix(x, "enable time synchronization on the machine whose clock is wrong"), "timedatectl set-ntp true")))
 	}
 	if known == 0 && len(f.Members) > 0 {
-		return []api.Finding{skipped("no other node has reported its time; they are offline or run an older version")}
+		return []api.Finding{skipped("no other machine has reported its time; they are offline or run an older version")}
 	}
 	return orDefault(out, ok("this machine's clock agrees with %s to within %s", nodes(known), clockNote))
 }
@@ -99,9 +99,9 @@ func direction(d time.Duration) string {
 
 func nodes(n int) string {
 	if n == 1 {
-		return "1 other node"
+		return "1 other machine"
 	}
-	return count(n) + " other nodes"
+	return count(n) + " other machines"
 }
 
 func checkVersion(f Facts) []api.Finding {
@@ -110,16 +110,16 @@ func checkVersion(f Facts) []api.Finding {
 		if upgrade := summary.MemberUpgradeNeeded(m.Name, m.Connection); upgrade != nil {
 			out = append(out, about(m.Name, withFix(problem("%s", render.Message(m.Connection.Cause)), "%s", render.Hint(upgrade))))
 		} else if m.Version != "" && m.Version != f.Node.Version {
-			x := note("it runs version %s, but this node runs version %s", m.Version, f.Node.Version)
+			x := note("it runs version %s, but this machine runs version %s", m.Version, f.Node.Version)
 			out = append(out, about(m.Name, withFix(x, "upgrade all machines together, because not all versions can sync with each other")))
 		}
 	}
-	return orDefault(out, ok("all known nodes run version %s", f.Node.Version))
+	return orDefault(out, ok("all known machines run version %s", f.Node.Version))
 }
 
 func checkQuorum(f Facts) []api.Finding {
 	if f.Node.Removed {
-		return []api.Finding{skipped("this node was removed from the cluster")}
+		return []api.Finding{skipped("this machine was removed from the cluster")}
 	}
 	n := f.Node
 	need := n.Voters/2 + 1
@@ -133,11 +133,11 @@ func checkQuorum(f Facts) []api.Finding {
 		return []api.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
 			"%s", render.Message(summary.VotersNeeded(n.VotersOnline, n.Offline)))}
 	case n.Voters == 1 && len(f.Members) == 0:
-		return []api.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
+		return []api.Finding{withCommand(withFix(note("this is the only machine, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
 	case n.Voters == 1 && len(f.Members) > 1:
-		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another node online with it for a minute; three nodes must have been started and must not have vote=never")}
+		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another machine online with it for a minute; three machines must have been started and must not have vote=never")}
 	case n.Voters == 1:
-		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "add a third node that is usually online, so that any one of the three can be offline")}
+		return []api.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "add a third machine that is usually online, so that any one of the three can be offline")}
 	case spare == 0:
 		return []api.Finding{withFix(note("%d of %d voters are online; commits will stop if another goes offline", n.VotersOnline, n.Voters), "start %s", join(n.Offline))}
 	}

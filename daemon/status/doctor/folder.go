@@ -62,13 +62,13 @@ func features(os string, x Folder) (out []api.Finding) {
 	if lacks := present([]feature{
 		{x.FS.NoPermissions, "permissions"}, {x.FS.NoOwners, "owners"}, {x.FS.NoXattrs, "extended attributes"}, {x.FS.NoModTimes, "modification times"},
 	}); len(lacks) > 0 {
-		add(note("%s cannot store %s; other nodes keep theirs", kind, join(lacks)))
+		add(note("%s cannot store %s; other machines keep theirs", kind, join(lacks)))
 	}
 	if lacks := present([]feature{
 		{x.FS.NoSymlinks, "symlinks"}, {x.FS.RestrictsCharacters, `names with any of "*:<>?\|`}, {x.FS.RestrictsEndings, "names that end in a dot or a space"},
 	}); len(lacks) > 0 {
-		add(withFix(note("%s cannot store %s; such paths are blocked on this node", kind, join(lacks)),
-			"change them on another node, or exclude them with the folder's `only` setting"))
+		add(withFix(note("%s cannot store %s; such paths are blocked on this machine", kind, join(lacks)),
+			"change them on another machine, or exclude them with the folder's `only` setting"))
 	}
 	if x.FS.CoarseTimes() && !x.FS.NoModTimes {
 		add(note("%s rounds times to %v, so edits wait that long, and a change to a file's time alone is not sent", kind, x.FS.Precision))
@@ -89,11 +89,11 @@ func features(os string, x Folder) (out []api.Finding) {
 	}
 	switch {
 	case x.FS.IgnoresCase && x.FS.IgnoresNormalization:
-		add(note("%s ignores case and the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
+		add(note("%s ignores case and the encoding of accents in names; if two names collide, the second is blocked on this machine", kind))
 	case x.FS.IgnoresCase:
-		add(note("%s ignores case in names; if two names collide, the second is blocked on this node", kind))
+		add(note("%s ignores case in names; if two names collide, the second is blocked on this machine", kind))
 	case x.FS.IgnoresNormalization:
-		add(note("%s ignores the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
+		add(note("%s ignores the encoding of accents in names; if two names collide, the second is blocked on this machine", kind))
 	}
 	supported := present([]feature{{!x.FS.NoExchange, "atomic exchange"}, {x.FS.Reflinks, "reflinks"}, {!x.FS.NoLeases, "leases"}})
 	if len(out) == 0 {

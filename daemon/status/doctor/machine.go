@@ -28,11 +28,11 @@ func checkHome(f Facts) []api.Finding {
 		return []api.Finding{withFix(problem("%s", api.ErrorText(h.Err)), render.FixHomeUnreadable, h.Path)}
 	}
 	if h.Missing {
-		return []api.Finding{withCommand(withFix(problem("there is no node in %s", h.Path), "create one"), render.CommandCreateNode)}
+		return []api.Finding{withCommand(withFix(problem("Lockstep is not set up in %s", h.Path), "create one"), render.CommandCreateNode)}
 	}
 	var out []api.Finding
 	if h.Exposed {
-		out = append(out, withCommand(withFix(problem("other users can access %s, which contains the node's private key", h.Path), "restrict its permissions"), "chmod 700 %s", shellQuote(h.Path)))
+		out = append(out, withCommand(withFix(problem("other users can access %s, which contains the machine's private key", h.Path), "restrict its permissions"), "chmod 700 %s", shellQuote(h.Path)))
 	}
 	if h.Disk.Network {
 		out = append(out, withFix(note("%s is on a network filesystem (%s), where locking and fsync may be unreliable", h.Path, h.Disk.Type),
@@ -71,7 +71,7 @@ func checkDaemon(f Facts) []api.Finding {
 	case f.Running:
 		return []api.Finding{ok("the daemon is running version %s", f.Node.Version)}
 	case f.Home.Missing:
-		return []api.Finding{skipped("there is no node to run")}
+		return []api.Finding{skipped("this machine is not set up")}
 	}
 	return []api.Finding{withCommand(withFix(problem("the daemon is not running, so nothing is synced and some checks were skipped"),
 		render.FixNotRunning), render.CommandStart)}
@@ -172,24 +172,24 @@ func checkAddress(f Facts) []api.Finding {
 	n := f.Node
 	host, port, err := net.SplitHostPort(n.Advertise)
 	if err != nil {
-		return []api.Finding{skipped("the node has no address yet")}
+		return []api.Finding{skipped("the machine has no address yet")}
 	}
 	listen, listenPort, _ := net.SplitHostPort(n.Listen)
 	ip := net.ParseIP(host)
 	all := cmp.Or(join(n.Addresses), n.Advertise)
 	switch {
 	case loopback(host):
-		x := note("this node announces %s, which is reachable only from this machine; it can still connect to other machines", n.Advertise)
+		x := note("this machine announces %s, which is reachable only from this machine; it can still connect to other machines", n.Advertise)
 		if loopback(listen) {
 			return []api.Finding{withFix(x, "to accept connections, set listen = \"0.0.0.0:7417\" in %s and restart the daemon", f.Home.settings())}
 		}
 		return []api.Finding{withFix(x, "to accept connections, join a network, or set advertise = \"HOST:%s\" in %s and restart the daemon", listenPort, f.Home.settings())}
 	case loopback(listen), port != listenPort:
-		return []api.Finding{note("this node announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
+		return []api.Finding{note("this machine announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
 	case ip != nil && len(n.LocalIPs) > 0 && !slices.Contains(n.LocalIPs, ip.String()):
-		return []api.Finding{note("this node announces %s, which is not an address of this machine (it has %s), so incoming connections need port forwarding", n.Advertise, join(n.LocalIPs))}
+		return []api.Finding{note("this machine announces %s, which is not an address of this machine (it has %s), so incoming connections need port forwarding", n.Advertise, join(n.LocalIPs))}
 	}
-	return []api.Finding{ok("this node listens on %s and announces %s", n.Listen, all)}
+	return []api.Finding{ok("this machine listens on %s and announces %s", n.Listen, all)}
 }
 
 func loopback(host string) bool {

@@ -97,7 +97,7 @@ func New(o Options) *Service {
 // Uncommitted changes and unavailable versions do not fail the backup; the result lists them.
 func (s *Service) Backup(ctx context.Context, _ api.BackupRequest, start func(api.BackupInfo) io.Writer) (res api.BackupResult, err error) {
 	if s.quorum.LogEmpty() {
-		return res, errors.New("backup: this node has not received the cluster's history yet")
+		return res, errors.New("backup: this machine has not received the cluster's history yet")
 	}
 	res.Uncommitted = s.flushAll(ctx)
 	if err := os.MkdirAll(s.home.ScratchDir(), 0o700); err != nil {

@@ -108,7 +108,7 @@ func (r *restoreJob) install() error {
 			return err
 		}
 	}
-	reason := "this node was restored from the backup of " + r.info.Created.Local().Format("2 January 2006 15:04")
+	reason := "this machine was restored from the backup of " + r.info.Created.Local().Format("2 January 2006 15:04")
 	switch r.membership.remedy {
 	case cluster.Rejoin:
 		_, err = rejoin.Begin(h, reason)

@@ -58,7 +58,7 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 	a := r.probe(ctx, old)
 	switch {
 	case a.running:
-		return reason.Errorf(reason.OriginalStillRunning, "the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name)
+		return reason.Errorf(reason.OriginalStillRunning, "the backup was made on %s, which is still running and would be replaced by this machine", r.info.Node.Name)
 	case r.opts.Alone && len(a.answered) > 0:
 		return reason.Errorf(reason.ClusterStillExists, "the cluster still exists (reachable: %s)", strings.Join(a.answered, ", "))
 	case len(a.answered) > 0 && !a.member:

@@ -264,7 +264,7 @@ func (r *restoreJob) build(ctx context.Context, stage func(context.Context, *sta
 // validate rejects an unusable archive, and an incomplete one unless Partial is set.
 func (r *restoreJob) validate() error {
 	if r.membership == nil {
-		return errors.New("the file is too corrupt to use: the node's identity is missing")
+		return errors.New("the file is too corrupt to use: the machine's identity is missing")
 	}
 	if r.result.Versions == 0 && r.membership.remedy == cluster.Recover && len(r.result.Corruption) > 0 {
 		return fmt.Errorf("the file is too corrupt to use: the metadata is incomplete (%s)", strings.Join(r.result.Corruption, "; "))

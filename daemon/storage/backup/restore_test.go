@@ -75,7 +75,7 @@ func TestClearRestore(t *testing.T) {
 // Restoring into an occupied home directory fails and releases the lock.
 func TestRestoreRefusesOccupiedHome(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]string{"node.json": "already contains a node", "photos": "is not empty"} {
+	for name, want := range map[string]string{"node.json": "is already set up", "photos": "is not empty"} {
 		h := home.Dir(t.TempDir())
 		if err := os.Mkdir(h.RestoreDir(), 0o700); err != nil { // left by an interrupted restore
 			t.Fatal(err)

@@ -35,7 +35,7 @@ var (
 	ErrNoBucket     = errors.New("the bucket does not exist")
 	ErrNotFound     = errors.New("there is no Lockstep data at this prefix")
 	ErrExists       = errors.New("the prefix is not empty")
-	ErrNotOwner     = errors.New("another node has taken over this bucket")
+	ErrNotOwner     = errors.New("another machine has taken over this bucket")
 	ErrOtherCluster = errors.New("the bucket belongs to another cluster")
 	ErrAhead        = errors.New("the bucket has history that this cluster lacks")
 

@@ -185,7 +185,7 @@ func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemov
 	if len(affected) > maxNamed {
 		versions += " and others"
 	}
-	return res, reason.Errorf(reason.ChunkListMissing, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
+	return res, reason.Errorf(reason.ChunkListMissing, "nothing can be freed: the chunk list of %s is missing on this machine, so the chunks in use cannot be determined", versions).
 		WithDetail(c.repairer.PeerSummary())
 }
 
@@ -299,7 +299,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 			if read.Revision != 0 {
 				source = fmt.Sprintf("%s@%d", source, read.Revision)
 			}
-			format := "nothing was freed: %s is still reading pruned history of %s and may need chunks from this node"
+			format := "nothing was freed: %s is still reading pruned history of %s and may need chunks from this machine"
 			if read.Unsure {
 				format = "nothing was freed: %s is reading the history of %s and is too far behind to know whether it was pruned"
 			}

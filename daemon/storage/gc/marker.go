@@ -75,12 +75,12 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := mk.waitReady(wait); err != nil {
-		return reason.Errorf(reason.LogNotCaughtUp, "%s: this node has not caught up with the cluster's log yet", op)
+		return reason.Errorf(reason.LogNotCaughtUp, "%s: this machine has not caught up with the cluster's log yet", op)
 	}
 	v := mk.machine.View()
 	defer v.Close()
 	if c, err := v.Cluster(); err != nil || c.ID != mk.clusterID {
-		return errors.Join(err, fmt.Errorf("%s: this node does not have the cluster's history yet", op))
+		return errors.Join(err, fmt.Errorf("%s: this machine does not have the cluster's history yet", op))
 	}
 	mappings, err := mk.local.Folders()
 	if err != nil {

@@ -253,7 +253,7 @@ func (w *worker) advance(ctx context.Context, j *job, o observation) time.Durati
 	delay, err := w.storeAndCommit(ctx, j, o.replication.Head)
 	if err != nil {
 		if ctx.Err() == nil {
-			w.log.Warn("cannot store history", "folder", o.folder.Name, "keeper", cmp.Or(w.Name, "this node"), "error", err)
+			w.log.Warn("cannot store history", "folder", o.folder.Name, "keeper", cmp.Or(w.Name, "this machine"), "error", err)
 			w.failures.Store(j.folder, err)
 		}
 		j.fail(err, time.Now())

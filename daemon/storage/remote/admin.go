@@ -36,7 +36,7 @@ func (s *Service) administer(ctx context.Context, fn func(ctx, run context.Conte
 		defer func() { s.admin <- run }()
 		return fn(ctx, run)
 	case <-ctx.Done():
-		return reason.Errorf(reason.RemotesNotReady, "the node is not ready to change its remotes")
+		return reason.Errorf(reason.RemotesNotReady, "the machine is not ready to change its remotes")
 	}
 }
 
@@ -121,7 +121,7 @@ func (s *Service) checkAdd(ctx context.Context, c Config, old *remote) error {
 		return reason.Errorf(reason.RemoteExists, "remote %s (%s) already has this name or recovery key", old.Name, old.URL).
 			WithDetail(old.Name)
 	case len(s.all()) >= peers.MaxRemotes:
-		return reason.Errorf(reason.TooManyRemotes, "a node can write at most %d remotes", peers.MaxRemotes)
+		return reason.Errorf(reason.TooManyRemotes, "a machine can write at most %d remotes", peers.MaxRemotes)
 	}
 	return s.awaitMetadata(ctx, "add the remote") // Outdated metadata must not replace the bucket's.
 }
@@ -188,7 +188,7 @@ func (s *Service) RemoteRemove(ctx context.Context, req api.RemoteRemoveRequest)
 			}
 		}
 		if r == nil {
-			return reason.Errorf(reason.UnknownRemote, "this node has no remote %q", req.Name)
+			return reason.Errorf(reason.UnknownRemote, "this machine has no remote %q", req.Name)
 		}
 		res.Name = r.Name
 		res.URL = r.URL

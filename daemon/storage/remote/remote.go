@@ -33,7 +33,7 @@ const (
 )
 
 // errClaimed ends a session so that the next one finds out who the writer is.
-var errClaimed = errors.New("another node has claimed the bucket")
+var errClaimed = errors.New("another machine has claimed the bucket")
 
 // progress is what a remote remembers in the local store. Losing it only repeats work.
 type progress struct {

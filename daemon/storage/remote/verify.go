@@ -113,11 +113,11 @@ func (x *session) verify(ctx context.Context, repair bool) (found []api.VerifyPr
 	if x.opts.Quorum.MissingVoters() == nil { // Lower the watermarks before reporting.
 		err = x.checkRecords(ctx)
 	}
-	p := api.VerifyProblem{Note: "its content is uploaded again if a node has it"}
+	p := api.VerifyProblem{Note: "its content is uploaded again if a machine has it"}
 	if repair && err == nil {
 		var missing int
 		if missing, err = x.target.save(ctx, true); missing > 0 {
-			p.Note = fmt.Sprintf("no online node has the content of some versions (%d)", missing)
+			p.Note = fmt.Sprintf("no online machine has the content of some versions (%d)", missing)
 		} else if err == nil {
 			p.Repaired = true
 			p.Note = "uploaded its content again"

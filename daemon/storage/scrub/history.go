@@ -70,7 +70,7 @@ func (s *Scrubber) rejoinBlocker(ctx context.Context) string {
 	voters := s.quorum.Voters()
 	others := slices.DeleteFunc(slices.Clone(voters), func(v id.Node) bool { return v == s.self })
 	if 2*len(s.quorum.Poll(ctx, others)) <= len(voters) {
-		return "cannot fetch the history again because the online members have no quorum without this node"
+		return "cannot fetch the history again because the online members have no quorum without this machine"
 	}
 	return ""
 }

@@ -314,7 +314,7 @@ func (s *Scrubber) Verify(ctx context.Context, r api.VerifyRequest, emit func(ap
 			return v.res, err
 		}
 		if !ok || s.folders.Engine(f.ID) == nil {
-			return v.res, reason.Errorf(reason.UnknownFolder, "verify: folder %q is not on this node", r.Folder)
+			return v.res, reason.Errorf(reason.UnknownFolder, "verify: folder %q is not on this machine", r.Folder)
 		}
 		v.only = &f
 	}

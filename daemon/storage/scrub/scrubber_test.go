@@ -138,7 +138,7 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 		want    api.VerifyProblem // Message is a prefix
 	}{
 		{"altered version", overwriteVersion, api.VerifyProblem{Part: api.PartHistory, Folder: "docs", Revision: 2, Message: "its file versions do not match"}},
-		{"corrupt table", corruptTables, api.VerifyProblem{Part: api.PartIndex, Message: "a database on this node is corrupt: "}},
+		{"corrupt table", corruptTables, api.VerifyProblem{Part: api.PartIndex, Message: "a database on this machine is corrupt: "}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -381,7 +381,7 @@ func (v *verification) checkIndex(ctx context.Context) error {
 // quarantines it and restarts.
 func (v *verification) reportCorruptStore(err error) error {
 	return v.report(api.VerifyProblem{
-		Part: api.PartIndex, Message: fmt.Sprintf("a database on this node is corrupt: %v", err),
+		Part: api.PartIndex, Message: fmt.Sprintf("a database on this machine is corrupt: %v", err),
 		Note: api.Message(reason.New(reason.DatabaseRebuilding)),
 	})
 }

@@ -396,7 +396,7 @@ func TestRestoreBackupWithStaleFiles(t *testing.T) {
 			waitNotice(t, ctx, b, "restored from the backup")
 			add := []string{"folder", "add", b.Tree, "--name", folderName}
 			if tt.onlyHere > 0 {
-				if stderr := lockstep(t, ctx, b, 1, add...).Stderr; !strings.Contains(stderr, "may be old versions") || !strings.Contains(stderr, "short-lived: only on this node") {
+				if stderr := lockstep(t, ctx, b, 1, add...).Stderr; !strings.Contains(stderr, "may be old versions") || !strings.Contains(stderr, "short-lived: only on this machine") {
 					t.Errorf("without --prefer: %s", stderr)
 				}
 				if now, err := a.Folder(ctx, folderName); err != nil || now.HeadRevision != head.HeadRevision {

@@ -94,7 +94,7 @@ func TestRecoverFromBucket(t *testing.T) {
 	}
 	lockstep(t, ctx, r, 0, command()...)
 	checkTree(r)
-	checkFails(t, ctx, r, 1, []string{"already contains a node"}, command()...)
+	checkFails(t, ctx, r, 1, []string{"is already set up"}, command()...)
 	must(t, r.Start(ctx))
 	lockstep(t, ctx, r, 0, "wait")
 	if after, err := r.Folder(ctx, folderName); err != nil || after.HistoryHash != before.HistoryHash {

@@ -176,7 +176,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	// seconds for a leader, so run them concurrently.
 	var all sync.WaitGroup
 	all.Go(func() {
-		checkFails(t, ctx, e, 4, []string{"no quorum", "still valid"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
+		checkFails(t, ctx, e, 4, []string{"too few machines are online", "still valid"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
 	})
 	other := filepath.Join(filepath.Dir(a.Tree), "other")
 	must(t, os.Mkdir(other, 0o755))

@@ -231,5 +231,5 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	corruptVersion(t, ctx, b)
 	checkRepair(b, "already fetched again within the last day")
 	corruptVersion(t, ctx, a) // the only voter
-	checkRepair(a, "no quorum without this node")
+	checkRepair(a, "no quorum without this machine")
 }

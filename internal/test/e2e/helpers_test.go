@@ -24,7 +24,7 @@ import (
 func lockstep(t *testing.T, ctx context.Context, n *harness.Node, code int, args ...string) harness.Result {
 	t.Helper()
 	r, err := n.Run(ctx, args...)
-	if err == nil && r.Code == 0 && args[0] == "wait" && strings.Contains(r.Stderr, "nodes that went offline") {
+	if err == nil && r.Code == 0 && args[0] == "wait" && strings.Contains(r.Stderr, "machines that went offline") {
 		t.Logf("retrying after: %s", r.Stderr)
 		r, err = n.Run(ctx, args...)
 	}

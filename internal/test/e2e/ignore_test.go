@@ -125,10 +125,10 @@ func TestSelectiveSync(t *testing.T) {
 	if r := lockstep(t, ctx, b, 0, "status", "--ignored"); strings.Join(strings.Fields(r.Stdout), " ") != "IGNORED RULE "+folderName+":old/ only=/docs" {
 		t.Errorf("status --ignored: %q", r.Stdout)
 	}
-	if r := lockstep(t, ctx, b, 0, "status"); !strings.Contains(r.Stdout, "this node syncs only=/docs\n") {
+	if r := lockstep(t, ctx, b, 0, "status"); !strings.Contains(r.Stdout, "this machine syncs only=/docs\n") {
 		t.Errorf("status: %q", r.Stdout)
 	}
-	if r := lockstep(t, ctx, b, 0, "why", folderName+":huge/3"); !strings.Contains(r.Stdout, "excluded on this node by only=/docs") {
+	if r := lockstep(t, ctx, b, 0, "why", folderName+":huge/3"); !strings.Contains(r.Stdout, "excluded on this machine by only=/docs") {
 		t.Errorf("why: %q", r.Stdout)
 	}
 	if r := lockstep(t, ctx, b, 0, "cat", folderName+":huge/3@head"); r.Stdout != "a's huge/3" {

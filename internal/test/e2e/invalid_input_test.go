@@ -51,7 +51,7 @@ func TestJoinRejectsInvalidTokens(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			checkFails(t, ctx, late, 1, []string{tc.words}, "join", tc.token, "--name", "late", "--listen", "127.0.0.1:0")
-			checkFails(t, ctx, late, 1, []string{"no node in home"}, "daemon")
+			checkFails(t, ctx, late, 1, []string{"Lockstep is not set up in home"}, "daemon")
 		})
 	}
 	t.Run("expired", func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestInvalidFolderArguments(t *testing.T) {
 		{"a file", 1, []string{"not a directory"}, []string{treePath(a, "inner/file"), "--name", "file"}},
 		{"bad name", 2, []string{"Bad Name"}, []string{other, "--name", "Bad Name"}},
 		{"name in use", 1, []string{folderName}, []string{other, "--name", folderName}},
-		{"the node's home", 1, []string{"home"}, []string{a.Home, "--name", "home"}},
+		{"Lockstep's home", 1, []string{"home"}, []string{a.Home, "--name", "home"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			checkFails(t, ctx, a, tc.code, tc.words, append([]string{"folder", "add"}, tc.args...)...)

@@ -48,11 +48,11 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	waitSynced(t, ctx, c, a)
 	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
 	checkFails(t, ctx, a, 2, []string{"cannot remove itself"}, "node", "rm", "a")
-	checkFails(t, ctx, a, 1, []string{"no node", "node ls"}, "node", "rm", "nobody")
+	checkFails(t, ctx, a, 1, []string{"no machine", "node ls"}, "node", "rm", "nobody")
 
 	// Node a is the only voter.
 	r := lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run")
-	if !strings.Contains(r.Stdout, "would remove node") {
+	if !strings.Contains(r.Stdout, "would remove machine") {
 		t.Errorf("dry run: %q", r.Stdout)
 	}
 	waitRoles(t, ctx, b, map[string]string{"a": "voter", "b": "learner"})
@@ -215,7 +215,7 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	must(t, harness.Until(ctx, "a connection of the new node to be refused", func() error {
 		log, err := os.ReadFile(successor.LogPath())
 		for line := range strings.Lines(string(log)) {
-			if strings.Contains(line, "dial failed") && strings.Contains(line, "refused by the other node") {
+			if strings.Contains(line, "dial failed") && strings.Contains(line, "refused by the other machine") {
 				return nil
 			}
 		}

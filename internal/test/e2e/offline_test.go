@@ -185,7 +185,7 @@ func TestOfflineRollbackChangesNothingIfItCannotFinish(t *testing.T) {
 		}
 	}
 	writeFile(t, laptop, "d/a", []byte("second"))
-	refused("", "no online node has its content")
+	refused("", "no online machine has its content")
 
 	// An ignored file is not in history.
 	writeFile(t, laptop, ".lockstepignore", []byte("b\n"))

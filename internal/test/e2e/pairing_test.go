@@ -92,7 +92,7 @@ func (m separateMachines) checkMerged(t *testing.T, ctx context.Context, notes .
 	}
 	const previous = "lockstep --home .local/share/lockstep/previous-* "
 	out, _ := m.laptop.start(t, ctx, previous+"up")
-	waitLine(t, ctx, out, "folders not on this node: notes, photos")
+	waitLine(t, ctx, out, "folders not on this machine: notes, photos")
 	m.laptop.expect(t, ctx, 0, previous+"cat notes:both@1", "draft")
 }
 

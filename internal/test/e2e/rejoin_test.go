@@ -108,7 +108,7 @@ func TestLostRaftState(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 2} {
-		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d machines", nodes), func(t *testing.T) {
 			t.Parallel()
 			ctx := testContext(t, 90*time.Second)
 			c := startCluster(t, ctx, nodes)

@@ -27,7 +27,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "x", []byte("1"))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	waitSummary(t, ctx, a, "in sync at revision 1 on 3 of 3 nodes")
+	waitSummary(t, ctx, a, "in sync at revision 1 on 3 of 3 machines")
 	lockstep(t, ctx, a, 0, "status", "--check")
 	var last api.Event
 	must(t, harness.Until(ctx, "the commit event", func() error {
@@ -66,7 +66,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	}))
 	waitSummary(t, ctx, a, `1 local change is queued because "b" and "c" are offline`)
 	r := lockstep(t, ctx, a, 5, "status", "--check")
-	if !strings.Contains(r.Stderr, "no quorum") || !strings.Contains(r.Stdout, "(last seen ") || strings.Contains(r.Stdout, "since startup") {
+	if !strings.Contains(r.Stderr, "too few machines are online") || !strings.Contains(r.Stdout, "(last seen ") || strings.Contains(r.Stdout, "since startup") {
 		t.Errorf("check: %s%s", r.Stdout, r.Stderr)
 	}
 	for command, code := range map[string]int{"status": 0, "node ls": 0, "doctor": 5} {
@@ -83,7 +83,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	// The queued edit is committed when the quorum returns.
 	must(t, b.Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
-	waitSummary(t, ctx, a, `in sync at revision 2 on 2 of 3 nodes; "c" is offline (last seen `)
+	waitSummary(t, ctx, a, `in sync at revision 2 on 2 of 3 machines; "c" is offline (last seen `)
 	lockstep(t, ctx, a, 0, "status", "--check")
 	must(t, harness.Until(ctx, "the revision on b's disk", func() error {
 		if out := lockstep(t, ctx, b, 0, "why", folderName+":x").Stdout; out != folderName+":x  in sync at revision 2, committed by \"a\"\n" {

@@ -225,7 +225,7 @@ func (o *Outbox) outcome(v *meta.View, p *proposal) (meta.Outcome, bool, error) 
 	}
 	outcome, ok, err := v.Outcome(o.ws.Self, o.ws.ID, p.sequence)
 	if !ok || outcome.Entry != p.hash {
-		outcome = meta.Outcome{Kind: meta.Refused, Reason: "this node already used the sequence number for another proposal, so its home directory is an outdated copy"}
+		outcome = meta.Outcome{Kind: meta.Refused, Reason: "this machine already used the sequence number for another proposal, so its home directory is an outdated copy"}
 	}
 	return outcome, true, err
 }

@@ -19,7 +19,7 @@ import (
 
 // ErrFenced is returned by Run if another daemon with the same node key has started a newer
 // session. This daemon must stop.
-var ErrFenced = errors.New("another daemon with this node's identity has taken over; one of the two uses a copied home directory, so stop it or join it as a new node")
+var ErrFenced = errors.New("another daemon with this machine's identity has taken over; one of the two uses a copied home directory, so stop it or join it as a new machine")
 
 // Sender delivers a proposal to the current leader. An error means that the proposal may or may
 // not have been committed. The outcome can be ahead of the local state machine, so it only

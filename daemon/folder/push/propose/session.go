@@ -12,7 +12,7 @@ import (
 // ErrDelayedSession is returned by Run if a session request from an earlier run of this daemon
 // reached the leader after the current one and superseded it. The node must restart with a new
 // session. No data is lost.
-var ErrDelayedSession = errors.New("a delayed request from an earlier run of this node replaced the current session")
+var ErrDelayedSession = errors.New("a delayed request from an earlier run of this machine replaced the current session")
 
 const (
 	sessionsNote        = "sessions"

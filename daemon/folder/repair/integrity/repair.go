@@ -196,7 +196,7 @@ func (c *Checker) store(ctx context.Context, p id.Path, want chunks.File) error 
 	}
 	err = fetch.Pack(ctx, c.ws.Chunks, c.opts.Peers, c.ws.ID, nil, want)
 	if errors.Is(err, chunks.ErrMissing) {
-		return errors.New("no online node has its content")
+		return errors.New("no online machine has its content")
 	}
 	if err != nil {
 		return err
