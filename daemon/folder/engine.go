@@ -276,7 +276,7 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 		components = append(components, merger.Run, e.git.Run)
 	}
 	err = runAll(ctx, components...)
-	e.endGeneration()
+	e.endGeneration(err)
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/watcher"
 )
 
 // A directory that was restored from a backup looks as if the user had undone all later changes. Its
@@ -70,9 +71,11 @@ func (e *Engine) advanceGeneration() error {
 	return nil
 }
 
-// endGeneration records the last changes of a run, or else that a restore has interrupted it.
-func (e *Engine) endGeneration() {
-	if !isRestored(e.checkGeneration()) {
+// endGeneration records the last changes of a run that ended with runErr, or else that a restore may
+// have interrupted it. A lost marker counts too, because a restore empties or removes it for a moment.
+func (e *Engine) endGeneration(runErr error) {
+	lostMarker := errors.Is(runErr, watcher.ErrRootMissing)
+	if !lostMarker && e.checkGeneration() == nil {
 		_ = e.advanceGeneration() // The next start notices a restore.
 		return
 	}

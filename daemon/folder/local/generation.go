@@ -16,8 +16,8 @@ type Generation struct {
 	Time int64 `json:"time"`
 	// Revision is the newest revision that the directory had by then.
 	Revision id.Revision `json:"revision"`
-	// Interrupted is when the running folder found that it was being restored, or zero. Only the
-	// local store has it.
+	// Interrupted is when the running folder found that it was being restored or had lost its marker,
+	// or zero. Only the local store has it.
 	Interrupted time.Time `json:"interrupted,omitzero"`
 	// PlainMarker is the modification time that the folder's marker had before it was first stamped, in
 	// Unix nanoseconds, or 0. Only the local store has it.

@@ -255,6 +255,7 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 	case "saved":
 		equalValue("repositories with saved refs", value(gitrepo.WithSavedRefs(n.options.Local, folderID)), []string{fmt.Sprint(args)})
 	case "halted":
+		n.resumeIfRootReturned()
 		require(n.engine.Halted(), "%s has not halted", n.name)
 	case "why":
 		x, _, _, err := n.engine.Why(id.Path(args[0]))

@@ -295,6 +295,15 @@ func (n *node) stop() {
 	must(err)
 }
 
+// resumeIfRootReturned restarts a folder whose root or marker was missing for a moment, as the
+// daemon does. A restore that overwrites the marker in place leaves it empty for such a moment.
+func (n *node) resumeIfRootReturned() {
+	if n.engine.RootReturned() {
+		_ = try(n.stop) // It returns why the folder halted.
+		n.start()
+	}
+}
+
 // adopt compares existing files with the folder's history, as "folder add" does.
 func (n *node) adopt(ctx context.Context, prefer string) {
 	o := n.options
