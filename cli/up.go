@@ -59,6 +59,7 @@ A missing PATH is created if its parent exists or it is under $HOME.`,
 	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine")
 	f.StringVar(&o.folder, "name", "", "name of the `FOLDER` (default: the directory name)")
 	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
+	f.StringVar(&o.only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	return cmd
 }
 
@@ -66,6 +67,7 @@ type upOptions struct {
 	node                        nodeOptions
 	log                         daemonOptions
 	token, folder, prefer, path string
+	only                        string
 	detach                      bool
 }
 
@@ -86,6 +88,9 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	needsPath := o.folder != "" || o.prefer != ""
 	if needsPath && o.path == "" {
 		return badUsage("up: --name and --prefer require a PATH")
+	}
+	if o.only != "" && o.path == "" {
+		return badUsage("up: --only requires a PATH")
 	}
 	if o.path != "" { // validate before spending the single-use token
 		r, err := addRequest(a.env, o.path, o.folder, o.prefer)
@@ -165,6 +170,7 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		folder.Only = u.opts.only
 		r.Folder = folder
 	}
 	sameCluster, err := node.TokenIsOf(u.state.home, u.opts.token)
@@ -264,6 +270,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		r.Only = u.opts.only
 		res, known, err := ensureFolder(ctx, u.app, u.svc, r)
 		if err != nil {
 			return u.explainAddError(err)
