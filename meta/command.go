@@ -45,6 +45,9 @@ type CommitCmd struct {
 	Changes []entry.Change
 	// Acked lets the state machine delete the author's outcomes up to this sequence number.
 	Acked id.Sequence
+	// Undoes, if not zero, is the revision that the changes take back. Origin must be OriginTransaction.
+	// The commit then has OriginUndo, and reopens conflicts as RollbackCmd.Reopen does.
+	Undoes id.Revision
 }
 
 // Edits returns the changes of cmd that are already in its author's synced tree. If there are any and
@@ -74,6 +77,9 @@ type RollbackCmd struct {
 	// listed path is restored with its missing parents but without its descendants. It is skipped if
 	// it exists or if a parent is not a directory.
 	Undelete []id.Path
+	// Reopen makes the command reopen each resolved conflict whose copy it puts back. Always set it:
+	// it is false only so that entries from before rules version 15 keep their effect.
+	Reopen bool
 }
 
 // Keep selects how a conflict is resolved. The values are part of the stored format.

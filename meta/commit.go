@@ -19,9 +19,12 @@ import (
 // such an upgrade, each node takes a snapshot and compacts its log, so that new members never apply
 // old entries under new rules.
 //
+// A node that lags or has crashed can still apply old entries after an upgrade. So put new behavior
+// behind a new command field whose zero value keeps the old behavior, as RollbackCmd.Reopen does.
+//
 // The exception is an added row that no rule reads and no hash covers, such as recordRemoval's. Nodes
 // may then differ in whether they have it, so its readers must cope with its absence.
-const RulesVersion = 14
+const RulesVersion = 15
 
 // refusalError refuses a command. Any other error stops the state machine.
 type refusalError string
@@ -105,14 +108,37 @@ func (cmd CommitCmd) apply(c *commit) error {
 	if saved := cmd.Saved(); saved.After(c.folder.Created) { // Otherwise the author's clock is wrong.
 		c.header.Saved = saved
 	}
-	if cmd.Origin != OriginTransaction {
-		return c.merge(cmd.Changes)
+	if cmd.Undoes != 0 {
+		return cmd.applyUndo(c)
 	}
+	if cmd.Origin == OriginTransaction {
+		return cmd.applyTransaction(c)
+	}
+	return c.merge(cmd.Changes)
+}
+
+func (cmd CommitCmd) applyTransaction(c *commit) error {
 	err := c.transact(cmd.Changes)
 	if errors.Is(err, rules.ErrStale) {
 		return refusalError(ReasonStale)
 	}
 	return err
+}
+
+func (cmd CommitCmd) applyUndo(c *commit) error {
+	if cmd.Origin != OriginTransaction {
+		return refusef("an undo must be a transaction")
+	}
+	if cmd.Undoes > c.head {
+		return refusef("revision %s does not exist", cmd.Undoes)
+	}
+	if err := cmd.applyTransaction(c); err != nil {
+		return err
+	}
+	c.header.Origin = OriginUndo
+	c.header.Target = cmd.Undoes // Only now, because transact takes a target for that of a rollback.
+	c.conflicts.reopens = true
+	return nil
 }
 
 // merge applies a node's changes under the conflict rules.

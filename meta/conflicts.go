@@ -108,6 +108,8 @@ type conflictTracker struct {
 	changes  []entry.Change
 	// affected holds the open records whose entries changed, with the user's choice if there is one.
 	affected map[uint64]Keep
+	// reopens is true if restoring a conflict copy reopens its conflict.
+	reopens bool
 }
 
 func (k *conflictTracker) findAffected(records []history.Record) error {
@@ -160,6 +162,11 @@ func (k *conflictTracker) finish() error {
 			x.frozenAt = x.ResolvedAt
 		}
 		k.write(x)
+	}
+	if k.reopens {
+		if err := k.reopenRestored(); err != nil {
+			return err
+		}
 	}
 	if len(k.reported) == 0 {
 		return nil
@@ -271,8 +278,8 @@ func (k *conflictTracker) baseRevision(i entry.ID, change *entry.Change) (r id.R
 	return r
 }
 
-// write stores a new or newly resolved record. An open one is indexed under the entries whose
-// changes can resolve it.
+// write stores a record that is new, or whose state has changed. An open one is indexed under the
+// entries whose changes can resolve it.
 func (k *conflictTracker) write(x Conflict) {
 	c := k.c
 	c.header.Records = recordsHash(c.header.Records, x)

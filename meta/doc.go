@@ -36,6 +36,7 @@
 //
 // Package rules decides what a [CommitCmd] does. Each conflict that it finds gets a [Conflict] record.
 // An open conflict is closed by a [ResolveCmd], or when a user deletes or renames the conflict copy.
+// A rollback or an undo that puts the copy back reopens it.
 // Rollbacks and resolutions apply to the head and are refused if their preconditions no longer hold.
 //
 // # Compatibility

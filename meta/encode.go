@@ -40,7 +40,7 @@ func encodeCommand(c Command) ([]byte, error) {
 		for _, p := range c.Undelete {
 			undelete = append(undelete, []byte(p))
 		}
-		w = &wireRollback{putFixed(c.Folder), bytesOrNil(c.Path), uint64(c.Target), putFixed(c.TargetHash), bytesOrNil(c.Message), undelete}
+		w = &wireRollback{putFixed(c.Folder), bytesOrNil(c.Path), uint64(c.Target), putFixed(c.TargetHash), bytesOrNil(c.Message), undelete, c.Reopen}
 	case ResolveCmd:
 		w = &wireResolve{putFixed(c.Folder), c.Conflict, uint8(c.Keep), uint64(c.Seen.Revision), putFixed(c.Seen.Hash), toWireEntry(c.Entry), bytesOrNil(c.Message)}
 	case FolderCmd:
@@ -133,7 +133,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 	for i := range c.Changes {
 		changes = history.AppendChange(changes, &c.Changes[i])
 	}
-	return &wireCommit{putFixed(c.Folder), uint8(c.Origin), bytesOrNil(c.Message), changes, uint64(c.Acked)}
+	return &wireCommit{putFixed(c.Folder), uint8(c.Origin), bytesOrNil(c.Message), changes, uint64(c.Acked), uint64(c.Undoes)}
 }
 
 func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
@@ -143,6 +143,7 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 		return c, fmt.Errorf("%w: too many changes (%d)", ErrCorrupt, n)
 	}
 	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]entry.Change, n)}
+	c.Undoes = id.Revision(w.Undoes)
 	for i := range c.Changes {
 		c.Changes[i] = history.ReadChange(r)
 	}
@@ -171,7 +172,7 @@ func fromWireEntry(w wireEntry) (e entry.Entry, err error) {
 }
 
 func fromWireRollback(w *wireRollback) (c RollbackCmd, err error) {
-	c = RollbackCmd{Path: id.Path(w.Path), Target: id.Revision(w.Target), Message: string(w.Message)}
+	c = RollbackCmd{Path: id.Path(w.Path), Target: id.Revision(w.Target), Message: string(w.Message), Reopen: w.Reopen}
 	if c.Folder, err = getFixed[id.Folder](w.Folder); err != nil {
 		return c, err
 	}

@@ -43,6 +43,8 @@ func goldenCommands() []Command {
 		}},
 		PurgeCmd{Folder: f, Path: "a/b", Versions: []Position{{Revision: 2, ID: entry.ID{1}}}},
 		FolderCmd{Op: FolderDestroy, ID: f, RemovedAt: time.Unix(9, 9).UTC()},
+		RollbackCmd{Folder: f, Target: 12, TargetHash: h.Prefix(), Reopen: true},
+		CommitCmd{Folder: f, Origin: OriginTransaction, Changes: []entry.Change{}, Undoes: 12},
 	}
 }
 

@@ -88,7 +88,7 @@ func (h *hostile) command() Command {
 	switch n := h.byte(); n % 16 {
 	case 0:
 		b := h.base()
-		return RollbackCmd{Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash, Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3]}
+		return RollbackCmd{Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash, Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3], Reopen: true}
 	case 6:
 		return PruneCmd{Folder: f, Drop: []RevisionRange{{h.base().Revision, h.base().Revision}}, DeferSweep: n&64 != 0, SweepUntil: Position{Revision: h.base().Revision}}
 	case 7:

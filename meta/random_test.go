@@ -170,7 +170,7 @@ func (w *randomWorld) commitSome(n id.Node) {
 func (w *randomWorld) rollBack() {
 	root, target := oneOf(w.r, "root", somePath(w.r), ""), w.at(oneOf(w.r, "target", w.retained()...))
 	then, before := w.snapshots[target.Revision], w.snapshots[w.head().Revision]
-	cmd := RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash}
+	cmd := RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash, Reopen: true}
 	if now := before[root]; now.Exists() && !then[root].Exists() && then.pathOf(now.ID) != "" {
 		// The entry has been renamed since. A file is restored in place, and a directory is refused.
 		want := maps.Clone(before)

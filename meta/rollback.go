@@ -34,6 +34,7 @@ func (cmd RollbackCmd) apply(c *commit) error {
 	if run, ok := pruned.find(cmd.Target); ok {
 		return refusalError(run.refusal(cmd.Target))
 	}
+	c.conflicts.reopens = cmd.Reopen
 	r := rollback{c: c, paths: history.Paths{Tree: c.base, Retained: pruned.nearest}, target: cmd.Target, dirs: map[id.Path]entry.ID{"": entry.Root}}
 	switch {
 	case len(cmd.Undelete) > 0:

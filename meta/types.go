@@ -31,7 +31,12 @@ const (
 	OriginForget Origin = 6
 	// OriginTransaction marks a commit that is applied exactly, or refused with ReasonStale.
 	OriginTransaction Origin = 7
+	// OriginUndo marks the commit of a CommitCmd that has Undoes. It is not valid in a command.
+	OriginUndo Origin = 8
 )
+
+// Restores reports whether a commit of this origin brings back what history already had.
+func (o Origin) Restores() bool { return o == OriginRollback || o == OriginUndo }
 
 // String returns the name used by `lockstep log --json`.
 func (o Origin) String() string {
@@ -50,6 +55,8 @@ func (o Origin) String() string {
 		return "transaction"
 	case OriginForget:
 		return "forget"
+	case OriginUndo:
+		return "undo"
 	}
 	return "unknown"
 }
@@ -64,7 +71,7 @@ type Commit struct {
 	Sequence id.Sequence
 	Origin   Origin
 	Message  string
-	// Target is the revision that a rollback restored.
+	// Target is the revision that a rollback restored, or that an undo took back.
 	Target id.Revision
 	// Changes is the number of versions that this revision created, apart from DirTimes. Those only
 	// set the time of a directory and accompany other changes.

@@ -9,7 +9,7 @@ import (
 )
 
 // The wire structs define the msgpack encoding of commands. Never reuse a tag or change its
-// meaning. A new tag requires a new commandVersion or rowVersion, and a new RulesVersion.
+// meaning. A new tag requires a new RulesVersion. Make it omitempty, so that old data keeps its encoding.
 
 // commandVersion is the first byte of an encoded command; its kind is the second.
 const commandVersion = 2
@@ -30,6 +30,7 @@ type wireCommit struct {
 	Message []byte `codec:"m,omitempty"`
 	Changes []byte `codec:"c"` // see history.AppendChange
 	Acked   uint64 `codec:"a,omitempty"`
+	Undoes  uint64 `codec:"u,omitempty"`
 }
 
 type wireRollback struct {
@@ -39,6 +40,7 @@ type wireRollback struct {
 	TargetHash []byte   `codec:"h,omitempty"`
 	Message    []byte   `codec:"m,omitempty"`
 	Undelete   [][]byte `codec:"u,omitempty"`
+	Reopen     bool     `codec:"r,omitempty"`
 }
 
 type wireResolve struct {

@@ -88,7 +88,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		err := previewRollback(ctx, changes, &res, emit)
 		return res, err
 	}
-	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
+	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message, Reopen: true}
 	if e == nil {
 		return res, fmt.Errorf("folder %q is not on this machine; roll it back on a machine that syncs it", f.Name)
 	}

@@ -162,6 +162,7 @@ func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *un
 		cmd.Folder = plan.folder
 		cmd.TargetHash = target.Hash.Prefix()
 		cmd.Message = "(undelete)"
+		cmd.Reopen = true
 		c, err := s.submitRollback(ctx, e, op, plan.req.Target, cmd)
 		if err != nil {
 			return res, err

@@ -99,7 +99,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		return res, nil, err
 	}
 	cmd := meta.CommitCmd{
-		Folder: f.ID, Origin: meta.OriginTransaction, Message: fmt.Sprintf("Undo revision %d", undone.Revision),
+		Folder: f.ID, Origin: meta.OriginTransaction, Undoes: undone.Revision,
 		Changes: plan.changes(entry.TimeOf(time.Now())),
 	}
 	if err := plan.tree.Err(); err != nil {

@@ -127,7 +127,7 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		must(err)
 	case "rollback":
 		to, scope := n.cluster.marked(args[0]), id.Path(strings.Join(args[1:], ""))
-		cmd := meta.RollbackCmd{Folder: folderID, Path: scope, Target: to.Revision, TargetHash: to.Hash.Prefix()}
+		cmd := meta.RollbackCmd{Folder: folderID, Path: scope, Target: to.Revision, TargetHash: to.Hash.Prefix(), Reopen: true}
 		accepted(value(n.engine.Submit(ctx, cmd)))
 	case "resolve":
 		open := n.cluster.openConflicts()

@@ -156,7 +156,7 @@ func checkEdits(v *meta.View, c meta.Conflict, s meta.Sides) error {
 		if err != nil {
 			return err
 		}
-		if side.Purged || s.Base.Purged || side.Entry.SameContent(s.Base.Entry) || commit.Origin == meta.OriginRollback || commit.Origin == meta.OriginResolve {
+		if side.Purged || s.Base.Purged || side.Entry.SameContent(s.Base.Entry) || commit.Origin.Restores() || commit.Origin == meta.OriginResolve {
 			return errManual
 		}
 	}
