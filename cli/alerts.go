@@ -38,11 +38,7 @@ other machines keep their alerts.`,
 }
 
 func runAlerts(ctx context.Context, a *app) error {
-	svc, err := a.daemon.service()
-	if err != nil {
-		return err
-	}
-	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	st, err := a.daemon.status(ctx)
 	if err != nil {
 		return err
 	}

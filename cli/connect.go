@@ -22,6 +22,15 @@ func (c *connector) service() (api.Service, error) {
 	return c.serviceAt(home), nil
 }
 
+// status returns the status of the selected node's daemon.
+func (c *connector) status(ctx context.Context) (api.Status, error) {
+	svc, err := c.service()
+	if err != nil {
+		return api.Status{}, err
+	}
+	return api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+}
+
 // serviceAndTarget returns the daemon client and the parsed PATH argument.
 func (c *connector) serviceAndTarget(arg string) (api.Service, api.Target, error) {
 	svc, err := c.service()

@@ -167,11 +167,7 @@ continue separately and stop reporting that. This works on any member.`,
 }
 
 func runRemoteLs(ctx context.Context, a *app) error {
-	svc, err := a.daemon.service()
-	if err != nil {
-		return err
-	}
-	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	st, err := a.daemon.status(ctx)
 	if err != nil {
 		return err
 	}
