@@ -192,12 +192,18 @@ func TestErrorListsPaths(t *testing.T) {
 	if got := w.err.String(); got != "lockstep: wait: 1 path cannot be synced\n  docs:x: permission denied\n" {
 		t.Errorf("stderr %q", got)
 	}
-	api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
-		return api.WaitResult{}, api.Errorf(api.CodeFailed, "wait: stopped").WithPaths([]api.BlockedPath{{Folder: "docs", Reason: "paused"}})
-	})
-	w.run(t, 1, "wait")
-	if got := w.err.String(); got != "lockstep: wait: stopped\n  docs: paused\n" {
-		t.Errorf("stderr %q", got)
+	for state, advice := range map[string]string{
+		"paused": "docs does not sync until you resume it with `lockstep folder resume docs`",
+		"held":   "docs holds these deletions until you commit them with `lockstep folder allow docs`, or restore the files with `lockstep folder revert docs`",
+	} {
+		api.OpWait.Handle(w.fake, func(context.Context, api.WaitRequest) (api.WaitResult, error) {
+			err := api.Errorf(api.CodeFailed, "wait: stopped").WithHint("the same advice")
+			return api.WaitResult{}, err.WithPaths([]api.BlockedPath{{Folder: "docs", Reason: state}})
+		})
+		w.run(t, 1, "wait")
+		if got := w.err.String(); got != "lockstep: wait: stopped\n  "+advice+"\n" {
+			t.Errorf("stderr %q", got)
+		}
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -62,16 +64,24 @@ func badUsage(format string, args ...any) error {
 
 // printError prints err on one line, followed by any paths that it carries.
 func printError(w io.Writer, err error) {
+	e := api.AsError(err)
 	msg := api.ErrorText(err)
+	if len(e.Paths) == 1 && stoppedFolderAdvice(e.Paths[0]) != "" {
+		msg = e.Message // The advice follows on its own line.
+	}
 	if errors.Is(err, context.Canceled) {
 		msg = "interrupted"
 	}
 	fmt.Fprintf(w, "lockstep: %s\n", oneLine(msg))
-	printPaths(w, api.AsError(err).Paths)
+	printPaths(w, e.Paths)
 }
 
 func printPaths(w io.Writer, paths []api.BlockedPath) {
 	for _, p := range paths {
+		if advice := stoppedFolderAdvice(p); advice != "" {
+			fmt.Fprintf(w, "  %s\n", advice)
+			continue
+		}
 		name := printable(p.Path)
 		switch {
 		case p.Folder != "" && name == "":
@@ -81,6 +91,20 @@ func printPaths(w io.Writer, paths []api.BlockedPath) {
 		}
 		fmt.Fprintf(w, "  %s: %s\n", name, printable(oneLine(p.Reason)))
 	}
+}
+
+// stoppedFolderAdvice returns a sentence if p stands for a whole folder that is paused or held, and "" otherwise.
+func stoppedFolderAdvice(p api.BlockedPath) string {
+	if p.Path != "" {
+		return ""
+	}
+	switch p.Reason {
+	case "paused":
+		return p.Folder + " does not sync until you " + render.Hint(&reason.Reason{Code: reason.Paused, Folder: p.Folder})
+	case "held":
+		return p.Folder + " holds these deletions until you " + render.Hint(&reason.Reason{Code: reason.MassDelete, Folder: p.Folder})
+	}
+	return ""
 }
 
 func oneLine(s string) string {
