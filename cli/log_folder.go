@@ -16,7 +16,7 @@ var changeVerbs = map[string]string{
 	"conflict": "conflict",
 }
 
-// originLabels describes the revisions that are not ordinary edits or rollbacks.
+// originLabels describes the revisions that are not ordinary edits, rollbacks or undos.
 var originLabels = map[string]string{
 	"resolve": "conflict resolved", "merge": "automatic merge", "import": "import", "transaction": "transaction",
 	"forget": "folder forget",
@@ -60,11 +60,14 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 func revisionHeading(c api.LogCommit) string {
 	heading := fmt.Sprintf("revision %s  %s  on %s", api.FormatRevision(c.Revision), formatTime(c.Time), c.Node)
 	label := originLabels[c.Origin]
-	if c.Origin == "rollback" {
+	switch c.Origin {
+	case "rollback":
 		label = "rollback"
 		if c.Target != 0 {
 			label += " to revision " + api.FormatRevision(c.Target)
 		}
+	case "undo":
+		label = "undo of revision " + api.FormatRevision(c.Target)
 	}
 	if label == "" {
 		return heading

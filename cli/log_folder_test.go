@@ -20,6 +20,7 @@ func TestFolderLogNamesChanges(t *testing.T) {
 			imported = append(imported, api.PathChange{Action: "create", Path: fmt.Sprint(i), New: file})
 		}
 		for _, c := range []api.LogCommit{
+			{Revision: 7, Origin: "undo", Target: 4, Changes: 1, Sample: []api.PathChange{{Action: "modify", Path: "new", Old: file, New: file}}},
 			{Revision: 6, Origin: "forget", Changes: 1, Sample: []api.PathChange{{Action: "delete", Path: "build", Old: dirState()}}},
 			{Revision: 5, Origin: "rollback", Target: 1, Message: "oops\x1b", Changes: 2, Sample: []api.PathChange{
 				{Action: "modify", Path: "a\nb", Old: file, New: file},
@@ -40,7 +41,9 @@ func TestFolderLogNamesChanges(t *testing.T) {
 		}
 		return api.Freshness{}, nil
 	})
-	want := strings.ReplaceAll(`revision 6  TIME  on laptop (folder forget)
+	want := strings.ReplaceAll(`revision 7  TIME  on laptop (undo of revision 4)
+  edited    new
+revision 6  TIME  on laptop (folder forget)
   forgot    build/
 revision 5  TIME  on laptop (rollback to revision 1)
   message   oops\u001b

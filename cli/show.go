@@ -85,8 +85,11 @@ func printCommit(a *app, c *api.ShowCommit) error {
 		name += ", " + c.Folder + "@" + t
 	}
 	why := c.Origin
-	if c.Origin == "rollback" {
+	switch c.Origin {
+	case "rollback":
 		why = fmt.Sprintf("rollback to revision %d", c.Target)
+	case "undo":
+		why = fmt.Sprintf("undo of revision %d", c.Target)
 	}
 	fmt.Fprintf(a.out.stdout, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(formatTime(c.Time), c.Save), c.Node, why)
 	if c.Message != "" {

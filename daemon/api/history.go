@@ -210,7 +210,7 @@ type LogCommit struct {
 	Save
 	// Previous is the number of the preceding revision. It is set, and Hash is empty, for a queued save.
 	Previous uint64 `json:"previous,omitempty"`
-	// Target is the revision that a rollback restored.
+	// Target is the revision that a rollback restored, or that an undo took back.
 	Target uint64 `json:"target,omitempty"`
 	// PrunedBefore counts the pruned revisions that immediately precede this one.
 	PrunedBefore uint64 `json:"pruned_before,omitempty"`

@@ -145,6 +145,14 @@ func TestUndoCannotReplaceConcurrentEdit(t *testing.T) {
 	}
 }
 
+func TestUndoTooLargeSaysWhatToDo(t *testing.T) {
+	t.Parallel()
+	text := api.ErrorText(errUndoTooLarge("docs", 4))
+	if !strings.Contains(text, "one subdirectory at a time") || !strings.Contains(text, "`lockstep rollback docs@4`") {
+		t.Errorf("got %q", text)
+	}
+}
+
 func TestUndoErrors(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
 
@@ -376,6 +377,34 @@ func TestMassRewrites(t *testing.T) {
 			w.expect()
 		})
 	}
+}
+
+// An undo clears the alert that it answers, and raises none of its own.
+func TestUndoIsNotARewrite(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	w.CommitNow(each(0, 40, "put d/# encrypted")...)
+	w.expect(`rewrote or renamed 40 of the 40 files`)
+	for revision := id.Revision(2); revision <= 3; revision++ {
+		w.Now = w.Now.Add(day)
+		w.undo(revision)
+		w.expect()
+	}
+}
+
+// undo takes back the head revision, which must only have edited files.
+func (w *world) undo(head id.Revision) {
+	v := w.Machine.View()
+	defer v.Close()
+	tree := v.Entries(w.Folder)
+	cmd := meta.CommitCmd{Folder: w.Folder, Origin: meta.OriginTransaction, Undoes: head}
+	for p := range tree.Between(head, head) {
+		now := tree.Head(p.ID)
+		version := entry.VersionID{0xff, byte(head), byte(len(cmd.Changes))}
+		cmd.Changes = append(cmd.Changes, entry.Change{ID: p.ID, Version: version, Base: now.Version, Old: now.Entry, New: tree.At(p.ID, head-1).Entry})
+	}
+	w.must(tree.Err())
+	w.Do(cmd)
 }
 
 func TestDismissedRewriteStaysDismissed(t *testing.T) {

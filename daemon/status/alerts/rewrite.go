@@ -127,7 +127,7 @@ func (c *cursor) advance(t *history.Tree, commit meta.Commit) burst {
 	if !ok || b.endedBy(now) {
 		b = fresh
 	}
-	isEdit := commit.Origin != meta.OriginRollback && commit.Origin != meta.OriginForget
+	isEdit := !commit.Origin.Restores() && commit.Origin != meta.OriginForget
 	for p := range t.Between(commit.Revision, commit.Revision) {
 		current := t.Get(p)
 		previous := t.At(p.ID, c.Revision)

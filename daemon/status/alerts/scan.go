@@ -78,7 +78,7 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 			b.Reported = true
 		}
 		c.Bursts[commit.Node] = b
-		if commit.Origin == meta.OriginRollback {
+		if commit.Origin.Restores() {
 			s.clearRolledBack(tree, commit, c.Bursts)
 		}
 	}
@@ -157,7 +157,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 	return nil
 }
 
-// clearRolledBack removes the alerts and bursts of the mass rewrites that a rollback has mostly undone.
+// clearRolledBack removes the alerts and bursts of the mass rewrites that a rollback or an undo has mostly taken back.
 func (s *Service) clearRolledBack(tree *history.Tree, rollback meta.Commit, bursts map[id.Node]burst) {
 	undoes := func(base id.Revision, count int) bool {
 		return base < rollback.Revision && 2*restoredBy(tree, rollback.Revision, base) > count

@@ -28,6 +28,8 @@ func TestBrowserUndoOlderChange(t *testing.T) {
 	u.see("1 item left alone")
 	u.expect("plan.md", "better")
 	u.expect("budget.csv", "later")
+	u.see(fmt.Sprint("Undo of revision ", mistake))
+	u.audit("undo-done")
 
 	u.click("Undo", "Undo this change")
 	u.expect("plan.md", "good")

@@ -22,9 +22,9 @@ const origins = {
 
 const previous = (commit) => (commit.queued ? (commit.previous ?? 0) : commit.revision - 1);
 
-function originOf({ origin, target, message }) {
+function originOf({ origin, target }) {
   if (origin === "rollback") return target ? `Restored from ${target}` : "Restored";
-  if (origin === "transaction" && /^Undo revision \d+$/.test(message)) return null; // The message says it all.
+  if (origin === "undo") return `Undo of revision ${target}`;
   return origins[origin];
 }
 
