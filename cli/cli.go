@@ -131,7 +131,7 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("marking", "Marking history:", newCommitCommand(a), newTagCommand(a), newTagsCommand(a))
 	addGroup("back", "Getting files back:", newUndoCommand(a), newUndeleteCommand(a), newRollbackCommand(a), newRestoreCommand(a))
 	addGroup("cluster", "Machines:",
-		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
+		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newLeaveCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
 	addGroup("maintenance", "Storage and backups:",
 		newGCCommand(a), newPurgeCommand(a), newVerifyCommand(a), newBackupCommand(a), newRemoteCommand(a))

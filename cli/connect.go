@@ -45,5 +45,15 @@ func (c *connector) serviceAndTarget(arg string) (api.Service, api.Target, error
 // it rejects each request as a usage error, with the advice to restart it.
 func (c *connector) responds(ctx context.Context, home string) bool {
 	_, err := api.OpStatus.Call(ctx, c.serviceAt(home), api.StatusRequest{})
-	return err == nil || api.CodeOf(err) == api.CodeUsage
+	return err == nil || api.CodeOf(err) == api.CodeUsage || api.IsNotSetUp(err)
+}
+
+// stopIfNotSetUp stops a daemon that waits to be set up in the browser, so that a command can
+// set up home instead.
+func (c *connector) stopIfNotSetUp(ctx context.Context, home string) error {
+	if _, err := api.OpStatus.Call(ctx, c.serviceAt(home), api.StatusRequest{}); !api.IsNotSetUp(err) {
+		return nil
+	}
+	_, err := stopDaemon(ctx, home)
+	return err
 }

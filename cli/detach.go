@@ -57,6 +57,9 @@ func runDetached(ctx context.Context, daemon *connector, home string, o daemonOp
 	}
 	defer stderr.Close()
 	cmd := exec.Command(exe, "--home", home, "daemon", "--log-to-file")
+	if o.awaitSetUp {
+		cmd.Args = append(cmd.Args, "--await-setup")
+	}
 	if o.level != "" {
 		cmd.Args = append(cmd.Args, "--log-level", o.level)
 	}

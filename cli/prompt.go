@@ -34,9 +34,9 @@ func (p *prompter) shouldAsk() bool {
 	return term.IsTerminal(int(stderr.Fd())) && term.IsTerminal(int(p.stdin.Fd())) && !backgroundJob(p.stdin)
 }
 
-// confirm asks a question. It returns declined unless the answer is yes.
-func (p *prompter) confirm(ctx context.Context, question string, declined error) error {
-	fmt.Fprintf(p.stderr, "%s [y/N] ", question)
+// ask returns the answer to a question, in lower case. It is empty at the end of the input.
+func (p *prompter) ask(ctx context.Context, question string) (string, error) {
+	fmt.Fprintf(p.stderr, "%s ", question)
 	answer := make(chan string, 1)
 	go func() { // the read cannot be canceled, but cancellation ends the process
 		line, _ := bufio.NewReader(p.stdin).ReadString('\n')
@@ -45,13 +45,22 @@ func (p *prompter) confirm(ctx context.Context, question string, declined error)
 	select {
 	case <-ctx.Done():
 		fmt.Fprintln(p.stderr)
-		return ctx.Err()
+		return "", ctx.Err()
 	case s := <-answer:
-		if s == "y" || s == "yes" {
-			return nil
-		}
-		return declined
+		return s, nil
 	}
+}
+
+// confirm asks a question. It returns declined unless the answer is yes.
+func (p *prompter) confirm(ctx context.Context, question string, declined error) error {
+	answer, err := p.ask(ctx, question+" [y/N]")
+	if err != nil {
+		return err
+	}
+	if answer == "y" || answer == "yes" {
+		return nil
+	}
+	return declined
 }
 
 // confirmDestruction asks before an action that cannot be undone. It refuses if nobody can answer.

@@ -210,7 +210,7 @@ func watchdog(ctx context.Context, a *app, home string, log *slog.Logger) {
 		probeCtx, cancel := context.WithTimeout(ctx, timeout/3)
 		_, err := api.OpStatus.Call(probeCtx, svc, api.StatusRequest{})
 		cancel()
-		if err == nil {
+		if err == nil || api.IsNotSetUp(err) {
 			err = notifySystemd(socket, "WATCHDOG=1")
 		}
 		if err != nil && ctx.Err() == nil {

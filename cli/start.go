@@ -44,15 +44,18 @@ func newInitCommand(a *app) *cobra.Command {
 home directory (--home) must not be set up already. You do not need this command
 if you use "lockstep up".`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runInit(a, o) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runInit(cmd.Context(), a, o) },
 	}
 	o.flags(cmd, "name")
 	return cmd
 }
 
-func runInit(a *app, o nodeOptions) error {
+func runInit(ctx context.Context, a *app, o nodeOptions) error {
 	home, err := a.env.home()
 	if err != nil {
+		return err
+	}
+	if err := a.daemon.stopIfNotSetUp(ctx, home); err != nil {
 		return err
 	}
 	if err := a.node.Init(node.InitOptions{Home: home, Name: o.name, Listen: o.listen, Advertise: o.advertise}); err != nil {
@@ -93,6 +96,9 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	if hasNode(home) {
 		return runJoinExisting(ctx, a, home, token, o)
 	}
+	if err := a.daemon.stopIfNotSetUp(ctx, home); err != nil {
+		return err
+	}
 	bar := a.out.progress("joining")
 	err = a.node.Join(ctx, node.JoinOptions{Home: home, Token: token, Name: o.name, Listen: o.listen, Advertise: o.advertise})
 	bar.stop()
@@ -117,6 +123,7 @@ type daemonOptions struct {
 	level, format   string
 	toFile          bool
 	checkpointsOnly bool
+	awaitSetUp      bool
 }
 
 func (o *daemonOptions) flags(cmd *cobra.Command) {
@@ -164,6 +171,7 @@ background, see "lockstep up --detach" and "lockstep service install".`,
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&o.toFile, "log-to-file", false, "log to the file that \"lockstep paths\" lists")
 	cmd.Flags().BoolVar(&o.checkpointsOnly, "checkpoints-only", false, "do not sync; serve the checkpoints even if the machine cannot start")
+	cmd.Flags().BoolVar(&o.awaitSetUp, "await-setup", false, "if the machine is not set up, wait for that in the web interface")
 	return cmd
 }
 
@@ -195,7 +203,11 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	if err != nil {
 		return err
 	}
-	if !hasNode(home) {
+	if !hasNode(home) && o.awaitSetUp {
+		if err := node.CreateHome(home); err != nil {
+			return err
+		}
+	} else if !hasNode(home) {
 		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home)
 	}
 	parent, cancel := context.WithCancelCause(parent)
@@ -209,7 +221,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	g.Go(func() error {
 		defer close(ended)
 		return a.node.Run(ctx, node.RunOptions{
-			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly,
+			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
 			Ready: func(addr string) {
 				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 				close(serving)

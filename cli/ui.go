@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
 const (
@@ -26,8 +27,11 @@ func newUICommand(a *app) *cobra.Command {
 		Use:   "ui",
 		Short: "Open the web interface",
 		Long: `Open this machine's web interface in your browser and sign in. If there is no
-display, print the login URL and how to reach it through SSH. The daemon must be
-running. To change the address or turn it off, set ui_listen in config.toml.
+display, print the login URL and how to reach it through SSH. To change the
+address or turn it off, set ui_listen in config.toml.
+
+If the daemon is not running, this starts it in the background. On a new
+machine, the page offers to begin a cluster or to join one with an invite.
 
 The login URL gives full control of this machine, so treat it like a password.
 It stays valid until you use --reset-token.`,
@@ -46,6 +50,9 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 		return err
 	}
 	login, err := api.OpUILogin.Call(ctx, api.NewClient(home), r)
+	if api.CodeOf(err) == api.CodeNotRunning && node.CheckFormat(home) == nil {
+		login, err = startForUI(ctx, a, home, r)
+	}
 	if err != nil {
 		return err
 	}
@@ -73,6 +80,28 @@ func runUI(ctx context.Context, a *app, r api.UILoginRequest, printOnly bool) er
 	}
 	_, err = fmt.Fprintln(a.out.stdout, login.URL)
 	return err
+}
+
+// startForUI starts the daemon in the background and signs in. If that fails, no daemon is left.
+func startForUI(ctx context.Context, a *app, home string, r api.UILoginRequest) (login api.UILogin, err error) {
+	isNew := !hasNode(home)
+	if isNew { // The daemon's log must not be written to an unrelated directory.
+		if err := node.CreateHome(home); err != nil {
+			return login, err
+		}
+	}
+	err = runDetached(ctx, a.daemon, home, daemonOptions{awaitSetUp: isNew}, func(ctx context.Context) (err error) {
+		login, err = api.OpUILogin.Call(ctx, api.NewClient(home), r)
+		return err
+	})
+	if err != nil {
+		return login, err
+	}
+	fmt.Fprintln(a.out.stderr, "started Lockstep in the background; stop it with `lockstep stop`")
+	if isNew {
+		fmt.Fprintln(a.out.stderr, "this machine is not set up yet; continue in the browser")
+	}
+	return login, nil
 }
 
 func openBrowser(url string) error {

@@ -27,10 +27,10 @@ func newUpCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up [PATH]",
 		Short: "Set up this machine and start syncing a directory",
-		Long: `Set up this machine if necessary, add PATH as a synced folder, print the command
-to run on the next machine, and keep syncing until you press Ctrl-C. If the
-daemon is already running, only add the folder and print the command. It is safe
-to run this again.
+		Long: `Set up this machine if necessary, add PATH as a synced folder, and keep syncing
+until you press Ctrl-C. If the daemon is already running, only add the folder.
+For a new cluster or folder, print the command to run on the next machine.
+It is safe to run this again.
 
 With --detach, the daemon runs in the background until "lockstep stop". To start
 it automatically after a reboot, run "lockstep service install".
@@ -39,6 +39,9 @@ With --join, the new machine joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
 are already in PATH. This also works if you have already run "lockstep up" here;
 see "lockstep join --help".
+
+If there is no --name and the cluster has no folder named like PATH, you are
+asked which folder it is. Without a terminal, --join lists the choices instead.
 
 A missing PATH is created if its parent exists or it is under $HOME.`,
 		Example: `  lockstep up ~/notes
@@ -140,6 +143,9 @@ func (u *upCommand) run(ctx context.Context) error {
 
 // createNode creates a node, in a new cluster or in the cluster of the token.
 func (u *upCommand) createNode(ctx context.Context) error {
+	if err := u.app.daemon.stopIfNotSetUp(ctx, u.state.home); err != nil {
+		return err
+	}
 	n := u.opts.node
 	if u.opts.token == "" {
 		u.state.created = true
@@ -265,16 +271,21 @@ func (u *upCommand) ready(ctx context.Context) error {
 		fmt.Fprintf(u.app.out.stderr, "warning: %s\n", printable(st.Cluster.Notice))
 		return rep.printNextSteps()
 	}
+	createdFolder := false
 	if u.opts.path != "" {
 		r, err := addRequest(u.app.env, u.opts.path, u.opts.folder, u.opts.prefer)
 		if err != nil {
 			return err
 		}
 		r.Only = u.opts.only
+		if r.Name, err = u.chooseFolder(ctx, r); err != nil {
+			return err
+		}
 		res, known, err := ensureFolder(ctx, u.app, u.svc, r)
 		if err != nil {
 			return u.explainAddError(err)
 		}
+		createdFolder = !res.Joined
 		if err := rep.printFolder(res, known); err != nil {
 			return err
 		}
@@ -283,7 +294,8 @@ func (u *upCommand) ready(ctx context.Context) error {
 		return err
 	}
 	warnAddress(u.app.out.stderr, st.Node, node.Paths(u.state.home).Config)
-	if !u.state.joined && u.state.join.Outcome != api.JoinReconnected {
+	somethingNew := u.state.created || createdFolder
+	if somethingNew && u.opts.token == "" {
 		rep.invite(ctx, u.app, u.svc)
 	}
 	if err := rep.printNextSteps(); err != nil {
@@ -495,7 +507,7 @@ func (u *upReport) printNextSteps() error {
 		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s", u.Expires.Local().Format("15:04"), u.JoinCommand, fullAccessNotice); err != nil {
 			return err
 		}
-	} else if u.state.joined {
+	} else {
 		if err := u.printLine("to add another machine: lockstep invite"); err != nil {
 			return err
 		}

@@ -134,11 +134,11 @@ func TestUpFirstMachine(t *testing.T) {
 	}
 	// Repeating the command starts the node without adding the folder again.
 	w.up(t, 0, "My Notes", "--name", "notes")
-	w.checkSteps(t, "run", "invite auto 1h0m0s")
-	// Without PATH, the join command names the node's only folder.
+	w.checkSteps(t, "run")
+	// A restart creates no invite, but says how to get one.
 	w.up(t, 0)
-	w.checkSteps(t, "run", "invite auto 1h0m0s")
-	if !strings.Contains(w.out.String(), "--name notes ~/'My Notes'\n") {
+	w.checkSteps(t, "run")
+	if !strings.Contains(w.out.String(), "to add another machine: lockstep invite\n") {
 		t.Errorf("stdout %s", w.out.String())
 	}
 }
@@ -159,6 +159,27 @@ func TestUpNextMachine(t *testing.T) {
 	w.checkSteps(t)
 	if !strings.Contains(w.err.String(), w.home) {
 		t.Errorf("stderr %q", w.err.String())
+	}
+}
+
+// Without a terminal, joining creates a folder beside the cluster's own only if it is named.
+func TestUpJoinOffersFolders(t *testing.T) {
+	t.Parallel()
+	w := newUpFixture(t)
+	w.folders = []api.Folder{{Name: "notes"}, {Name: "photos"}}
+	w.up(t, exitUsage, "--join", "lockstep1-T", "Pictures")
+	w.checkSteps(t, "join lockstep1-T", "run")
+	for _, name := range []string{"notes", "photos", "pictures"} {
+		if want := "  lockstep up --name " + name + " ~/Pictures\n"; !strings.Contains(w.err.String(), want) {
+			t.Errorf("stderr does not contain %q:\n%s", want, w.err.String())
+		}
+	}
+
+	for _, folders := range [][]api.Folder{nil, {{Name: "notes"}, {Name: "photos"}}} {
+		w := newUpFixture(t)
+		w.folders = folders
+		w.up(t, 0, "--join", "lockstep1-T", "photos")
+		w.checkSteps(t, "join lockstep1-T", "run", "add /photos ")
 	}
 }
 
@@ -200,7 +221,7 @@ func TestUpUnmounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.up(t, 0, "sync")
-	w.checkSteps(t, "run", "invite auto 1h0m0s")
+	w.checkSteps(t, "run")
 	if _, err := os.Stat(filepath.Join(w.wd, "sync")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the missing directory was recreated: %v", err)
 	}
@@ -222,15 +243,15 @@ func TestUpWithRunningDaemon(t *testing.T) {
 		}
 	}
 	// --json prints one document that includes the folder's fields.
-	for range 2 {
-		w.up(t, 0, "more", "--json")
+	for _, want := range []string{"lockstep up --join lockstep1-T --name other ~/other", ""} {
+		w.up(t, 0, "other", "--json")
 		var res struct {
 			api.FolderAddResult
 			Home, Node  string
 			JoinCommand string `json:"join_command"`
 		}
-		if err := json.Unmarshal(w.out.Bytes(), &res); err != nil || res.Path != filepath.Join(w.wd, "more") || res.Home != w.home ||
-			res.JoinCommand != "lockstep up --join lockstep1-T --name more ~/more" {
+		if err := json.Unmarshal(w.out.Bytes(), &res); err != nil || res.Path != filepath.Join(w.wd, "other") || res.Home != w.home ||
+			res.JoinCommand != want {
 			t.Errorf("up --json: %+v, %v", res, err)
 		}
 	}
@@ -238,7 +259,7 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	api.OpInvite.Handle(w.fake, func(context.Context, api.InviteRequest) (api.Invite, error) {
 		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "no quorum")
 	})
-	w.up(t, 0, "more")
+	w.up(t, 0, "third")
 	if !strings.Contains(w.err.String(), "could not create a join command: too few machines are online; run `lockstep invite` later") {
 		t.Errorf("stderr %s", w.err.String())
 	}

@@ -28,6 +28,8 @@ var classes = map[reason.Code]Code{
 	reason.StillVoter:          CodeTimeout,
 	reason.DaemonUnresponsive:  CodeTimeout,
 
+	reason.NotSetUp: CodeNotRunning,
+
 	reason.BackupIncomplete: CodeProblems,
 	reason.BackupCorrupt:    CodeProblems,
 

@@ -312,6 +312,16 @@ var (
 		Name: "node/rm", Timeout: storeTimeout, Web: true,
 		Summary: "Remove a node from the cluster",
 	})
+	// OpLeave returns before the daemon archives the node and waits for OpSetUp.
+	OpLeave = unary[LeaveRequest, LeaveResult](Operation{
+		Name: "leave", Timeout: storeTimeout, Web: true,
+		Summary: "Take this machine out of its cluster",
+	})
+	// OpSetUp returns before the new node starts. Until then, other operations fail; see IsNotSetUp.
+	OpSetUp = unary[SetUpRequest, SetUpResult](Operation{
+		Name: "setup", Timeout: joinTimeout, Web: true,
+		Summary: "Begin or join a cluster on a machine that is not set up",
+	})
 	// OpNodeSet waits a few seconds for votes to move.
 	OpNodeSet = unary[NodeSetRequest, NodeSetResult](Operation{
 		Name: "node/set", Timeout: 2 * quickTimeout, Web: true,

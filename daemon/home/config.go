@@ -42,6 +42,8 @@ type Config struct {
 	// Follow is true if the user did not choose Advertise, which then tracks the machine's
 	// current address.
 	Follow bool `json:"follow,omitempty"`
+	// LeftTo is set while a node that has left its cluster is moved to this entry of the home directory.
+	LeftTo string `json:"left_to,omitempty"`
 }
 
 // Advertised returns Advertise followed by AlsoAdvertise.

@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/gofrs/flock"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/wire"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/private"
@@ -53,16 +55,20 @@ func checkUnused(h Dir) error {
 	if err != nil {
 		return fmt.Errorf("read home directory: %w", err)
 	}
+	if slices.ContainsFunc(entries, h.isPreviousHome) {
+		return nil // Its node has left a cluster.
+	}
 	related := []string{
 		h.IdentityDir(), h.ConfigFile(), h.SettingsFile(), h.LockFile(), h.AddressBookFile(),
 		h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.QuarantineDir(),
 		h.Path(MappingsFile), h.Path(UptimeFile), h.Path(AlertsFile), h.Path(NotifiedFile), h.Path(UITokenFile),
-		h.Path(RemotesFile), h.Path(LogDir), h.Path("lost+found"),
+		h.Path(RemotesFile), h.Path(LogDir), h.ScratchDir(), h.Path("lost+found"),
 	}
 	for _, entry := range entries {
 		path := h.Path(entry.Name())
 		switch {
 		case slices.Contains(related, path):
+		case wire.IsSocketFile(entry.Name()): // of a daemon that waits to be set up
 		case atomicfile.IsTemp(entry.Name()): // left by an interrupted attempt
 		case path == h.RestoreDir():
 			return reason.Errorf(reason.HomePartlyRestored, "%s contains a partly restored backup", h)
@@ -71,6 +77,15 @@ func checkUnused(h Dir) error {
 		}
 	}
 	return nil
+}
+
+// isPreviousHome reports whether an entry of h is the home directory of an earlier node.
+func (h Dir) isPreviousHome(entry fs.DirEntry) bool {
+	if !strings.HasPrefix(entry.Name(), PreviousPrefix) {
+		return false
+	}
+	_, err := Dir(h.Path(entry.Name())).LoadConfig()
+	return err == nil
 }
 
 // ErrLocked means that another process holds the lock.

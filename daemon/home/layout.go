@@ -99,6 +99,8 @@ const (
 	AlertsFile = "alerts.json"
 	// NotifiedFile records what was reported to notify_command.
 	NotifiedFile = "notified.json"
+	// PreviousPrefix starts the names of the home directories that earlier nodes were moved to.
+	PreviousPrefix = "previous-"
 	// SpaceProbeFile exists for a moment, to test whether a full disk has room again.
 	SpaceProbeFile = "space-probe"
 	// UITokenFile holds the secret that gives access to the web UI.

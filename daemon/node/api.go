@@ -20,7 +20,7 @@ func (n *node) api() api.Handlers {
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
 		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
-		Keepers: n.keepers, Admission: n.admission,
+		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.standings, n.failed.send)
@@ -80,6 +80,8 @@ func (n *node) api() api.Handlers {
 	api.OpJoin.Handle(h, joiner.Join)
 	api.OpRejoin.Handle(h, joiner.Rejoin)
 	api.OpNodeRemove.Handle(h, memberAdmin.NodeRemove)
+	api.OpLeave.Handle(h, memberAdmin.Leave)
+	api.OpSetUp.Handle(h, refuseSetUp)
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
 	api.OpRecover.Handle(h, memberAdmin.Recover)

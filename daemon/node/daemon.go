@@ -40,6 +40,9 @@ type RunOptions struct {
 	// CheckpointsOnly leaves the node stopped and serves its checkpoints, until it joins a cluster. That
 	// works even if a hostile member has left the metadata in a state from which the node cannot start.
 	CheckpointsOnly bool
+	// AwaitSetUp accepts a home directory from CreateHome that has no node yet. The daemon then
+	// waits for api.OpSetUp, as it also does after its node has left the cluster.
+	AwaitSetUp bool
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -61,7 +64,11 @@ func Run(ctx context.Context, o RunOptions) error {
 		return err
 	}
 	h := home.Dir(o.Home)
-	release, err := h.LockExisting()
+	lock := h.LockExisting
+	if o.AwaitSetUp {
+		lock = h.Lock
+	}
+	release, err := lock()
 	if err != nil {
 		return err
 	}
@@ -128,6 +135,13 @@ func (d *daemon) runOnce(ctx context.Context, fatal func(error)) (restart bool, 
 	if err := rejoin.FinishSwitch(d.home); err != nil {
 		return false, err
 	}
+	if err := rejoin.FinishLeave(d.home); err != nil {
+		return false, err
+	}
+	if _, err := d.home.LoadConfig(); errors.Is(err, home.ErrNoNode) {
+		err := d.awaitSetUp(ctx)
+		return err == nil, err
+	}
 	cause := rejoin.Pending(d.home)
 	if cause == nil {
 		err := d.runNode(ctx, fatal)
@@ -159,10 +173,15 @@ func (d *daemon) serveStopped(ctx context.Context, fatal func(error), cause *clu
 		checkpointsOnly: d.opts.CheckpointsOnly,
 	}
 	defer stopped.close()
+	ctx, restart := context.WithCancel(ctx)
+	defer restart()
 	return rejoin.Run(ctx, d.home, rejoin.Options{
 		Log: d.log, Fatal: fatal, Ready: d.ready, ReleaseStores: stopped.close,
 		Serve: func(ctx context.Context, l net.Listener, handlers api.Handlers) error {
 			stopped.handle(handlers)
+			api.OpLeave.Handle(handlers, func(_ context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
+				return d.leaveStopped(r, restart)
+			})
 			return d.serveAPI(ctx, l, handlers)
 		},
 		Listen: d.listenControl,

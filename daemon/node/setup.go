@@ -70,6 +70,8 @@ type JoinOptions struct {
 	// Starting is true if the caller runs the node next. The join is then complete only when the
 	// node has reached the cluster, so that a failed start leaves no permanent member.
 	Starting bool
+
+	locked bool // the caller holds the lock of Home
 }
 
 // Join creates an identity and joins the token's cluster as a learner. Its errors wrap those of
@@ -85,11 +87,13 @@ func Join(ctx context.Context, o JoinOptions) error {
 	if err != nil {
 		return err
 	}
-	release, err := h.Lock() // a concurrent Join must not use an identity that is discarded below
-	if err != nil {
-		return err
+	if !o.locked {
+		release, err := h.Lock() // a concurrent Join must not use an identity that is discarded below
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
-	defer release()
 	ident, r, err := cluster.RequestAdmission(ctx, h, c, token)
 	if err != nil {
 		return cluster.JoinError(o.Home, err)

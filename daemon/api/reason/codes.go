@@ -292,6 +292,9 @@ const (
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )
 
+// NotSetUp is the answer of a daemon whose machine belongs to no cluster.
+const NotSetUp Code = "not_set_up"
+
 // Copies of a machine. The first two are notices on the other machines, and the rest say why a halted
 // copy cannot rejoin.
 const (
@@ -395,6 +398,7 @@ const (
 	CopiesLowered      Code = "copies_lowered"      // Folder, Count, Total (the former number)
 	RemovedEverywhere  Code = "removed_everywhere"  // Folder
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
+	MachineLeft        Code = "machine_left"        // Detail (its name)
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
 	UrgentAlert        Code = "urgent_alert"        // Folder, Cause

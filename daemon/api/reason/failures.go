@@ -173,6 +173,8 @@ const (
 	RejoinNoQuorum     Code = "rejoin_no_quorum"    // Nodes
 	RejoinNeedsInvite  Code = "rejoin_needs_invite" // Nodes
 	RemoveSelf         Code = "remove_self"
+	LeaveCutOff        Code = "leave_cut_off"
+	LeaveUnsent        Code = "leave_unsent"
 	NodeHasOnlyCopy    Code = "node_has_only_copy"
 	NodeHasOnlyHistory Code = "node_has_only_history" // Nodes
 	StillVoter         Code = "still_voter"

@@ -52,6 +52,7 @@ var alertMessages = table{
 		text: "{author} destroyed the folder {folder} and its history {when}",
 		hint: hintCheckpoints,
 	},
+	reason.MachineLeft: {text: "the machine {detail:quoted} left the cluster {when}"},
 	reason.MachineRemoved: {
 		text: "{author} removed the machine {detail:quoted} {when}",
 		hint: "if that was not intended, add it again with `lockstep invite`",

@@ -188,6 +188,7 @@ var clusterMessages = table{
 		text: "this machine cannot carry on under its name, because the other {nodes} is still running",
 		hint: "switch that machine off first, or keep both with `lockstep rejoin --name NAME`",
 	},
+	reason.NotSetUp: {text: "this machine is not set up yet", hint: "run `lockstep ui` or `lockstep up PATH`"},
 	reason.CopyNotMember: {
 		text: "this machine's key is no longer a member of the cluster",
 		hint: "run `lockstep invite` on another machine, and `lockstep join TOKEN` here; your files are kept",

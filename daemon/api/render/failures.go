@@ -195,7 +195,9 @@ var clusterFailures = table{
 	reason.RejoinNoQuorum:     {hint: "switch more of them on; or, to continue with this machine's history, run `lockstep rejoin` on {nodes:all}"},
 	reason.RejoinNeedsInvite:  {hint: "run `lockstep invite` on {nodes:or} and `lockstep join TOKEN` here, which keeps your files and edits"},
 	reason.NothingToRecover:   {hint: "run it on another machine"},
-	reason.RemoveSelf:         {hint: "run this command on another machine"},
+	reason.RemoveSelf:         {hint: "run this command on another machine, or `lockstep leave` here"},
+	reason.LeaveCutOff:        {hint: "try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them"},
+	reason.LeaveUnsent:        {hint: "see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here"},
 	reason.NodeHasOnlyCopy: {
 		hint: "wait until `lockstep status` shows another machine in sync, or use --force to remove it anyway; " +
 			"its files are not deleted",

@@ -19,6 +19,9 @@ const (
 	pointerName = "control.path"
 )
 
+// IsSocketFile reports whether Listen may create an entry of the given name in a home directory.
+func IsSocketFile(name string) bool { return name == socketName || name == pointerName }
+
 // ErrInUse is returned by Listen if a daemon is already listening.
 var ErrInUse = errors.New("another daemon is running in this home directory")
 

@@ -24,7 +24,6 @@ import (
 const (
 	stagedName     = "joining"
 	installingName = "joined"
-	previousPrefix = "previous-"
 )
 
 // stagedHome returns the directory in which the node that will replace this one is prepared.
@@ -33,12 +32,12 @@ func stagedHome(h home.Dir) home.Dir { return home.Dir(h.Path(stagedName)) }
 // previousHome returns the home directory to which the node replaced by next is moved. Only the user
 // deletes it.
 func previousHome(h home.Dir, next id.Node) home.Dir {
-	return home.Dir(h.Path(previousPrefix + next.Short()))
+	return home.Dir(h.Path(home.PreviousPrefix + next.Short()))
 }
 
-// PreviousHomes lists the home directories of the nodes that joins have replaced.
+// PreviousHomes lists the home directories of the nodes that joins have replaced, or that have left.
 func PreviousHomes(h home.Dir) []string {
-	all, _ := filepath.Glob(h.Path(previousPrefix) + "*")
+	all, _ := filepath.Glob(h.Path(home.PreviousPrefix) + "*")
 	return all
 }
 
@@ -47,7 +46,11 @@ func PreviousHomes(h home.Dir) []string {
 func FinishSwitch(h home.Dir) error {
 	next := home.Dir(h.Path(installingName))
 	if _, err := os.Lstat(stagedHome(h).ConfigFile()); err == nil {
-		if err := archiveNode(h); err != nil {
+		staged, err := transport.LoadIdentity(stagedHome(h).IdentityDir())
+		if err != nil {
+			return err
+		}
+		if err := archiveNode(h, previousHome(h, staged.ID())); err != nil {
 			return fmt.Errorf("archive the previous machine: %w", err)
 		}
 		if err := os.Rename(string(stagedHome(h)), string(next)); err != nil {
@@ -68,18 +71,13 @@ func FinishSwitch(h home.Dir) error {
 	return os.RemoveAll(string(next))
 }
 
-// archiveNode moves the node to previousHome. It can be started there to read its history, but it
+// archiveNode moves the node to another home. It can be started there to read its history, but it
 // syncs no folders and does not compete for the port.
-func archiveNode(h home.Dir) error {
-	next, err := transport.LoadIdentity(stagedHome(h).IdentityDir())
-	if err != nil {
-		return err
-	}
+func archiveNode(h, to home.Dir) error {
 	c, err := h.LoadConfig()
 	if err != nil {
 		return err
 	}
-	to := previousHome(h, next.ID())
 	if err := os.MkdirAll(string(to), 0o700); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -31,6 +32,7 @@ const (
 
 // Options holds the dependencies of a Service.
 type Options struct {
+	Home     home.Dir
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
 	Machine  *meta.Machine
@@ -42,6 +44,8 @@ type Options struct {
 	Addresses *addrbook.Book
 	Keepers   *keeper.Service
 	Admission *cluster.Admission
+	// Wait handles api.OpWait.
+	Wait func(context.Context, api.WaitRequest) (api.WaitResult, error)
 	// Fail stops the node with an error.
 	Fail func(error)
 }

@@ -12,5 +12,6 @@
 //  5. Commit the removal with the number of its proposals that are covered.
 //     The state machine rejects the removal if there are more by then.
 //
-// A forced removal waits only briefly, and reports what the checks find.
+// A forced removal waits only briefly, and reports what the checks find. A node that leaves
+// sends its changes, and then takes the same steps on itself.
 package admin

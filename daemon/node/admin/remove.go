@@ -100,14 +100,18 @@ func (s *Service) findAndRemove(ctx context.Context, r api.NodeRemoveRequest) (a
 }
 
 // remove hands over a member's history, demotes it and removes it.
-func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) error {
+func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (err error) {
 	setLeaving := func(leaving bool) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cluster.CommitTimeout)
 		defer cancel()
 		return s.opts.Keepers.SetLeaving(ctx, rec.ID, leaving)
 	}
 	// After a failure, the member remains a keeper. It also clears the flag itself when it restarts.
-	defer func() { _ = setLeaving(false) }()
+	defer func() {
+		if err != nil {
+			_ = setLeaving(false)
+		}
+	}()
 	if err := setLeaving(true); err != nil {
 		return s.opts.Quorum.CommitError(action, err, "")
 	}
@@ -131,7 +135,11 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 		return err
 	}
 	res.Voters = s.voterNames()
-	return s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}, Limit: limit})
+	cmd := meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}, Limit: limit}
+	if rec.ID == s.opts.Members.Self() {
+		return s.commitOwnRemoval(ctx, action, cmd)
+	}
+	return s.commit(ctx, action, cmd)
 }
 
 // handOver runs the checks until the member commits nothing during them, and returns NodeCmd.Limit.
@@ -264,10 +272,7 @@ func (s *Service) unreplicatedFolders(ctx context.Context, node id.Node) (out []
 // can exceed what its heartbeat says, since it may just have committed. Without a heartbeat, it
 // is assumed to have every folder.
 func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Folder]id.Revision, error) {
-	if s.opts.Peers.Online(node) {
-		s.opts.Quorum.Poll(ctx, []id.Node{node})
-	}
-	h, seen := s.opts.Peers.Last(node)
+	states, seen := s.folderStates(ctx, node)
 	v := s.opts.Machine.View()
 	defer v.Close()
 	all, err := v.Folders()
@@ -276,7 +281,7 @@ func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Fol
 	}
 	out := make(map[id.Folder]id.Revision)
 	for _, f := range all {
-		i := slices.IndexFunc(h.Folders, func(st peers.FolderState) bool { return st.Folder == f.ID })
+		i := slices.IndexFunc(states, func(st peers.FolderState) bool { return st.Folder == f.ID })
 		notSynced := seen && i < 0
 		if f.Removed || notSynced {
 			continue
@@ -287,7 +292,7 @@ func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Fol
 		}
 		want := head.Revision
 		if i >= 0 {
-			want = max(want, h.Folders[i].Revision)
+			want = max(want, states[i].Revision)
 		}
 		if want > 0 {
 			out[f.ID] = want
@@ -296,8 +301,20 @@ func (s *Service) latestRevisions(ctx context.Context, node id.Node) (map[id.Fol
 	return out, nil
 }
 
-// remainingStates returns fresh folder states from this node and all responding members except
-// those in without.
+// folderStates returns the latest folder states of a member, if any are known.
+func (s *Service) folderStates(ctx context.Context, node id.Node) (states []peers.FolderState, known bool) {
+	if node == s.opts.Members.Self() {
+		return s.opts.Folders.States(), true
+	}
+	if s.opts.Peers.Online(node) {
+		s.opts.Quorum.Poll(ctx, []id.Node{node})
+	}
+	h, known := s.opts.Peers.Last(node)
+	return h.Folders, known
+}
+
+// remainingStates returns fresh folder states from all responding members, including this node,
+// except those in without.
 func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []peers.FolderState {
 	var others []id.Node
 	for _, m := range s.opts.Members.Nodes() {
@@ -305,7 +322,10 @@ func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []pee
 			others = append(others, m)
 		}
 	}
-	out := s.opts.Folders.States()
+	var out []peers.FolderState
+	if !slices.Contains(without, s.opts.Members.Self()) {
+		out = s.opts.Folders.States()
+	}
 	for _, m := range s.opts.Quorum.Poll(ctx, others) {
 		h, _ := s.opts.Peers.Last(m)
 		out = append(out, h.Folders...)

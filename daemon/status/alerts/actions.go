@@ -71,7 +71,7 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		if err != nil || !started { // Joins that never finished are removed automatically.
 			return nil, err
 		}
-		return machineRemoved(a.NodeName), nil
+		return machineRemoved(a.NodeName, a.Author == a.Node), nil
 	}
 	return nil, nil
 }
@@ -84,7 +84,10 @@ func tagDeleted(tag meta.Tag) *reason.Reason {
 	return &reason.Reason{Code: reason.TagDeleted, Detail: safeName(tag.Name), Revision: uint64(tag.Revision)}
 }
 
-func machineRemoved(name string) *reason.Reason {
+func machineRemoved(name string, byItself bool) *reason.Reason {
+	if byItself {
+		return &reason.Reason{Code: reason.MachineLeft, Detail: safeName(name)}
+	}
 	return &reason.Reason{Code: reason.MachineRemoved, Detail: safeName(name)}
 }
 

@@ -103,7 +103,9 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 	}
 	for _, member := range before.members {
 		if _, known := names[member.ID]; !known { // A member that rejoins is known by its former IDs too.
-			add(id.Folder{}, machineRemoved(member.Name))
+			removal, _, err := v.Removal(member.ID)
+			failures = append(failures, err)
+			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
 		}
 	}
 	return out, errors.Join(failures...)

@@ -170,8 +170,8 @@ func TestUpAndJoin(t *testing.T) {
 	}
 	laptop.run(t, ctx, 0, line) // Running the join command twice is harmless.
 	again, _ := desk.run(t, ctx, 0, "lockstep up 'My Files'")
-	if next := again[strings.Index(again, "lockstep up --join"):]; strings.Contains(next, line) {
-		t.Errorf("the second join command reuses the first token: %s", again)
+	if strings.Contains(again, "lockstep up --join") {
+		t.Errorf("repeating up printed another invite: %s", again)
 	}
 	_, errs := newUser(t, "c").run(t, ctx, 1, line)
 	if !strings.Contains(errs, "already been used") || !strings.Contains(errs, "lockstep invite") {

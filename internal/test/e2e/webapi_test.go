@@ -290,7 +290,8 @@ func TestWebAPIConfig(t *testing.T) {
 	restartAll(t, ctx, c)
 	checkFails(t, ctx, a, 1, []string{"ui_listen"}, "ui", "--print")
 	must(t, a.Stop(ctx))
-	lockstep(t, ctx, a, 3, "ui", "--print")
+	checkFails(t, ctx, a, 1, []string{"ui_listen"}, "ui", "--print")
+	lockstep(t, ctx, a, 3, "status") // It has left no daemon behind.
 	configure(fmt.Sprintf("ui_listen = %q", taken.Addr()))
 	checkFails(t, ctx, a, 1, []string{"change ui_listen"}, "daemon")
 }

@@ -12,6 +12,7 @@ import { Diagnostics } from "./pages/diagnostics.js";
 import { Folder } from "./pages/folder.js";
 import { Machines } from "./pages/machines.js";
 import { Overview } from "./pages/overview.js";
+import { settingUp, SetUp } from "./pages/setup.js";
 
 const pages = new Map(
   Object.entries({
@@ -27,7 +28,15 @@ const linkError = new Store(null);
 const Brand = () => html`<a class="brand" href="#/"><img src="icon.svg" alt="" />Lockstep</a>`;
 
 function App() {
-  return useStore(token) ? html`<${Shell} />` : html`<${SignIn} />`;
+  return useStore(token) ? html`<${SignedIn} />` : html`<${SignIn} />`;
+}
+
+function SignedIn() {
+  const { needsSetUp } = useStore(live);
+  const busy = useStore(settingUp);
+  useEffect(followStatus, []);
+  if (needsSetUp || busy) return html`<main class="sign-in"><${Brand} /><${SetUp} /></main>`;
+  return html`<${Shell} />`;
 }
 
 function SignIn() {
@@ -60,7 +69,6 @@ function Shell() {
   const { status, error } = useStore(live);
   const current = useStore(route);
   const main = useRef();
-  useEffect(followStatus, []);
   useLayoutEffect(() => {
     main.current.focus();
     scrollTo(0, 0);

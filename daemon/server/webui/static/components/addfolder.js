@@ -1,7 +1,8 @@
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
-import { useLoad } from "../lib/hooks.js";
+import { useLoad, useStore } from "../lib/hooks.js";
 import { display, pathOf } from "../lib/path.js";
+import { live } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Field, Icon, Loaded, Notice } from "./basic.js";
@@ -116,7 +117,17 @@ export function AddFolderDialog({ name = "" }) {
     notify(`Added ${result.name}${translated(result.stignore)}${saved}${next}`);
   }
 
-  const form = html`<${DirectoryField}
+  const existing = useStore(live).status?.unsubscribed ?? [];
+  const choices = { "": "A new folder", ...Object.fromEntries(existing.map((name) => [name, name])) };
+  const chooser = html`<${Field}
+    label="Which folder is this?"
+    options=${choices}
+    value=${existing.includes(request.name) ? request.name : ""}
+    onValue=${edit("name")}
+    help="Choose one of your other machines' folders to sync with it."
+  />`;
+  const form = html`${!name && existing.length > 0 && chooser}
+    <${DirectoryField}
       value=${request.path}
       onValue=${edit("path")}
       help="The directory to sync on this machine."

@@ -24,7 +24,8 @@ function Alert({ alert, status }) {
     ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open timeline</a>`}
     ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
     <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
-  return html`<${Notice} tone=${alert.urgent ? "bad" : "warn"} actions=${actions}>
+  const tone = alert.cause.code === "machine_left" ? "info" : "warn";
+  return html`<${Notice} tone=${alert.urgent ? "bad" : tone} actions=${actions}>
     <strong><${Sentence} text=${alert.message} /></strong>
     ${alert.hint && html`<p><${Sentence} text=${alert.hint} /></p>`}
   <//>`;

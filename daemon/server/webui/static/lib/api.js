@@ -26,12 +26,17 @@ export async function call(operation, request = {}, signal = undefined, bearer =
   return body;
 }
 
+/** isNotSetUp reports whether an error comes from a machine that belongs to no cluster. */
+export const isNotSetUp = (error) => error.cause?.code === "not_set_up";
+
 /** signIn accepts a login URL or a token. An invalid one does not replace the current token. */
 export async function signIn(text) {
   const params = new URLSearchParams(text.split("#")[1]);
   let candidate = params.get("token") ?? text.trim();
   if (params.has("code")) candidate = (await call("login", { code: params.get("code") }, undefined, "")).token;
-  await call("status", {}, undefined, candidate);
+  await call("status", {}, undefined, candidate).catch((error) => {
+    if (!isNotSetUp(error)) throw error;
+  });
   localStorage.setItem(tokenKey, candidate);
   token.set(candidate);
 }

@@ -1,5 +1,5 @@
 // Follows the daemon's status, and derives throughput and transfer progress from it.
-import { call } from "./api.js";
+import { call, isNotSetUp } from "./api.js";
 import { connections, Store } from "./hooks.js";
 
 /** THROUGHPUT_WINDOW is how long throughput samples are kept, in milliseconds. */
@@ -7,7 +7,7 @@ export const THROUGHPUT_WINDOW = 120_000;
 
 /**
  * live holds the last status, the error of the last request if it failed, and throughput samples
- * as {time, sent, received} in bytes per second.
+ * as {time, sent, received} in bytes per second. needsSetUp is true while the machine is in no cluster.
  */
 export const live = new Store({ status: null, error: null, samples: [] });
 
@@ -33,7 +33,8 @@ async function poll(signal) {
       if (!previous) connections.set(connections.value + 1);
       previous = status;
     } catch (error) {
-      if (!signal.aborted) live.set({ ...live.value, error });
+      if (isNotSetUp(error)) live.set({ status: null, error: null, samples: [], needsSetUp: true });
+      else if (!signal.aborted) live.set({ ...live.value, error });
       previous = null;
     }
     do await sleep(1000);

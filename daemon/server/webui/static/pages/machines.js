@@ -6,6 +6,7 @@ import { bytes, count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { live } from "../lib/status.js";
 import { html, useRef, useState } from "../lib/view.js";
+import { LeaveDialog } from "./setup.js";
 
 export function Machines({ status }) {
   const { cluster, messages } = status;
@@ -20,6 +21,7 @@ export function Machines({ status }) {
       <button aria-label="Settings of ${member.name}" onClick=${() => openDialog(MachineDialog, { member })}>
         Settings
       </button>
+      ${member.id === status.node.id && html`<button class="danger" onClick=${() => openDialog(LeaveDialog)}>Leave…</button>`}
       ${member.id !== status.node.id && html`<button class="danger" aria-label="Remove ${member.name}" onClick=${() => openDialog(RemoveDialog, { member })}>Remove</button>`}
     <//>`;
   }
@@ -109,6 +111,7 @@ function InviteDialog() {
     html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
       <p>Install Lockstep on the other machine, and run this command there:</p>
       <${Command} key=${folder} text="lockstep up --detach --join ${token} ~/${folder}" />
+      <p>Or run <code>lockstep ui</code> there, and paste the command as the invite.</p>
       <${Notice} tone="warn"
         >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}.<//
       >`;

@@ -31,6 +31,7 @@ export function Overview({ status }) {
       <${StillSynced} status=${status} />
       ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
     <//>
+    ${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}
     <${Card} title="Folders">
       ${folders.length + unsubscribed.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
       <ul class="rows">

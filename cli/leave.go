@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+)
+
+func newLeaveCommand(a *app) *cobra.Command {
+	var r api.LeaveRequest
+	cmd := &cobra.Command{
+		Use:   "leave",
+		Short: "Take this machine out of its cluster",
+		Long: `Send this machine's last changes, hand its history and its vote over to the
+other machines, leave the cluster and stop the daemon. Your files stay where
+they are. Afterwards, "lockstep up" or "lockstep ui" begins or joins afresh.
+
+The command refuses if this machine has changes that it cannot send, has the
+only copy of some files or history, or cannot reach the others. With --force it
+leaves anyway. Its history is not deleted, but moves to a separate directory.
+
+It asks first. Without a terminal, it needs --yes.`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return runLeave(cmd.Context(), a, r) },
+	}
+	cmd.Flags().BoolVar(&r.Force, "force", false, "leave even if the others lack some data or cannot be told")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+func runLeave(ctx context.Context, a *app, r api.LeaveRequest) error {
+	home, err := a.env.home()
+	if err != nil {
+		return err
+	}
+	svc := a.daemon.serviceAt(home)
+	if !r.DryRun && !a.prompt.yes {
+		if err := confirmLeave(ctx, a, svc, r); err != nil {
+			return err
+		}
+	}
+	res, err := callLeave(ctx, a, svc, r)
+	if err != nil {
+		return err
+	}
+	if !r.DryRun {
+		if err := stopAfterLeaving(ctx, home); err != nil {
+			return fmt.Errorf("this machine has left the cluster, but: %w", err)
+		}
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	return printDeparture(a.out.stdout, res)
+}
+
+func callLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveRequest) (api.LeaveResult, error) {
+	bar := a.out.progress("leave")
+	defer bar.stop()
+	bar.set(position{detail: "the other machines may need to copy its data first"})
+	return api.OpLeave.Call(ctx, svc, r)
+}
+
+// confirmLeave shows what r would do, and asks.
+func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveRequest) error {
+	if !a.prompt.shouldAsk() {
+		return badUsage("leave: there is no terminal to ask for confirmation; use --yes to proceed")
+	}
+	r.DryRun = true
+	preview, err := callLeave(ctx, a, svc, r)
+	if err != nil {
+		return err
+	}
+	if err := printDeparture(a.prompt.stderr, preview); err != nil {
+		return err
+	}
+	const question = "Leave? This machine keeps its files, but needs a new invite to come back."
+	return a.prompt.confirm(ctx, question, api.Errorf(api.CodeFailed, "leave: nothing was changed"))
+}
+
+// stopAfterLeaving waits until the daemon has archived the node, and stops it.
+func stopAfterLeaving(ctx context.Context, home string) error {
+	wait, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	for hasNode(home) {
+		if ctxutil.Sleep(wait, daemonPollInterval) != nil {
+			return api.Errorf(api.CodeTimeout, "its home directory is not cleared yet").WithHint("see `lockstep status`")
+		}
+	}
+	_, err := stopDaemon(ctx, home)
+	return err
+}
+
+func printDeparture(w io.Writer, res api.LeaveResult) error {
+	var sb strings.Builder
+	if res.DryRun {
+		fmt.Fprintf(&sb, "%s would leave the cluster\n", res.Name)
+	} else {
+		fmt.Fprintf(&sb, "%s has left the cluster; your files were not touched\n", res.Name)
+	}
+	warn := func(what string, folders []string) {
+		if len(folders) > 0 {
+			fmt.Fprintf(&sb, "warning: this machine may have %s in %s\n", what, strings.Join(folders, ", "))
+		}
+	}
+	warn("unsent changes", res.Unsent)
+	warn("files that no other online machine has", res.FilesAtRisk)
+	warn("the only copy of old versions", res.HistoryAtRisk)
+	if res.CutOff {
+		fmt.Fprintf(&sb, "warning: the other machines cannot be told; run `lockstep node rm %s --force` on one of them,\n"+
+			"or `lockstep recover` if they cannot sync without this one\n", res.Name)
+	}
+	if !res.DryRun {
+		fmt.Fprintf(&sb, "its history is kept in %s, which you can delete\n", printable(res.PreviousHome))
+		sb.WriteString("to begin or join afresh: lockstep up PATH, or lockstep ui\n")
+		sb.WriteString("otherwise, if you installed the service: lockstep service uninstall\n")
+	}
+	_, err := io.WriteString(w, sb.String())
+	return err
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// chooseFolder returns the name for the request r, which may stay empty. If the directory's own
+// name would create a folder beside those that this machine has yet to sync, it asks. If nobody
+// can answer, that is an error when joining.
+func (u *upCommand) chooseFolder(ctx context.Context, r api.FolderAddRequest) (string, error) {
+	joining := u.opts.token != ""
+	canAsk := u.app.prompt.shouldAsk()
+	if r.Name != "" {
+		return r.Name, nil
+	}
+	if !joining && !canAsk {
+		return "", nil
+	}
+	root := realPath(string(r.Path))
+	ownName := id.MakeName(filepath.Base(root), "folder")
+	offered, err := u.foldersToOffer(ctx, root, ownName)
+	if err != nil {
+		return "", u.explainAddError(err)
+	}
+	if len(offered) == 0 {
+		return "", nil
+	}
+	if canAsk {
+		return u.app.prompt.askFolder(ctx, root, ownName, offered)
+	}
+	stderr := u.app.out.stderr
+	fmt.Fprintf(stderr, "this machine has joined and needs no new invite; to sync %s with an existing folder, run:\n", printable(root))
+	for _, f := range offered {
+		fmt.Fprintf(stderr, "  %s\n", printable(u.commandFor(f.Name, root)))
+	}
+	fmt.Fprintf(stderr, "to make it a new folder, run:\n  %s\n", printable(u.commandFor(ownName, root)))
+	return "", badUsage("up: the cluster has no folder named %s; choose one with --name", ownName)
+}
+
+// foldersToOffer returns the cluster's folders that this machine does not sync. It returns none
+// if root already belongs to a folder, or if there is a folder called name.
+func (u *upCommand) foldersToOffer(ctx context.Context, root, name string) ([]api.Folder, error) {
+	pending, err := node.PendingFolders(u.state.home)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(pending, func(p mappings.Pending) bool { return p.Root == root }) {
+		return nil, nil
+	}
+	matches := func(f api.Folder) bool { return f.Path == root || f.Name == name }
+	folders, err := api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})
+	if err != nil || slices.ContainsFunc(folders, matches) {
+		return nil, err
+	}
+	// A machine that has just joined does not know the folders until it has caught up.
+	if _, err := api.OpStatus.Call(ctx, u.svc, api.StatusRequest{Linearizable: true}); err != nil {
+		return nil, err
+	}
+	folders, err = api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})
+	if err != nil || slices.ContainsFunc(folders, matches) {
+		return nil, err
+	}
+	return slices.DeleteFunc(folders, func(f api.Folder) bool { return f.Subscribed }), nil
+}
+
+// commandFor returns the command that finishes this run by syncing root as the named folder.
+func (u *upCommand) commandFor(name, root string) string {
+	words := []string{"lockstep"}
+	if u.app.env.homeFlag != "" {
+		words = append(words, "--home", shellQuote(u.state.home))
+	}
+	words = append(words, "up")
+	if u.opts.detach {
+		words = append(words, "--detach")
+	}
+	if u.opts.prefer != "" {
+		words = append(words, "--prefer", u.opts.prefer)
+	}
+	if u.opts.only != "" {
+		words = append(words, "--only", shellQuote(u.opts.only))
+	}
+	words = append(words, "--name", name, u.app.env.portablePath(root))
+	return strings.Join(words, " ")
+}
+
+// askFolder asks which of the folders the directory root is, or whether it is a new one called
+// newName. It accepts a number or a name, and returns the name.
+func (p *prompter) askFolder(ctx context.Context, root, newName string, folders []api.Folder) (string, error) {
+	fmt.Fprintf(p.stderr, "Which folder is %s?\n", printable(root))
+	var names []string
+	for _, f := range folders {
+		names = append(names, f.Name)
+		fmt.Fprintf(p.stderr, "  %d  %s (%s, %s)\n", len(names), f.Name, plural(f.Files, "file", "files"), size(int64(f.Bytes)))
+	}
+	names = append(names, newName)
+	fmt.Fprintf(p.stderr, "  %d  a new folder, named %s\n", len(names), newName)
+	for {
+		answer, err := p.ask(ctx, fmt.Sprintf("Choose 1 to %d:", len(names)))
+		if err != nil {
+			return "", err
+		}
+		if number, err := strconv.Atoi(answer); err == nil && number >= 1 && number <= len(names) {
+			return names[number-1], nil
+		}
+		if slices.Contains(names, answer) {
+			return answer, nil
+		}
+		if answer == "" {
+			return "", errors.New("up: the directory was not added; run the same command again to choose a folder")
+		}
+	}
+}

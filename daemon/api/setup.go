@@ -1,0 +1,44 @@
+package api
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// SetUpRequest gives a daemon that waits to be set up its cluster.
+type SetUpRequest struct {
+	// Token is an invite. Without one, the machine begins a new cluster.
+	Token string `json:"token,omitempty"`
+	// Name is the name of this machine. The default is the host name.
+	Name string `json:"name,omitempty"`
+}
+
+// SetUpResult describes a machine that has been set up.
+type SetUpResult struct {
+	// Name differs from the requested one if the cluster already has a machine of that name.
+	Name string `json:"name"`
+}
+
+// IsNotSetUp reports whether err comes from a daemon that waits for OpSetUp.
+func IsNotSetUp(err error) bool {
+	return err != nil && AsError(err).Cause.Is(reason.NotSetUp)
+}
+
+// LeaveRequest takes this machine out of its cluster.
+type LeaveRequest struct {
+	// Force leaves even if the others lack some of this machine's data, or cannot be told.
+	Force  bool `json:"force,omitempty"`
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// LeaveResult describes a departure, or what it would do in a dry run.
+type LeaveResult struct {
+	Name string `json:"name"`
+	// Unsent names the folders that may have changes which this machine has not sent.
+	Unsent []string `json:"unsent"`
+	// FilesAtRisk and HistoryAtRisk are as in NodeRemoveResult.
+	FilesAtRisk   []string `json:"files_at_risk"`
+	HistoryAtRisk []string `json:"history_at_risk"`
+	// CutOff is true if the other machines cannot be told, and so still count this one as a member.
+	CutOff bool `json:"cut_off"`
+	// PreviousHome is a home directory with the machine's history. It is omitted in a dry run.
+	PreviousHome string `json:"previous_home,omitempty"`
+	DryRun       bool   `json:"dry_run"`
+}

@@ -1,0 +1,60 @@
+package rejoin
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+)
+
+// BeginLeave durably records that the node in h has left its cluster. It returns the home
+// directory to which FinishLeave moves the node.
+func BeginLeave(h home.Dir) (previous home.Dir, err error) {
+	ident, err := transport.LoadIdentity(h.IdentityDir())
+	if err != nil {
+		return "", err
+	}
+	c, err := h.LoadConfig()
+	if err != nil {
+		return "", err
+	}
+	c.LeftTo = home.PreviousPrefix + "left-" + ident.ID().Short()
+	return home.Dir(h.Path(c.LeftTo)), h.SaveConfig(c)
+}
+
+// FinishLeave archives the node if it has left its cluster, so that h can be set up again. It can
+// be repeated after a crash. The caller must hold the lock, and the node must be stopped.
+func FinishLeave(h home.Dir) error {
+	c, err := h.LoadConfig()
+	if errors.Is(err, home.ErrNoNode) {
+		return nil
+	}
+	if err != nil || c.LeftTo == "" {
+		return err
+	}
+	removeMarkers(h)
+	to := home.Dir(h.Path(c.LeftTo))
+	if err := archiveNode(h, to); err != nil {
+		return fmt.Errorf("archive the node that has left: %w", err)
+	}
+	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
+		return fmt.Errorf("archive the node that has left: %w", err)
+	}
+	return atomicfile.Remove(h.ConfigFile())
+}
+
+// removeMarkers lets the node's directories be added to another cluster. It skips those that it
+// cannot change, because an attempt to add one of them explains which file to remove.
+func removeMarkers(h home.Dir) {
+	folders, _ := mappings.ToKeep(h, nil)
+	for _, f := range folders {
+		if folder.CheckRoot(f.Root, f.ID) == nil {
+			_ = os.Remove(folder.MarkerPath(f.Root))
+		}
+	}
+}

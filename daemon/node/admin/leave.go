@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// sendTimeout limits how long a departure waits for the changes in one folder to be sent.
+const sendTimeout = 15 * time.Second
+
+// Leave removes this node from the cluster, and has the daemon archive it.
+func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
+	res := api.LeaveResult{Name: s.opts.Members.Name(s.opts.Members.Self()), DryRun: r.DryRun}
+	if !s.opts.Quorum.Removed() {
+		if err := s.depart(ctx, r, &res); err != nil {
+			return res, err
+		}
+	}
+	if r.DryRun {
+		return res, nil
+	}
+	previous, err := rejoin.BeginLeave(s.opts.Home)
+	if err != nil {
+		return res, err
+	}
+	res.PreviousHome = string(previous)
+	s.opts.Fail(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has left the cluster"})
+	return res, nil
+}
+
+// depart is the part of Leave that concerns the other members. It makes the checks of a removal,
+// and then removes this node if there is anyone to tell.
+func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.LeaveResult) (err error) {
+	const action = "leave"
+	self := meta.NodeRecord{ID: s.opts.Members.Self(), Name: res.Name}
+	alone := len(s.opts.Members.Nodes()) == 0
+	res.CutOff = !alone && !s.reachesOthers(ctx)
+	if res.CutOff && !r.Force {
+		return reason.Errorf(reason.LeaveCutOff, "%s: too few of the other machines are online", action)
+	}
+	res.Unsent = s.sendChanges(ctx)
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	if len(res.Unsent) > 0 && !r.Force {
+		return reason.Errorf(reason.LeaveUnsent, "%s: this machine may have changes in %s that it has not sent", action, strings.Join(res.Unsent, ", "))
+	}
+
+	removal := api.NodeRemoveRequest{Force: r.Force, DryRun: r.DryRun}
+	if res.FilesAtRisk, err = s.checkFiles(ctx, action, removal, self); err != nil {
+		return err
+	}
+	tellsOthers := !alone && !res.CutOff
+	if tellsOthers && s.opts.Quorum.IsVoter(self.ID) && !s.hasSuccessor(self.ID) {
+		return s.noSuccessorError(action, self.Name)
+	}
+	if r.DryRun || !tellsOthers {
+		res.HistoryAtRisk, err = s.checkHistory(ctx, action, removal, self)
+		return err
+	}
+	var removed api.NodeRemoveResult
+	err = s.remove(ctx, action, removal, self, &removed)
+	res.FilesAtRisk = removed.FilesAtRisk
+	res.HistoryAtRisk = removed.HistoryAtRisk
+	return err
+}
+
+// reachesOthers reports whether the cluster can commit, and another member answers.
+func (s *Service) reachesOthers(ctx context.Context) bool {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return false
+	}
+	return len(s.opts.Quorum.Poll(ctx, s.opts.Members.Nodes())) > 0
+}
+
+// sendChanges waits until each folder is in sync, and returns the sorted names of those that are not.
+func (s *Service) sendChanges(ctx context.Context) (unsent []string) {
+	for f := range s.opts.Folders.Engines() {
+		name := s.opts.Folders.Name(f)
+		if _, err := s.opts.Wait(ctx, api.WaitRequest{Folder: name, Timeout: sendTimeout}); err != nil {
+			unsent = append(unsent, name)
+		}
+	}
+	slices.Sort(unsent)
+	return unsent
+}
+
+// commitOwnRemoval is like commit for the command that removes this node. The others disconnect
+// as soon as they apply it, so their refusal may be the only confirmation.
+func (s *Service) commitOwnRemoval(ctx context.Context, action string, cmd meta.NodeCmd) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		for ctxutil.Sleep(ctx, pollInterval) == nil {
+			if s.opts.Quorum.Removed() {
+				cancel()
+			}
+		}
+	}()
+	err := s.commit(ctx, action, cmd)
+	if s.opts.Quorum.Removed() {
+		return nil
+	}
+	return err
+}

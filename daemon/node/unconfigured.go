@@ -1,0 +1,85 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+)
+
+// CreateHome creates the home directory dir for a daemon that runs with RunOptions.AwaitSetUp. It
+// fails if dir contains a node or unrelated files.
+func CreateHome(dir string) error { return home.Dir(dir).Create() }
+
+// awaitSetUp serves api.OpSetUp, until it has created a node or ctx is done.
+func (d *daemon) awaitSetUp(ctx context.Context) error {
+	l, err := d.listenControl()
+	if err != nil {
+		return err
+	}
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	handlers := api.Handlers{}
+	for _, op := range api.Operations() {
+		handlers[op] = func(context.Context, *api.Call) error { return api.NewError(reason.New(reason.NotSetUp)) }
+	}
+	var oneAtATime sync.Mutex
+	api.OpSetUp.Handle(handlers, func(ctx context.Context, r api.SetUpRequest) (api.SetUpResult, error) {
+		oneAtATime.Lock()
+		defer oneAtATime.Unlock()
+		err := createNode(ctx, d.home, r)
+		c, loadErr := d.home.LoadConfig()
+		if loadErr == nil { // Even if err says that another command has created it.
+			done()
+		}
+		return api.SetUpResult{Name: c.Name}, err
+	})
+	d.log.Info("waiting to be set up")
+	d.ready("its control socket only")
+	return d.serveAPI(ctx, l, handlers)
+}
+
+// createNode begins or joins a cluster. The caller holds the lock of h.
+func createNode(ctx context.Context, h home.Dir, r api.SetUpRequest) (err error) {
+	if r.Token == "" {
+		err = Init(InitOptions{Home: string(h), Name: r.Name})
+	} else {
+		err = Join(ctx, JoinOptions{Home: string(h), Token: r.Token, Name: r.Name, Starting: true, locked: true})
+	}
+	if errors.Is(err, ErrUsage) {
+		return api.Errorf(api.CodeUsage, "%w", err)
+	}
+	return err
+}
+
+// refuseSetUp handles api.OpSetUp while there is a node.
+func refuseSetUp(context.Context, api.SetUpRequest) (api.SetUpResult, error) {
+	return api.SetUpResult{}, reason.Errorf(reason.InvalidRequest, "this machine is already set up")
+}
+
+// leaveStopped handles api.OpLeave for a node that has halted, and so cannot tell the others or
+// check what they have. It calls restart once the node has left.
+func (d *daemon) leaveStopped(r api.LeaveRequest, restart func()) (api.LeaveResult, error) {
+	name, _, _, err := Addresses(string(d.home))
+	res := api.LeaveResult{Name: name, CutOff: true, DryRun: r.DryRun}
+	if err != nil {
+		return res, err
+	}
+	if !r.Force {
+		return res, reason.Errorf(reason.LeaveCutOff, "leave: this machine has stopped syncing, so it cannot hand anything over")
+	}
+	if r.DryRun {
+		return res, nil
+	}
+	previous, err := rejoin.BeginLeave(d.home)
+	if err != nil {
+		return res, err
+	}
+	res.PreviousHome = string(previous)
+	restart()
+	return res, nil
+}

@@ -1,0 +1,105 @@
+// The page of a machine that belongs to no cluster, and the dialog that takes it out of one.
+import { Dialog, Form } from "../components/actions.js";
+import { Card, Field, Loaded, Notice } from "../components/basic.js";
+import { call } from "../lib/api.js";
+import { Store, useLoad, useStore } from "../lib/hooks.js";
+import { navigate } from "../lib/router.js";
+import { live } from "../lib/status.js";
+import { html, useEffect, useState } from "../lib/view.js";
+
+/** settingUp keeps the set-up page open until a machine that has joined knows the cluster's folders. */
+export const settingUp = new Store(false);
+
+// departure is the result of leaving a cluster in this tab.
+const departure = new Store(null);
+
+// tokenIn finds the token in a pasted command. Without one, the daemon explains what is wrong with the text.
+const tokenIn = (text) => text.match(/lockstep\d+-\S+/)?.[0] ?? text;
+
+export function SetUp() {
+  const [joining, setJoining] = useState(false);
+  const [invite, setInvite] = useState("");
+  const [name, setName] = useState("");
+  const left = useStore(departure);
+  useEffect(() => {
+    document.title = "Set up · Lockstep";
+  }, []);
+
+  async function setUp() {
+    settingUp.set(true);
+    try {
+      await call("setup", { name: name.trim(), token: joining ? tokenIn(invite) : "" });
+      // If the machine cannot catch up, the overview says why.
+      const status = await call("status", { linearizable: true }).catch(() => null);
+      live.set({ status, error: null, samples: [] });
+      departure.set(null);
+      navigate("#/");
+    } finally {
+      settingUp.set(false);
+    }
+  }
+
+  const choice = (value, label) =>
+    html`<button type="button" aria-pressed=${joining === value} onClick=${() => setJoining(value)}>${label}</button>`;
+  const inviteField = html`<${Field}
+    label="Invite"
+    placeholder="lockstep1-…"
+    required
+    value=${invite}
+    onValue=${setInvite}
+    help=${html`On your other machine, choose Invite a machine or run <code>lockstep invite</code>. Paste the result here.`}
+  />`;
+  return html`${left && html`<${Departure} ...${left} />`}
+    <${Card}>
+      <${Form} submit=${joining ? "Join" : "Begin"} action=${setUp}>
+        <h1>Set up this machine</h1>
+        <div class="segmented" role="group" aria-label="How to start">
+          ${choice(false, "This is my first")}${choice(true, "I have an invite")}
+        </div>
+        ${joining ? inviteField : html`<p>Begin here. Next, you add a folder and invite your other machines.</p>`}
+        <${Field}
+          label="Name of this machine"
+          placeholder="laptop"
+          value=${name}
+          onValue=${setName}
+          help="Optional. The default is its host name."
+        />
+      <//>
+    <//>`;
+}
+
+function Departure({ name, previous_home, cut_off }) {
+  return html`<${Notice} role="status">
+    <strong>This machine has left the cluster.</strong>
+    <p>Your files were not touched. Its history is kept in <code>${previous_home}</code>, which you can delete.</p>
+    ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
+    <p>If you are done, run <code>lockstep stop</code>.</p>
+  <//>`;
+}
+
+// risksOf lists the reasons for which leaving needs force.
+function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
+  const about = (folders, what) => folders?.length > 0 && `It may have ${what} in ${folders.join(", ")}.`;
+  return [
+    cut_off && "It cannot reach the other machines to tell them, and they may be unable to sync without it.",
+    about(unsent, "unsent changes"),
+    about(files_at_risk, "files that no other online machine has"),
+    about(history_at_risk, "the only copy of old versions"),
+  ].filter(Boolean);
+}
+
+export function LeaveDialog() {
+  const preview = useLoad((signal) => call("leave", { force: true, dry_run: true }, signal));
+  const [force, setForce] = useState(false);
+  const leave = async () => departure.set(await call("leave", { force }));
+  function warnings(result) {
+    const risks = risksOf(result);
+    if (risks.length === 0) return null;
+    return html`<${Notice} tone="warn">${risks.map((text) => html`<p>${text}</p>`)}<//>
+      <label class="inline"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Leave anyway</label>`;
+  }
+  return html`<${Dialog} title="Leave the cluster?" submit="Leave" danger action=${leave} disabled=${!preview.data}>
+    <p>This machine stops syncing and keeps its files. It needs a new invite to come back.</p>
+    <${Loaded} from=${preview}>${warnings}<//>
+  <//>`;
+}

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// A new machine joins by pasting an invite, picks an existing folder, leaves and begins afresh,
+// all in one tab.
+func TestBrowserSetUp(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	c := startCluster(t, ctx, 1, withoutProxies)
+	desktop := c.Nodes[0]
+	writeFile(t, desktop, "cat.txt", []byte("cat"))
+	lockstep(t, ctx, desktop, 0, "wait")
+
+	laptop := newUser(t, "b")
+	laptop.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
+	t.Cleanup(func() { _ = laptop.shell(context.Background(), "lockstep stop").Run() })
+	url, _ := laptop.run(t, ctx, 0, "lockstep ui --print")
+	b.do(chromedp.Navigate(strings.TrimSpace(url)))
+	b.see("Set up this machine")
+	b.audit("setup-begin")
+	const withoutToken = `async () => (await fetch("api/v1/setup", {method: "POST", body: "{}"})).status`
+	if status := b.call(withoutToken); status != "401" {
+		t.Errorf("setting up without the token: status %s, want 401", status)
+	}
+
+	b.click("I have an invite")
+	b.fill("Name of this machine", "laptop")
+	b.fill("Invite", "nonsense")
+	b.click("Join")
+	b.see("Copy the whole token")
+	b.fill("Invite", lockstep(t, ctx, desktop, 0, "invite", "--ttl", "1ns").Stdout)
+	b.click("Join")
+	b.see("has expired")
+	b.audit("setup-join")
+	b.fill("Invite", "lockstep up --join "+newToken(t, ctx, desktop)+" ~/elsewhere")
+	b.click("Join")
+	b.see("Your other machines have the folders below")
+	b.audit("setup-joined")
+
+	b.click("Add folder")
+	b.fill("Which folder is this?", folderName)
+	b.fill("Directory", "~/Pictures")
+	b.audit("setup-choose")
+	b.click("Add")
+	cat := filepath.Join(laptop.dir, "Pictures", "cat.txt")
+	waitContent(t, ctx, cat, "cat")
+
+	b.click("Machines", "Leave…")
+	b.see("It needs a new invite to come back")
+	b.audit("leave")
+	b.click("Leave")
+	b.see("This machine has left the cluster")
+	b.audit("setup-left")
+	checkMemberNames(t, ctx, desktop, desktop.Name)
+	_, err := os.Stat(cat)
+	must(t, err)
+
+	b.click("Begin")
+	b.see("No folders yet")
+	b.signIn(desktop)
+	b.see(`The machine "laptop" left the cluster`)
+	b.audit("machine-left")
+}
