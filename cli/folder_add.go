@@ -14,7 +14,7 @@ import (
 )
 
 func newFolderAddCommand(a *app) *cobra.Command {
-	var name, prefer, only string
+	var name, prefer, only, mode string
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "add PATH",
@@ -35,22 +35,26 @@ differ and match no earlier version:
   --prefer both     keep both on disk, as conflicts (the default)
 
 Without --prefer, the command stops and changes nothing if more than 100 files
-differ, or if local files may be old versions that were pruned from history.`,
+differ, or if local files may be old versions that were pruned from history.
+
+A directory that Lockstep may not write, such as a camera's card or a read-only
+volume, needs --mode send.`,
 		Example: `  lockstep folder add ~/Documents --name docs --dry-run`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderAdd(cmd.Context(), a, args[0], name, prefer, only, dryRun)
+			return runFolderAdd(cmd.Context(), a, args[0], name, prefer, only, mode, dryRun)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "folder `NAME` (default: based on the directory name)")
 	cmd.Flags().StringVar(&prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	cmd.Flags().StringVar(&only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
+	cmd.Flags().StringVar(&mode, "mode", "", "`DIRECTION` in which this machine syncs: both, send or receive (default: both)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the comparison without changing anything")
 	a.prompt.yesFlag(cmd)
 	return cmd
 }
 
-func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, dryRun bool) error {
+func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only, mode string, dryRun bool) error {
 	svc, err := a.daemon.service()
 	if err != nil {
 		return err
@@ -61,6 +65,7 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 	}
 	r.DryRun = dryRun
 	r.Only = only
+	r.Mode = mode
 	if err := confirmMerge(ctx, a, svc, r); err != nil {
 		return err
 	}
@@ -111,11 +116,14 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 
 // printJoined reports what happens to the existing files of a directory that is added.
 func printJoined(w io.Writer, res api.FolderAddResult) error {
+	if res.ReadOnly {
+		fmt.Fprintln(w, "the directory is read-only, so its .lockstep directory is in Lockstep's home; syncing stops while its disk is away")
+	}
 	if res.Stignore != nil {
 		printTranslated(w, *res.Stignore, res.DryRun)
 	}
 	if res.Plan != nil {
-		if err := printPlan(w, *res.Plan, res.DryRun); err != nil {
+		if err := printPlan(w, *res.Plan, res.Mode, res.DryRun); err != nil {
 			return err
 		}
 	}
@@ -135,7 +143,7 @@ type planRow struct {
 
 // printPlan prints how a directory compares with the folder. If verbose is set, it includes
 // empty categories and sample paths.
-func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
+func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 	differ := map[string]string{
 		"":        "keep both versions as conflicts",
 		"both":    "keep both versions as conflicts",
@@ -149,11 +157,19 @@ func printPlan(w io.Writer, p api.FolderPlan, verbose bool) error {
 	if p.NeedsPreference && p.MayBeOutdated {
 		differ, localOnly = "may be outdated: choose with --prefer", "may have been deleted: upload only with --prefer"
 	}
+	update, remove, download := "update", "delete locally (still available in history)", "download"
+	switch mode {
+	case "send":
+		const none = "none (this machine only sends)"
+		update, remove, download = none, none, none
+	case "receive":
+		localOnly = "none (this machine only receives)"
+	}
 	rows := []planRow{
 		{"identical", "none", p.Equal},
-		{"outdated", "update", p.Outdated},
-		{"deleted in cluster", "delete locally (still available in history)", p.DeletedRemotely},
-		{"cluster only", "download", p.RemoteOnly},
+		{"outdated", update, p.Outdated},
+		{"deleted in cluster", remove, p.DeletedRemotely},
+		{"cluster only", download, p.RemoteOnly},
 		{"local only", localOnly, p.LocalOnly},
 		{"different", differ, p.Different},
 		{"not read", "compare later", p.Unreadable},
@@ -217,7 +233,7 @@ func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 		return nil // the daemon refuses the merge and explains why
 	}
 	fmt.Fprintf(a.out.stderr, "the cluster already has a folder %s, and %s is not empty\n", res.Name, printable(res.Path))
-	if err := printPlan(a.out.stderr, *res.Plan, false); err != nil {
+	if err := printPlan(a.out.stderr, *res.Plan, res.Mode, false); err != nil {
 		return err
 	}
 	return a.prompt.confirm(ctx, "Merge them?", errors.New("the directory was not added; to sync it as a separate folder, choose another name with --name"))

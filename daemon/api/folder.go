@@ -10,6 +10,8 @@ type FolderAddRequest struct {
 	Prefer string `json:"prefer,omitempty"`
 	// Only holds the patterns of the paths to sync on this node. Empty means all paths.
 	Only string `json:"only,omitempty"`
+	// Mode is "both", "send" or "receive". Empty means "both". A read-only directory needs "send".
+	Mode string `json:"mode,omitempty"`
 	// DryRun returns the plan without adding the folder.
 	DryRun bool `json:"dry_run,omitempty"`
 }
@@ -22,6 +24,10 @@ type FolderAddResult struct {
 	// Joined is true if the folder already existed in the cluster.
 	Joined bool `json:"joined"`
 	DryRun bool `json:"dry_run"`
+	// Mode is "send" or "receive" if the folder syncs in one direction only.
+	Mode string `json:"mode,omitempty"`
+	// ReadOnly is true if the directory cannot be written, so that its marker is kept in the home.
+	ReadOnly bool `json:"read_only,omitempty"`
 	// Plan compares the directory with the existing folder. It is nil for a new folder.
 	Plan *FolderPlan `json:"plan,omitempty"`
 	// Saved locates the local files replaced because of --prefer cluster.

@@ -96,6 +96,8 @@ type Options struct {
 	Log       *slog.Logger
 
 	Mode Mode
+	// ReadOnly is true if FS opens a read-only directory; see package rootdir. It requires ModeSend.
+	ReadOnly bool
 	// Only selects the paths that this node syncs.
 	Only *ignore.Only
 	// Paused stops syncing. OnDisk is then the revision that was applied before.
@@ -110,7 +112,7 @@ type Options struct {
 	ScanEvery time.Duration
 	Settle    settle.Config
 
-	// FS, Signals and Boot replace vfs.OpenReal, file events and vfs.BootID in simulations.
+	// FS, Signals and Boot replace vfs.OpenReal, file events and vfs.BootID.
 	FS      func(root string) (vfs.FS, error)
 	Signals *watcher.Injector
 	Boot    func(root string) string
@@ -139,6 +141,9 @@ func (o Options) policy() reconcile.Policy {
 	}
 	if o.Mode == ModeSend { // It must not send what others ignore.
 		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
+	}
+	if o.ReadOnly { // Only the root's ignore file has a place in the home.
+		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name && v.Parent == entry.Root }
 	}
 	return p
 }
@@ -175,6 +180,9 @@ type Engine struct {
 // New returns an engine. It does no I/O.
 func New(o Options) *Engine {
 	o.Mode = cmp.Or(o.Mode, ModeBoth)
+	if o.ReadOnly { // What a power loss or a remount has done to the directory cannot be repaired.
+		o.Boot = func(string) string { return "read-only" }
+	}
 	if o.Boot == nil {
 		o.Boot = vfs.BootID
 	}
@@ -382,6 +390,12 @@ func (e *Engine) Root() string { return e.ws.Root }
 
 // SharedAttrs returns Options.SharedAttrs.
 func (e *Engine) SharedAttrs() attrs.Scope { return e.opts.SharedAttrs }
+
+// ReadOnly returns Options.ReadOnly.
+func (e *Engine) ReadOnly() bool { return e.opts.ReadOnly }
+
+// Recheck has the folder look at a path that may have changed without an event.
+func (e *Engine) Recheck(p id.Path) { e.watch.Recheck(p) }
 
 // Paused reports whether the folder is paused.
 func (e *Engine) Paused() bool { return e.opts.Paused }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -43,6 +44,14 @@ func explain(root string, f id.Folder, err error) error {
 	halt := func(code reason.Code, path, detail string) error {
 		return &HaltError{Reason: &reason.Reason{Code: code, Path: path, Detail: detail}, cause: err}
 	}
+	switch {
+	case errors.Is(err, rootdir.ErrEmpty):
+		return halt(reason.ReadOnlyEmpty, root, "")
+	case errors.Is(err, rootdir.ErrOtherDisk):
+		return halt(reason.ReadOnlyReplaced, root, "")
+	case errors.Is(err, workspace.ErrOtherFilesystem):
+		return err // The next start adapts to it.
+	}
 	names, dirErr := os.ReadDir(root)
 	switch {
 	case errors.Is(dirErr, fs.ErrNotExist):
@@ -65,6 +74,9 @@ func explain(root string, f id.Folder, err error) error {
 
 // Halted reports whether the engine has halted.
 func (e *Engine) Halted() bool { return e.board.get().phase == StateHalted }
+
+// CheckRoot returns an error unless the folder's directory is available.
+func (e *Engine) CheckRoot() error { return e.ws.CheckRoot() }
 
 // RootReturned reports whether the engine halted because of a missing root that is now back.
 func (e *Engine) RootReturned() bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // job is a schedule.Job in progress. It takes four steps, and a worker runs after the first and the third:
@@ -186,6 +187,9 @@ func (l *loop) reexamine(op reconcile.Op, result materialize.Result) {
 	case materialize.Done:
 		if result.Rescan || op.Kind == reconcile.Untrack {
 			l.watch.Recheck(op.Path)
+		}
+		if l.opts.ReadOnly && op.Path == ignore.Name { // It is in the home, which is not watched.
+			l.watch.Reread("")
 		}
 	}
 }

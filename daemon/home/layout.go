@@ -77,6 +77,8 @@ func (h Dir) RestoreDir() string { return h.Path("restoring") }
 const (
 	// MappingsFile is a backup of the folder roots and settings.
 	MappingsFile = "folders.json"
+	// AnnexDir holds the .lockstep directories of the folders whose own directories are read-only.
+	AnnexDir = "read-only"
 	// PendingFoldersFile lists the folders that the node has yet to add.
 	PendingFoldersFile = "pending-folders.json"
 	// UptimeFile records how much of the time this node is available.

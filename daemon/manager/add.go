@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -27,6 +28,9 @@ func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.Fo
 	only, err := parseOnly(r.Only)
 	if err != nil {
 		return api.FolderAddResult{DryRun: r.DryRun}, err
+	}
+	if !oneOf("", "both", "send", "receive")(r.Mode) {
+		return api.FolderAddResult{DryRun: r.DryRun}, reason.Errorf(reason.InvalidRequest, "add folder: invalid mode %q: use both, send or receive", r.Mode)
 	}
 	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
 		return res, err
@@ -59,13 +63,18 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		return res, fmt.Errorf("add folder: %w", err)
 	}
 	defer release()
+	applyMode(&set, r.Mode)
+	dir, err := s.manager.chooseDir(root, set.Mode, !previous.IsZero())
+	if err != nil {
+		return res, err
+	}
 	var rules *syncthingRules
 	if !s.isNamed(previous, name) { // A machine that returns to its folder has moved in before.
-		if rules, err = readSyncthingRules(root); err != nil {
+		if rules, err = readSyncthingRules(dir); err != nil {
 			return res, err
 		}
 	}
-	f, joined, err := s.findOrCreate(ctx, name, root, previous, r.DryRun)
+	f, joined, err := s.findOrCreate(ctx, name, dir.Own(), previous, r.DryRun)
 	if err != nil {
 		return res, err
 	}
@@ -83,7 +92,10 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 			before.Settings.Only = set.Only
 		}
 		set = before.Settings
+		applyMode(&set, r.Mode)
 	}
+	res.Mode = set.Mode
+	res.ReadOnly = dir.IsReadOnly()
 	if rules.isNew() {
 		if err := s.placeSyncthingRules(rules, f, joined); err != nil {
 			return res, fmt.Errorf("add folder: %w", err)
@@ -99,6 +111,13 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	return res, s.startAdded(f, res, set, rules)
 }
 
+// applyMode changes the direction in set, unless mode is empty.
+func applyMode(set *local.Settings, mode string) {
+	if mode != "" {
+		applySettings(set, map[string]string{keyMode: mode})
+	}
+}
+
 // isNamed reports whether the cluster's folder with the given name is f.
 func (s *Service) isNamed(f id.Folder, name string) bool {
 	rec, err := s.manager.ByName(name)
@@ -107,6 +126,11 @@ func (s *Service) isNamed(f id.Folder, name string) bool {
 
 // startAdded saves a directory's translated rules, and then starts syncing it.
 func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Settings, rules *syncthingRules) error {
+	if res.ReadOnly {
+		if err := rootdir.ReadOnly(s.manager.opts.Home, res.Path).CreateAnnex(); err != nil {
+			return fmt.Errorf("add folder: %w", err)
+		}
+	}
 	if err := rules.save(); err != nil {
 		return err
 	}

@@ -58,6 +58,9 @@ func (s *Service) SetIgnoreRules(_ context.Context, r api.SetIgnoreRulesRequest)
 	case err != nil:
 		return res, fmt.Errorf("save ignore rules of folder %q: %w", r.Folder, err)
 	}
+	if _, e, err := s.localFolder("save ignore rules", r.Folder); err == nil && e.ReadOnly() {
+		e.Recheck(ignore.Name) // It is in the home, which is not watched.
+	}
 	return newIgnoreRules([]byte(r.Text)), nil
 }
 
@@ -67,7 +70,7 @@ func (s *Service) openRoot(action, name string) (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := vfs.OpenReal(e.Root())
+	root, err := s.manager.dir(e.Root()).Opener(s.local, rec.ID)(e.Root())
 	if err == nil {
 		if err = watcher.CheckOpened(root, rec.ID); err == nil {
 			return root, nil

@@ -6,7 +6,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -20,12 +22,14 @@ type Locations struct {
 	Manager *Manager
 	// Stopped is set instead of Manager to read the files of a node that is not running.
 	Stopped *local.DB
+	// Home is the home directory of that node.
+	Home home.Dir
 }
 
 // OpenLocation opens the file with the given number in the local store.
 func (l *Locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
 	if l.Stopped != nil {
-		return openStopped(l.Stopped, file)
+		return openStopped(l.Home, l.Stopped, file)
 	}
 	m := l.Manager
 	if m == nil {
@@ -46,7 +50,7 @@ func (l *Locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
 }
 
 // openStopped is OpenLocation for a node that is not running.
-func openStopped(db *local.DB, file uint64) (chunks.LocationFile, error) {
+func openStopped(h home.Dir, db *local.DB, file uint64) (chunks.LocationFile, error) {
 	f, p, ok, err := db.FilePath(file)
 	if err != nil {
 		return nil, err
@@ -54,17 +58,17 @@ func openStopped(db *local.DB, file uint64) (chunks.LocationFile, error) {
 	if !ok {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
 	}
-	root, err := OpenRoot(db, f)
+	root, err := openSynced(h, db, f)
 	if err != nil {
 		return nil, fmt.Errorf("file number %d: %w", file, errFolderNotOpen)
 	}
 	defer root.Close()
-	h, err := root.Open(p)
+	handle, err := root.Open(p)
 	if workspace.IsGone(err) {
 		// The store must keep the location, because the file may only have been moved.
 		return nil, fmt.Errorf("%q has been moved or deleted", string(p))
 	}
-	return h, err
+	return handle, err
 }
 
 // LastRoot returns the directory in which this node syncs a folder, or else the one in which it last did.
@@ -81,9 +85,10 @@ func LastRoot(db *local.DB, f id.Folder) (root string, synced bool, err error) {
 // errFolderNotOpen means that a location is unavailable for now, rather than gone.
 var errFolderNotOpen = errors.New("its folder is not open")
 
-// OpenRoot opens the root of a folder that this node syncs, and checks its marker. For a folder
+// OpenRoot opens the root of a folder for its packs, and checks its marker. For a folder
 // that was removed, it opens the former root if that keeps packs which did not fit in the home.
-func OpenRoot(db *local.DB, f id.Folder) (vfs.FS, error) {
+// A read-only directory holds no packs.
+func OpenRoot(h home.Dir, db *local.DB, f id.Folder) (vfs.FS, error) {
 	mapping, ok, err := db.Folder(f)
 	if err != nil {
 		return nil, err
@@ -91,7 +96,22 @@ func OpenRoot(db *local.DB, f id.Folder) (vfs.FS, error) {
 	if !ok {
 		return openFormerRoot(db, f)
 	}
-	ws := workspace.Workspace{ID: f, Root: mapping.Root, OpenRoot: vfs.OpenReal}
+	if rootdir.Find(h, mapping.Root).IsReadOnly() {
+		return nil, chunks.ErrAbandoned
+	}
+	return openSynced(h, db, f)
+}
+
+// openSynced opens the root of a folder that this node syncs, and checks its marker.
+func openSynced(h home.Dir, db *local.DB, f id.Folder) (vfs.FS, error) {
+	mapping, ok, err := db.Folder(f)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return nil, errNotLocal
+	}
+	ws := workspace.Workspace{ID: f, Root: mapping.Root, OpenRoot: rootdir.Find(h, mapping.Root).Opener(db, f)}
 	return ws.Open()
 }
 

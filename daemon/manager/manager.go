@@ -171,7 +171,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			return // it was removed
 		}
 		started := time.Now()
-		if err := hideFromGit(r.root, r.id); err != nil {
+		if err := hideFromGit(m.dir(r.root).Own(), r.id); err != nil {
 			m.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
 		}
 		_ = e.Run(ctx) // the engine logs the error and reports it in the status
@@ -186,7 +186,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			case <-time.After(backoff):
 			case <-r.retry:
 			}
-			if err := folder.CheckRoot(r.root, r.id); err != nil {
+			if err := e.CheckRoot(); err != nil {
 				e.StillHalted(err)
 			} else if !e.AwaitsChoice() && diskguard.CheckSpace(m.opts.Home) == nil {
 				break
@@ -243,7 +243,9 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		unwatch()
 		stop()
 	}
+	dir := m.dir(root)
 	o := folder.Options{
+		FS: dir.Opener(m.opts.Local, f), ReadOnly: dir.IsReadOnly(),
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
 		Room: func() error { return diskguard.CheckSpace(m.opts.Home) }, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
@@ -446,7 +448,7 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 	if err := m.checkRoot(root); err != nil { // it may have moved since it was claimed
 		return fmt.Errorf("add folder: %w", err)
 	}
-	if err := writeMarker(root, f); err != nil {
+	if err := writeMarker(m.dir(root).Own(), f); err != nil {
 		return fmt.Errorf("add folder: %w", err)
 	}
 	b := m.opts.Local.NewBatch()
@@ -534,6 +536,9 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 		return unreadable, err
 	}
 	m.saveMappings()
+	if e.ReadOnly() {
+		return unreadable, m.dir(e.Root()).RemoveAnnex()
+	}
 	if err := checkMarker(e.Root(), f); errors.Is(err, errMarked) {
 		return unreadable, nil // the marker now belongs to another folder
 	}

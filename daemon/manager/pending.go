@@ -113,7 +113,7 @@ func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.
 			return none, nil
 		}
 	}
-	if _, err := os.Lstat(filepath.Join(p.Root, id.ReservedName)); err != nil {
+	if err := checkMounted(s.manager.dir(p.Root)); err != nil {
 		return none, fmt.Errorf("the directory was moved or its disk is not mounted: %w", err)
 	}
 	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
@@ -127,7 +127,7 @@ func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.
 	if rec.Removed { // while this machine was not a member
 		s.manager.changeMu.Lock()
 		defer s.manager.changeMu.Unlock()
-		return none, errors.Join(removePreviousMarker(p), s.manager.recordRemoved(p.ID, p.Root, p.Settings))
+		return none, errors.Join(s.manager.abandon(p), s.manager.recordRemoved(p.ID, p.Root, p.Settings))
 	}
 	return s.merge(ctx, p, false)
 }
@@ -143,6 +143,7 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 		p.Root = root
 		p.Name = cmp.Or(r.Name, p.Name)
 		p.Prefer = r.Prefer
+		applyMode(&p.Settings, r.Mode)
 		if r.Only != "" {
 			p.Settings.Only = only
 		}
@@ -164,16 +165,25 @@ func (s *Service) merge(ctx context.Context, p mappings.Pending, dryRun bool) (n
 			WithFolder(p.Name)
 	}
 	if !dryRun {
-		if err := removePreviousMarker(p); err != nil {
+		if err := s.manager.removePreviousMarker(p); err != nil {
 			return none, err
 		}
 	}
 	return s.add(ctx, api.FolderAddRequest{Path: api.RawPath(p.Root), Name: p.Name, Prefer: p.Prefer, DryRun: dryRun}, p.Settings, p.ID)
 }
 
-func removePreviousMarker(p mappings.Pending) error {
-	if folder.CheckRoot(p.Root, p.ID) == nil {
-		return os.Remove(folder.MarkerPath(p.Root))
+func (m *Manager) removePreviousMarker(p mappings.Pending) error {
+	own := m.dir(p.Root).Own()
+	if folder.CheckRoot(own, p.ID) == nil {
+		return os.Remove(folder.MarkerPath(own))
 	}
 	return nil
+}
+
+// abandon removes the traces of a pending folder that will not be added.
+func (m *Manager) abandon(p mappings.Pending) error {
+	if err := m.removePreviousMarker(p); err != nil {
+		return err
+	}
+	return m.dir(p.Root).RemoveAnnex()
 }

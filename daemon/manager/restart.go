@@ -178,12 +178,20 @@ func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
 	if err := m.checkRoot(root, f); err != nil {
 		return err
 	}
-	if err := folder.CheckRoot(root, f); err != nil {
+	e := m.Engine(f)
+	if e == nil {
+		return errNotLocal
+	}
+	from := m.dir(e.Root())
+	if err := m.checkDir(from.At(root), f); err != nil {
 		return fmt.Errorf("%w: %w", errNoMarker, err)
 	}
 	return m.restart(f, errRootMoved, func() error {
 		mapping, _, err := m.opts.Local.Folder(f)
 		if err != nil {
+			return err
+		}
+		if err := from.MoveAnnex(m.opts.Home, root); err != nil {
 			return err
 		}
 		mapping.ID = f

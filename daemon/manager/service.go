@@ -112,7 +112,7 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 		if r.DryRun {
 			return false, nil
 		}
-		return true, removePreviousMarker(*p)
+		return true, s.manager.abandon(*p)
 	})
 	if err != nil {
 		return res, err

@@ -25,6 +25,7 @@ import (
 const HistoryThin = "thin"
 
 const (
+	keyMode       = "mode"
 	keyHistory    = "history"
 	keyXattrs     = "xattrs"
 	keyOwners     = "owners"
@@ -54,7 +55,7 @@ var settings = []setting{
 	{key: keyXattrs, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
 	{key: keyOwners, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
 	{
-		key: "mode", values: "both|send|receive", check: oneOf("both", "send", "receive"), defaultValue: "both",
+		key: keyMode, values: "both|send|receive", check: oneOf("both", "send", "receive"), defaultValue: "both",
 		get: func(s local.Settings) string { return s.Mode },
 		put: func(s *local.Settings, v string) { s.Mode = v },
 	},
@@ -222,9 +223,15 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 	if err != nil {
 		return res, err
 	}
-	if len(own) > 0 && s.manager.Engine(rec.ID) == nil {
+	e := s.manager.Engine(rec.ID)
+	if len(own) > 0 && e == nil {
 		return res, reason.Errorf(reason.SettingsNotLocal, "set folder: %q is not on this machine, so it has no local settings", r.Name).
 			WithFolder(r.Name)
+	}
+	if mode, ok := own[keyMode]; ok {
+		if err := checkMode(e, r.Name, mode); err != nil {
+			return res, err
+		}
 	}
 	if own[keyPrivileged] == "true" && os.Geteuid() != 0 {
 		return res, reason.Errorf(reason.NeedsRoot, "set folder: privileged=true needs a daemon that runs as root")

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -27,7 +28,7 @@ import (
 // become the ignore file of a new folder that has none.
 type syncthingRules struct {
 	stignore.Translation
-	root string
+	root rootdir.Dir
 	// file is where the rules belong, and present is true if they are there already.
 	file    id.Path
 	present bool
@@ -39,18 +40,18 @@ type syncthingRules struct {
 }
 
 // readSyncthingRules translates the .stignore in root. It changes nothing.
-func readSyncthingRules(root string) (*syncthingRules, error) {
-	if _, err := os.Lstat(filepath.Join(root, stignore.Name)); errors.Is(err, fs.ErrNotExist) {
+func readSyncthingRules(root rootdir.Dir) (*syncthingRules, error) {
+	if _, err := os.Lstat(filepath.Join(root.Path, stignore.Name)); errors.Is(err, fs.ErrNotExist) {
 		return readEarlierTranslation(root)
 	}
-	dir, err := os.OpenRoot(root)
+	dir, err := os.OpenRoot(root.Path)
 	if err != nil {
 		return nil, fmt.Errorf("add folder: %w", err)
 	}
 	defer dir.Close()
 	translation, err := stignore.Translate(dir.FS(), runtime.GOOS)
 	if err != nil {
-		return nil, reason.Errorf(reason.StignoreUntranslatable, "add folder: cannot translate Syncthing's ignore rules in %s: %w", root, err)
+		return nil, reason.Errorf(reason.StignoreUntranslatable, "add folder: cannot translate Syncthing's ignore rules in %s: %w", root.Path, err)
 	}
 	if translation.Rules == 0 {
 		return nil, nil
@@ -59,8 +60,8 @@ func readSyncthingRules(root string) (*syncthingRules, error) {
 }
 
 // readEarlierTranslation returns the local rules of root if they came from a .stignore.
-func readEarlierTranslation(root string) (*syncthingRules, error) {
-	text, err := os.ReadFile(filepath.Join(root, ignore.LocalFile))
+func readEarlierTranslation(root rootdir.Dir) (*syncthingRules, error) {
+	text, err := os.ReadFile(filepath.Join(root.Path, ignore.LocalFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -78,7 +79,7 @@ func (r *syncthingRules) isNew() bool { return r != nil && !r.earlier }
 
 // placeSyncthingRules decides where the rules belong. f is the folder to join, if joined is true.
 func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined bool) error {
-	dir, err := vfs.OpenReal(r.root)
+	dir, err := vfs.OpenReal(r.root.Path)
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined boo
 		r.present = true
 		return nil
 	}
-	r.obsolete = translated && head.Entry.Kind != entry.Absent
+	r.obsolete = translated && head.Entry.Kind != entry.Absent && !r.root.IsReadOnly()
 	return nil
 }
 
@@ -126,7 +127,7 @@ func (r *syncthingRules) removeObsolete() error {
 	if err := r.appendTo(ignore.LocalFile); err != nil {
 		return err
 	}
-	return os.Remove(filepath.Join(r.root, ignore.Name))
+	return os.Remove(filepath.Join(r.root.Path, ignore.Name))
 }
 
 // save durably writes the rules. It keeps any that the files have.
@@ -147,7 +148,7 @@ func (r *syncthingRules) save() error {
 }
 
 func (r *syncthingRules) appendTo(file id.Path) error {
-	dir, err := vfs.OpenReal(r.root)
+	dir, err := r.root.Open()
 	if err != nil {
 		return err
 	}

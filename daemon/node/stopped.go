@@ -80,6 +80,7 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 		return nil, err
 	}
 	n.locations.Stopped = n.local
+	n.locations.Home = n.home
 	if n.machine.AppliedIndex() == 0 && len(n.checkpoints.List()) == 0 { // as after the metadata was quarantined
 		return nil, errors.Join(errNoHistory, n.closeStores())
 	}

@@ -55,7 +55,7 @@ func (n *node) openStores(metaDir string) (err error) {
 	n.chunks, err = chunks.Open(chunks.Options{
 		Dir: n.home.PacksDir(), Clones: n.home.ClonesDir(), KV: n.local.KV(), Files: n.locations,
 		Reserve: n.settings.Reserve, Broken: n.failed.send, Log: n.log,
-		OpenFolder: func(f id.Folder) (vfs.FS, error) { return manager.OpenRoot(n.local, f) },
+		OpenFolder: func(f id.Folder) (vfs.FS, error) { return manager.OpenRoot(n.home, n.local, f) },
 	})
 	if err != nil {
 		return err

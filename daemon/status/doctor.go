@@ -134,7 +134,9 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if info.Phase == folder.StateHalted && info.Err != nil {
 		facts.Halted = render.Text(haltCause(info.Err).InFolder(rec.Name))
 	}
-	if facts.Err = folder.CheckRoot(info.Root, f); facts.Err == nil { // never write to a directory that has no folder marker
+	facts.ReadOnly = e.ReadOnly()
+	facts.Err = e.CheckRoot()
+	if facts.Err == nil && !facts.ReadOnly { // never write to a directory that has no folder marker
 		facts.Disk = doctor.InspectDisk(info.Root)
 		facts.FS, facts.FSErr = doctor.Probe(info.Root)
 	}

@@ -137,14 +137,16 @@ const (
 // Causes of a halted folder.
 const (
 	AwaitingRoom     Code = "awaiting_room"
-	DiskFull         Code = "disk_full"         // Detail
-	RootMissing      Code = "root_missing"      // Path
-	RootEmpty        Code = "root_empty"        // Path
-	RootUnreadable   Code = "root_unreadable"   // Path, Detail
-	MarkerMissing    Code = "marker_missing"    // Path
-	MarkerUnreadable Code = "marker_unreadable" // Path, Detail
-	MarkerMismatch   Code = "marker_mismatch"   // Path, Detail
-	RootRestored     Code = "root_restored"     // Path, Folder, Time (of the backup's last change, if known)
+	DiskFull         Code = "disk_full"          // Detail
+	RootMissing      Code = "root_missing"       // Path
+	RootEmpty        Code = "root_empty"         // Path
+	RootUnreadable   Code = "root_unreadable"    // Path, Detail
+	MarkerMissing    Code = "marker_missing"     // Path
+	MarkerUnreadable Code = "marker_unreadable"  // Path, Detail
+	MarkerMismatch   Code = "marker_mismatch"    // Path, Detail
+	ReadOnlyEmpty    Code = "read_only_empty"    // Path, Folder
+	ReadOnlyReplaced Code = "read_only_replaced" // Path, Folder
+	RootRestored     Code = "root_restored"      // Path, Folder, Time (of the backup's last change, if known)
 )
 
 // Causes of a blocked path, which needs action from the user. DiskFull is also

@@ -124,6 +124,8 @@ const (
 	HistoryNotMoved        Code = "history_not_moved"
 	DirectoryNotMoved      Code = "directory_not_moved"
 	WrongDirectory         Code = "wrong_directory"
+	DirectoryReadOnly      Code = "directory_read_only"
+	FolderReadOnly         Code = "folder_read_only" // Folder
 	NothingHeld            Code = "nothing_held"
 	FolderPaused           Code = "folder_paused"       // Folder
 	ForgetWholeFolder      Code = "forget_whole_folder" // Folder

@@ -128,6 +128,8 @@ var folderFailures = table{
 	reason.RemoveNotLocal:         {hint: "use --everywhere to remove it from all machines"},
 	reason.HistoryNotMoved:        {hint: "free space there, wait until another machine or a bucket has the history, or use --everywhere if no machine needs the folder"},
 	reason.DirectoryNotMoved:      {hint: "move the directory first; this command only records its new location"},
+	reason.DirectoryReadOnly:      {hint: "add it as send-only with `lockstep folder add PATH --mode send`, or make it writable"},
+	reason.FolderReadOnly:         {hint: "if it is writable now, run `lockstep folder rm {folder}` and add it again"},
 	reason.WrongDirectory: {
 		hint: "move the hidden .lockstep directory too; " +
 			"to sync a different directory, use `lockstep folder rm` and `lockstep folder add`",

@@ -126,6 +126,14 @@ var folderMessages = table{
 		text: "the folder marker {path} cannot be read: {detail}",
 		hint: "no files are deleted on other machines, and syncing resumes when the folder is back",
 	},
+	reason.ReadOnlyEmpty: {
+		text: "the read-only directory {path} is empty: its disk is not mounted, or it was erased",
+		hint: readOnlyHint,
+	},
+	reason.ReadOnlyReplaced: {
+		text: "the read-only directory {path} lacks most of the files that were synced from it: another disk is mounted there, or it was erased",
+		hint: readOnlyHint,
+	},
 	reason.RootRestored: {
 		text: "the directory {path} was restored from an older backup or snapshot, so it waits for your choice",
 		hint: "catch up and keep your new edits with `lockstep folder revert {folder}`, or send the old state to all machines with `lockstep folder allow {folder}`",
@@ -159,3 +167,6 @@ var folderMessages = table{
 		hint: "run `lockstep status` there for details",
 	},
 }
+
+const readOnlyHint = "no files are deleted on other machines, and syncing resumes when the disk is back; " +
+	"to send what is there now instead, run `lockstep folder rm {folder}` and then `lockstep folder add PATH --name {folder} --mode send`"

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -153,7 +154,7 @@ func restore(h home.Dir, db *local.DB, log *slog.Logger) error {
 		if ok {
 			continue
 		}
-		if initialized && folder.CheckRoot(f.Root, f.ID) != nil {
+		if initialized && folder.CheckRoot(rootdir.Find(h, f.Root).Own(), f.ID) != nil {
 			continue // the folder was removed
 		}
 		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, NeedsReindex: true})

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -61,6 +62,7 @@ type Workspace struct {
 	damageMu  sync.Mutex
 
 	capabilities atomic.Pointer[vfs.Capabilities]
+	probed       atomic.Bool
 	syncer       attrs.Syncer
 }
 
@@ -78,8 +80,17 @@ func (w *Workspace) Open() (vfs.FS, error) {
 	if err := watcher.CheckOpened(f, w.ID); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	if known, ok := f.(selfDescribing); ok && w.probed.Load() && known.Capabilities() != w.Capabilities() {
+		return nil, errors.Join(ErrOtherFilesystem, f.Close())
+	}
 	return vfs.Adapt(f, w.Capabilities()), nil
 }
+
+// selfDescribing is a root that cannot be probed, because it is read-only.
+type selfDescribing interface{ Capabilities() vfs.Capabilities }
+
+// ErrOtherFilesystem means that a read-only root has moved to another kind of filesystem since Probe.
+var ErrOtherFilesystem = fmt.Errorf("%w: another kind of filesystem was mounted", watcher.ErrRootMissing)
 
 // OpenFile opens a file for reading.
 func (w *Workspace) OpenFile(p id.Path) (vfs.Handle, error) {
@@ -105,6 +116,11 @@ func (w *Workspace) Probe() {
 	defer f.Close()
 	tmp := id.Path(id.ReservedName).Join("tmp")
 	_ = f.Mkdir(tmp, 0o700)
+	if known, ok := f.(selfDescribing); ok {
+		w.SetCapabilities(known.Capabilities())
+		w.probed.Store(true)
+		return
+	}
 	if c, err := vfs.Probe(f, tmp.Join("probe")); err == nil {
 		w.SetCapabilities(c)
 	} else {
@@ -240,6 +256,15 @@ func Lstat(f vfs.DirCache, p id.Path) (vfs.Stat, error) {
 // IsGone reports whether err means that a path or one of its directories no longer exists.
 func IsGone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, vfs.ErrEscape)
+}
+
+// Flush makes the content of one of the user's files durable. Filesystems that cannot be written,
+// such as ISO 9660, have no such operation and need none.
+func Flush(h vfs.Handle) error {
+	if err := h.Sync(); !errors.Is(err, syscall.EINVAL) {
+		return err
+	}
+	return nil
 }
 
 // IsDiskFull reports whether err means that space, inodes or a quota ran out.

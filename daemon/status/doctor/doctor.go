@@ -93,6 +93,7 @@ type Folder struct {
 	Unwatched    int
 	WatchError   string
 	PendingBytes int64
+	ReadOnly     bool // Disk and FS are then unknown
 	Disk         Disk
 	FS           *vfs.Capabilities
 	FSErr        error // error from Probe

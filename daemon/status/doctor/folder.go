@@ -15,6 +15,10 @@ func checkDisk(f Facts) []api.Finding {
 			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %s", api.ErrorText(x.Err)), "mount the disk, or put the directory back at %s", x.Root)))
 			continue
 		}
+		if x.ReadOnly {
+			out = append(out, about(x.Name, ok("%s is read-only and needs no free space", x.Root)))
+			continue
+		}
 		// Unlike a home directory, a folder can be on a very small disk.
 		pending := uint64(max(x.PendingBytes, 0))
 		hasRoom := x.Disk.Total > 0 && x.Disk.Free >= pending+x.Disk.Total/4

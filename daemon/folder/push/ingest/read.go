@@ -252,7 +252,7 @@ func (r *reader) index(ctx context.Context, h vfs.Handle, source io.ReaderAt, fi
 	}
 	var flush errgroup.Group
 	flush.Go(func() error { // The file is the only copy of the version for now.
-		if err := h.Sync(); err != nil {
+		if err := workspace.Flush(h); err != nil {
 			return errors.Join(errSync, err)
 		}
 		return nil

@@ -198,7 +198,7 @@ func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
 				dirty.All = true
 				continue
 			}
-			err = errors.Join(h.Sync(), h.Close())
+			err = errors.Join(workspace.Flush(h), h.Close())
 		}
 		if workspace.IsGone(err) {
 			dirty.All = true

@@ -63,10 +63,21 @@ const preferences = {
   mine: "Use this machine's versions",
 };
 
-function MergePlan({ name, plan }) {
-  const rows = Object.entries({ ...localOutcomes, remote_only: "Will be downloaded" }).filter(
-    ([key]) => plan[key].count > 0,
-  );
+const directions = { both: "Send and receive", send: "Send only", receive: "Receive only" };
+
+// What differs from the usual outcomes if a folder syncs in one direction.
+const oneWayOutcomes = {
+  send: {
+    outdated: "Outdated here, and will stay",
+    deleted_remotely: "Deleted elsewhere, and will stay here",
+    remote_only: "Only on the other machines, and will stay there",
+  },
+  receive: { local_only: "Only here, and will not be sent" },
+};
+
+function MergePlan({ name, plan, mode }) {
+  const outcomes = { ...localOutcomes, remote_only: "Will be downloaded", ...oneWayOutcomes[mode] };
+  const rows = Object.entries(outcomes).filter(([key]) => plan[key].count > 0);
   return html`<${Notice} tone="warn"
       >The folder ${name} already exists, and this directory is not empty. They will be merged.<//
     >
@@ -137,6 +148,13 @@ export function AddFolderDialog({ name = "" }) {
       value=${request.name}
       onValue=${edit("name")}
       help="Folders with the same name sync with each other. The default is the directory's name."
+    />
+    <${Field}
+      label="Direction"
+      options=${directions}
+      value=${request.mode ?? "both"}
+      onValue=${edit("mode")}
+      help="A read-only directory, such as a camera's card, needs Send only."
     />`;
   return html`<${Dialog} title="Add a folder" submit=${merge ? "Merge" : "Add"} action=${add}>
     ${merge ? html`<${MergePlan} ...${merge} />` : form}

@@ -206,6 +206,13 @@ function remedy(problem, status) {
           actions: [dialog(CatchUpDialog, "Catch up"), dialog(ApproveDialog, "Send the old state")],
         };
       }
+      if (["read_only_empty", "read_only_replaced"].includes(cause.cause?.code)) {
+        return {
+          message: `Syncing has stopped, because the disk at ${folder.path} is unplugged, erased or another one`,
+          hint: "Nothing is deleted on other machines, and syncing resumes when it is back. To send what is there now, stop syncing the folder here and add it again as Send only",
+          actions: dialog(LocateDialog, "Locate folder"),
+        };
+      }
       if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
       return {
         message: `Syncing has stopped, because ${folder.path} is ${cause.cause.code === "root_empty" ? "empty" : "missing"}`,
