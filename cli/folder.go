@@ -20,7 +20,7 @@ chooses which folders to sync and where to put them.`,
 	}
 	cmd.AddCommand(newFolderAddCommand(a), newFolderLsCommand(a), newFolderRmCommand(a), newFolderRestoreCommand(a), newFolderDestroyCommand(a),
 		newFolderSetCommand(a), newFolderPauseCommand(a), newFolderResumeCommand(a), newFolderMoveCommand(a),
-		newFolderAllowCommand(a), newFolderRevertCommand(a), newFolderForgetCommand(a), newFolderRetentionCommand(a))
+		newFolderAllowCommand(a), newFolderRevertCommand(a), newFolderForgetCommand(a), newFolderFreeCommand(a), newFolderKeepCommand(a), newFolderRetentionCommand(a))
 	return requireSubcommand(cmd)
 }
 
@@ -478,6 +478,7 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string) erro
 	if err := t.print(a.out.stdout); err != nil {
 		return err
 	}
+	warnUnmatched(a.out.stderr, res.Unmatched)
 	if r.Set["xattrs"] == "true" {
 		a.out.notice("if an entry already has different extended attributes on two machines, one set may replace the other; see `lockstep conflicts --all`")
 	}

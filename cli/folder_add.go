@@ -119,6 +119,7 @@ func printJoined(w io.Writer, res api.FolderAddResult) error {
 	if res.ReadOnly {
 		fmt.Fprintln(w, "the directory is read-only, so its .lockstep directory is in Lockstep's home; syncing stops while its disk is away")
 	}
+	warnUnmatched(w, res.Unmatched)
 	if res.Stignore != nil {
 		printTranslated(w, *res.Stignore, res.DryRun)
 	}

@@ -286,6 +286,9 @@ func (u *upCommand) ready(ctx context.Context) error {
 			return u.explainAddError(err)
 		}
 		createdFolder = !res.Joined
+		if known && r.Only != "" && u.state.join.Outcome != api.JoinNewMember {
+			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `lockstep folder set %s only=PATTERNS`\n", res.Name)
+		}
 		if err := rep.printFolder(res, known); err != nil {
 			return err
 		}

@@ -34,6 +34,8 @@ type FolderAddResult struct {
 	Saved *SavedFiles `json:"saved,omitempty"`
 	// Stignore is set if the directory has Syncthing's ignore rules.
 	Stignore *TranslatedRules `json:"stignore,omitempty"`
+	// Unmatched lists the patterns of Only that match nothing.
+	Unmatched []string `json:"unmatched,omitempty"`
 }
 
 // FoldersRequest asks for a list of folders.
@@ -253,6 +255,8 @@ type FolderSettings struct {
 	Name     string          `json:"name"`
 	ID       string          `json:"id"`
 	Settings []FolderSetting `json:"settings"`
+	// Unmatched lists the patterns that match nothing, if the request has set "only".
+	Unmatched []string `json:"unmatched,omitempty"`
 }
 
 // IgnoredRequest lists the ignored paths on this node.

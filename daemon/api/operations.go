@@ -74,6 +74,22 @@ var (
 		Name: "folder/forget-ignored", Timeout: scanTimeout, Web: true,
 		Summary: "Stop tracking the paths that ignore rules match, without deleting them on any node",
 	})
+	OpFolderFree = unary[FolderFreeRequest, FolderFreeResult](Operation{
+		Name: "folder/free", Timeout: storeTimeout, Web: true,
+		Summary: "Take a path and its history off this machine, once another machine holds them",
+	})
+	OpFolderKeep = unary[FolderKeepRequest, FolderKeepResult](Operation{
+		Name: "folder/keep", Timeout: scanTimeout, Web: true,
+		Summary: "Sync a path on this machine again",
+	})
+	OpSelection = unary[SelectionRequest, Selection](Operation{
+		Name: "folder/selection", Timeout: scanTimeout, Web: true,
+		Summary: "Measure a directory's subdirectories, and how much of each this machine syncs",
+	})
+	OpExcluded = unary[ExcludedRequest, ExcludedResult](Operation{
+		Name: "folder/excluded", Timeout: quickTimeout, Web: true,
+		Summary: "Say which of some paths this machine does not sync",
+	})
 	// OpFolderSet returns all settings. The changes within each scope are atomic.
 	OpFolderSet = unary[FolderSetRequest, FolderSettings](Operation{
 		Name: "folder/set", Timeout: scanTimeout, Web: true,

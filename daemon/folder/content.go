@@ -8,8 +8,10 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
+	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // Content returns the folder's files as a source of committed content.
@@ -30,6 +32,14 @@ func (e *Engine) Thin() bool { return e.opts.Thin }
 
 // Whole reports whether this node syncs all paths of the folder.
 func (e *Engine) Whole() bool { return e.opts.Only == nil }
+
+// Selection returns the paths that this node syncs.
+func (e *Engine) Selection() *ignore.Only { return e.opts.Only }
+
+// PlanRemoval finds the files that can be taken off this node. It changes nothing.
+func (e *Engine) PlanRemoval(ctx context.Context, o vacate.Options) (*vacate.Plan, error) {
+	return vacate.NewPlan(ctx, e.ws, o)
+}
 
 func (e *Engine) upload() (u content.Upload) {
 	if e.opts.Upload != nil {

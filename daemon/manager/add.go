@@ -96,6 +96,10 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	}
 	res.Mode = set.Mode
 	res.ReadOnly = dir.IsReadOnly()
+	res.Unmatched, err = s.unmatched(ctx, f, root, set.Only)
+	if err != nil {
+		return res, fmt.Errorf("add folder: %w", err)
+	}
 	if rules.isNew() {
 		if err := s.placeSyncthingRules(rules, f, joined); err != nil {
 			return res, fmt.Errorf("add folder: %w", err)

@@ -72,7 +72,7 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 		return nil
 	}
 	if next.Only != old.Only {
-		return m.updateOnly(ctx, f, cause, old, next)
+		return m.updateOnly(ctx, f, cause, old, next, func() error { return nil })
 	}
 	return m.restart(f, cause, func() error {
 		b := m.opts.Local.NewBatch()
@@ -119,8 +119,8 @@ func (m *Manager) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
 
 // updateOnly applies settings whose "only" patterns changed. The old engine first queues
 // pending local changes. The new engine then updates the index.
-// The caller must hold changeMu.
-func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old, next local.Settings) error {
+// between runs while neither engine does, once the settings are durable. The caller must hold changeMu.
+func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old, next local.Settings, between func() error) error {
 	only, err := ignore.ParseOnly(next.Only)
 	if err != nil {
 		return err
@@ -141,7 +141,10 @@ func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old,
 			mapping.PreviousOnly = append(mapping.PreviousOnly, old.Only)
 			b.SetFolder(mapping)
 		}
-		return b.Commit(true)
+		if err := b.Commit(true); err != nil {
+			return err
+		}
+		return between()
 	})
 }
 

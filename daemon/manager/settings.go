@@ -257,7 +257,14 @@ func (s *Service) FolderSet(ctx context.Context, r api.FolderSetRequest) (api.Fo
 			}
 		}
 	}
-	return s.settingsOf(rec.ID)
+	res, err = s.settingsOf(rec.ID)
+	if err != nil {
+		return res, err
+	}
+	if e := s.manager.Engine(rec.ID); e != nil {
+		res.Unmatched, err = s.unmatched(ctx, rec.ID, e.Root(), own[keyOnly])
+	}
+	return res, err
 }
 
 // setOptions commits replicated settings.

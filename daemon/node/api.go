@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	"github.com/lockstep-sync/lockstep/daemon/storage/offload"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 )
 
@@ -23,6 +24,10 @@ func (n *node) api() api.Handlers {
 		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait,
 	})
 	storage := remote.Storage{Remotes: n.remotes, Collector: n.purger, Verifier: n.scrubber}
+	offloader := offload.New(offload.Options{
+		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Keepers: n.keepers,
+		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
+	})
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.standings, n.failed.send)
 
 	h := api.Handlers{}
@@ -39,6 +44,10 @@ func (n *node) api() api.Handlers {
 	api.OpFolderRemove.Handle(h, folders.FolderRemove)
 	api.OpFolderForget.Handle(h, folders.FolderForget)
 	api.OpFolderSet.Handle(h, folders.FolderSet)
+	api.OpFolderFree.Handle(h, offloader.Free)
+	api.OpFolderKeep.Handle(h, offloader.Keep)
+	api.OpSelection.Handle(h, folders.Selection)
+	api.OpExcluded.Handle(h, folders.Excluded)
 	api.OpFolderPause.Handle(h, folders.FolderPause)
 	api.OpFolderMove.Handle(h, folders.FolderMove)
 	api.OpFolderAllow.Handle(h, folders.FolderAllow)

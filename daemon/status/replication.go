@@ -79,7 +79,7 @@ func describeReplication(folder string, r meta.Replication, name func(id.Node) s
 	}
 	out.Reasons = []*reason.Reason{{Code: reason.UnderReplicated, Revision: out.DurableRevision + 1, Count: len(complete), Total: r.Copies}}
 	if candidates < r.Copies {
-		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.TooFewKeepers, Folder: folder})
+		out.Reasons = append(out.Reasons, &reason.Reason{Code: reason.TooFewKeepers, Folder: folder, Count: max(1, candidates)})
 	}
 	for _, code := range slices.Sorted(maps.Keys(behind)) {
 		slices.Sort(behind[code])

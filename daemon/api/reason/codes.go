@@ -90,7 +90,7 @@ const (
 const (
 	Replicated        Code = "replicated"         // Nodes
 	UnderReplicated   Code = "under_replicated"   // Revision, Count, Total
-	TooFewKeepers     Code = "too_few_keepers"    // Folder
+	TooFewKeepers     Code = "too_few_keepers"    // Folder, Count
 	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total
 	KeepersCopying    Code = "keepers_copying"    // Nodes
 	KeepersOffline    Code = "keepers_offline"    // Nodes

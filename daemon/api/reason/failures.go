@@ -133,6 +133,12 @@ const (
 	SettingsNotLocal       Code = "settings_not_local"  // Folder
 	NeedsRoot              Code = "needs_root"
 	ExcludedNotStored      Code = "excluded_not_stored" // Folder
+	NotHeldElsewhere       Code = "not_held_elsewhere"  // Folder
+	HolderUnavailable      Code = "holder_unavailable"  // Folder
+	HolderBehind           Code = "holder_behind"       // Folder
+	FewerCopies            Code = "fewer_copies"
+	SendOnlySelection      Code = "send_only_selection" // Folder
+	FreeUnfinished         Code = "free_unfinished"
 	InvalidSetting         Code = "invalid_setting"     // Detail
 	FolderOrFileName       Code = "folder_or_file_name" // Folder, Path
 	PendingFilesDiffer     Code = "pending_files_differ"

@@ -141,6 +141,12 @@ var folderFailures = table{
 	reason.SettingsNotLocal:  {hint: "add it with `lockstep folder add PATH --name {folder}`"},
 	reason.NeedsRoot:         {hint: "run this machine as root, or leave the setting off to sync everything except owners and privileged attributes"},
 	reason.ExcludedNotStored: {hint: "do not delete excluded files until `lockstep status` shows that folder {folder:quoted} is syncing again"},
+	reason.NotHeldElsewhere:  {hint: "sync the whole folder on another machine first, or run `lockstep folder set {folder} history=full` there"},
+	reason.HolderUnavailable: {hint: "try again when `lockstep status` shows that {folder} is syncing there"},
+	reason.HolderBehind:      {hint: "try again when `lockstep status` shows that the history of {folder} is stored there"},
+	reason.FewerCopies:       {hint: "add a machine or a bucket first, or accept that with --yes"},
+	reason.SendOnlySelection: {hint: "run `lockstep folder set {folder} mode=both` first"},
+	reason.FreeUnfinished:    {hint: "nothing was lost; run `lockstep folder free` again to finish"},
 	reason.InvalidSetting:    {hint: "{detail:plain}"},
 	reason.FolderOrFileName:  {hint: "see `lockstep folder ls`; for a file of that name, write ./{folder}:{path:plain}"},
 	reason.PendingFilesDiffer: {

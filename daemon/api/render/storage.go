@@ -28,8 +28,8 @@ var storageMessages = table{
 	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
 	reason.TooFewKeepers: {
 		text: "too few machines can store it",
-		hint: "sync the whole folder on another machine, set history=full on a machine that has only= or history=thin, " +
-			"add a bucket with `lockstep remote add`, or lower copies=",
+		hint: "to add a copy, sync the whole folder on another machine or add a bucket with `lockstep remote add`; " +
+			"to accept fewer, run `lockstep folder set {folder} copies={count:plain}`",
 	},
 	reason.CopiesTooLow: {
 		text: "the folder is set to copies={count}",

@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // Joiner applies join tokens to an existing node. It only talks to the cluster and records the
@@ -276,11 +277,15 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r api.JoinRequest
 
 // selectFolder applies the name and preference in r to the folder at r.Path.
 func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
+	if _, err := ignore.ParseOnly(r.Only); err != nil {
+		return reason.Errorf(reason.InvalidRequest, "join: %w; nothing was changed", err)
+	}
 	root, _ := filepath.EvalSymlinks(string(r.Path)) // a missing directory matches no folder
 	for i, p := range pending {
 		if p.Root == root {
 			pending[i].Name = cmp.Or(r.Name, p.Name)
 			pending[i].Prefer = r.Prefer
+			pending[i].Settings.Only = cmp.Or(r.Only, p.Settings.Only)
 		} else if p.Name == r.Name {
 			return reason.Errorf(reason.JoinFolderExists, "join: this machine already has a folder %q at %s; nothing was changed", p.Name, p.Root).
 				WithFolder(p.Name)

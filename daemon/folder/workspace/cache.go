@@ -46,6 +46,11 @@ func (c Coverage) Covers(p meta.Position) bool {
 	return c.IsCache() && c.replication.Covered(p, c.replication.Copies)
 }
 
+// HeldElsewhere is like Covers, but one keeper is enough.
+func (c Coverage) HeldElsewhere(p meta.Position) bool {
+	return c.IsCache() && c.replication.Covered(p, 1)
+}
+
 // CoversContent is like Covers for the newest version of entry e that has the given hash.
 func (c Coverage) CoversContent(e entry.ID, hash id.Digest) bool {
 	if !c.IsCache() {

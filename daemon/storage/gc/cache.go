@@ -9,9 +9,11 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/storage/liveset"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 const (
@@ -177,7 +179,11 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectS
 		c.log.Info("not evicting cached history", "error", err)
 		return c.collect(ctx, r)
 	}
-	stats, lost, err := c.collect(ctx, r, s.evictable...)
+	exempt := liveset.Exemptions{}
+	for _, f := range s.evictable {
+		exempt[f] = liveset.Exemption{EvictFrom: c.self}
+	}
+	stats, lost, err := c.collectExcept(ctx, r, exempt)
 	if err == nil && !r.DryRun {
 		c.cache.mu.Lock()
 		defer c.cache.mu.Unlock()
@@ -187,4 +193,19 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectS
 		c.cache.used = max(0, c.cache.used-s.used)
 	}
 	return stats, lost, err
+}
+
+// Free evicts the selected versions if any other keeper holds them, however few copies that leaves.
+// It returns the bytes that it has freed. The caller must have caught up with the leader.
+func (c *Collector) Free(ctx context.Context, selected meta.Selection) (int64, error) {
+	if err := c.running.Acquire(ctx, 1); err != nil {
+		return 0, err
+	}
+	defer c.running.Release(1)
+	if _, err := c.updateClones(ctx); err != nil {
+		return 0, err
+	}
+	exempt := liveset.Exemptions{selected.Folder: {EvictFrom: c.self, Freed: selected.Versions}}
+	stats, _, err := c.collectExcept(ctx, api.GCRequest{Exhaustive: true}, exempt)
+	return max(0, stats.Freed), err
 }

@@ -190,8 +190,13 @@ func (c *Collector) freeSpace(ctx context.Context, r api.GCRequest, destroyRemov
 }
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
-// collection or, with r.AcceptLoss, were abandoned. Only Collector.evict passes folders to evict.
-func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Folder) (stats chunks.CollectStats, lost []id.Digest, err error) {
+// collection or, with r.AcceptLoss, were abandoned.
+func (c *Collector) collect(ctx context.Context, r api.GCRequest) (stats chunks.CollectStats, lost []id.Digest, err error) {
+	return c.collectExcept(ctx, r, liveset.Exemptions{})
+}
+
+// collectExcept is like collect, but also frees what is exempt. It may add to exempt.
+func (c *Collector) collectExcept(ctx context.Context, r api.GCRequest, exempt liveset.Exemptions) (stats chunks.CollectStats, lost []id.Digest, err error) {
 	if err := c.marker.CheckReady(ctx); err != nil {
 		return stats, nil, err
 	}
@@ -202,10 +207,6 @@ func (c *Collector) collect(ctx context.Context, r api.GCRequest, evict ...id.Fo
 	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Exhaustive: r.Exhaustive, Mark: func(ctx context.Context, live *chunks.Marker) error {
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
 			resumeRepair = c.repairer.Pause()
-		}
-		exempt := liveset.Exemptions{}
-		for _, f := range evict {
-			exempt[f] = liveset.Exemption{EvictFrom: c.self}
 		}
 		if r.DestroyRemoved && r.DryRun {
 			if err := c.exemptRemoved(exempt); err != nil {

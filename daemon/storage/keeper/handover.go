@@ -51,12 +51,7 @@ func (s *Service) Flush(ctx context.Context, f id.Folder) (results <-chan error)
 	out := make(chan error, len(members))
 	for _, m := range members {
 		go func() {
-			var err error
-			if m.ID == s.self {
-				err = s.CatchUp(ctx, f, index)
-			} else {
-				err = s.opts.Peers.CatchUp(ctx, m.ID, f, index)
-			}
+			err := s.catchUpOn(ctx, m.ID, f, index)
 			if err != nil {
 				err = fmt.Errorf("%s cannot store the latest versions: %w", m.Name, err)
 			}
@@ -64,6 +59,14 @@ func (s *Service) Flush(ctx context.Context, f id.Folder) (results <-chan error)
 		}()
 	}
 	return out
+}
+
+// catchUpOn calls CatchUp on a member, which may be this node.
+func (s *Service) catchUpOn(ctx context.Context, member id.Node, f id.Folder, index uint64) error {
+	if member == s.self {
+		return s.CatchUp(ctx, f, index)
+	}
+	return s.opts.Peers.CatchUp(ctx, member, f, index)
 }
 
 // SetLeaving starts or ends the departure of a member. Its keepers get successors, and no other

@@ -12,4 +12,5 @@
 // A node that is not a keeper may mark only the manifest of a version that enough
 // keepers hold. It may become a keeper right afterwards. That is safe because a
 // new keeper looks up every chunk, which either pins it or finds it missing.
+// For versions that the user frees, one keeper is enough.
 package liveset

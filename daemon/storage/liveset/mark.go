@@ -21,6 +21,8 @@ type Exemptions map[id.Folder]Exemption
 type Exemption struct {
 	// EvictFrom, if set, is this node. Unless it is a keeper, chunks that enough keepers hold are exempt.
 	EvictFrom id.Node
+	// Freed has versions that the user wants off this node. For them, one other keeper is enough.
+	Freed map[meta.VersionKey]bool
 	// Drop lists revisions to treat as already pruned, for a dry run.
 	Drop []meta.RevisionRange
 	// Removed exempts the folder's entire history.
@@ -70,7 +72,10 @@ func MarkHistory(ctx context.Context, live *chunks.Marker, m *meta.Machine, exem
 		if x.Lost.Kind == entry.File {
 			e = x.Lost
 		}
-		if e.Kind == entry.File && coverage[f].Covers(meta.Position{Revision: x.Revision, ID: x.ID}) {
+		position := meta.Position{Revision: x.Revision, ID: x.ID}
+		freed := exempt[f].Freed[meta.VersionKey{Position: position, Hash: e.Hash}] && coverage[f].HeldElsewhere(position)
+		evictable := freed || coverage[f].Covers(position)
+		if e.Kind == entry.File && evictable {
 			if err := ctx.Err(); err != nil {
 				return err
 			}

@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+func newFolderFreeCommand(a *app) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "free PATH",
+		Short: "Take a directory off this machine, and leave it on the others",
+		Long: `Remove PATH and its history from this machine, without deleting it anywhere
+else. Another machine must be online and hold both. "lockstep folder keep"
+brings it back.
+
+Pending changes are sent first. Ignored files, open conflicts and changes that
+cannot be sent stay on disk, and are listed.
+
+This machine then stops storing the folder's whole history. If that leaves fewer
+copies than the folder's "copies" setting, you are asked first.`,
+		Example: `  lockstep folder free ~/docs/videos`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderFree(cmd.Context(), a, args[0], dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be removed without removing it")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "accept fewer copies of history without asking")
+	return cmd
+}
+
+func runFolderFree(ctx context.Context, a *app, path string, dryRun bool) error {
+	svc, t, err := a.daemon.serviceAndTarget(path)
+	if err != nil {
+		return err
+	}
+	r := api.FolderFreeRequest{Target: t, AcceptFewerCopies: a.prompt.yes, DryRun: dryRun}
+	if !dryRun && a.prompt.shouldAsk() {
+		r.AcceptFewerCopies, err = confirmFewerCopies(ctx, a, svc, t)
+		if err != nil {
+			return err
+		}
+	}
+	bar := a.out.progress("folder free")
+	res, err := api.OpFolderFree.Call(ctx, svc, r)
+	bar.stop()
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	printFreed(a.out.stdout, res)
+	return nil
+}
+
+// confirmFewerCopies asks if freeing t would leave too few copies, and reports whether the user has accepted that.
+func confirmFewerCopies(ctx context.Context, a *app, svc api.Service, t api.Target) (bool, error) {
+	bar := a.out.progress("checking the other machines")
+	preview, err := api.OpFolderFree.Call(ctx, svc, api.FolderFreeRequest{Target: t, DryRun: true})
+	bar.stop()
+	if err != nil || !preview.TooFewCopies() {
+		return false, err
+	}
+	printFreed(a.out.stderr, preview)
+	return true, a.prompt.confirm(ctx, "Free the space anyway?", errors.New("free: nothing was removed"))
+}
+
+// inFolder formats a path as an argument.
+func inFolder(folder, path string) string {
+	return printable(api.Target{Folder: folder, Rel: api.RawPath(path)}.String())
+}
+
+func printFreed(w io.Writer, res api.FolderFreeResult) {
+	what := inFolder(res.Folder, res.Path)
+	files := fmt.Sprintf("%s (%s)", plural(uint64(res.Files), "file", "files"), size(res.Bytes))
+	holders := strings.Join(res.Holders, ", ")
+	if res.DryRun {
+		fmt.Fprintf(w, "would remove %s of %s and their history from this machine; they stay on %s\n", files, what, holders)
+	} else {
+		fmt.Fprintf(w, "removed %s of %s and %s of history from this machine; they stay on %s\n", files, what, size(res.HistoryBytes), holders)
+	}
+	if res.StayedCount > 0 {
+		fmt.Fprintln(w, "these stay on disk, but do not sync while the directory is freed:")
+	}
+	for _, p := range res.Stayed {
+		fmt.Fprintf(w, "  %s: %s\n", printable(p.Path), printable(p.Reason))
+	}
+	if more := res.StayedCount - len(res.Stayed); more > 0 {
+		fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+	}
+	if res.WasKeeper && res.DryRun {
+		fmt.Fprintf(w, "this machine would stop storing the whole history of %s\n", res.Folder)
+	} else if res.WasKeeper {
+		fmt.Fprintf(w, "this machine no longer stores the whole history of %s\n", res.Folder)
+	}
+	if res.TooFewCopies() {
+		fmt.Fprintf(w, "warning: that leaves %d of %d copies; if you lose %s, you lose these files and old versions\n", len(res.Holders), res.Copies, holders)
+	}
+	if !res.DryRun {
+		fmt.Fprintf(w, "to bring it back, run `lockstep folder keep %s`\n", shellQuote(what))
+	}
+}
+
+func newFolderKeepCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "keep PATH",
+		Short: "Bring a freed directory back to this machine",
+		Long: `Sync PATH and everything below it on this machine again, after "lockstep folder
+free" or the "only" setting has left it out. PATH can be inside a freed
+directory. The files arrive in the background; "lockstep wait" waits for them.`,
+		Example: `  lockstep folder keep ~/docs/videos/2026`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return runFolderKeep(cmd.Context(), a, args[0]) },
+	}
+}
+
+func runFolderKeep(ctx context.Context, a *app, path string) error {
+	svc, t, err := a.daemon.serviceAndTarget(path)
+	if err != nil {
+		return err
+	}
+	res, err := api.OpFolderKeep.Call(ctx, svc, api.FolderKeepRequest{Target: t})
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, res)
+	}
+	what := inFolder(res.Folder, res.Path)
+	if res.Files == 0 {
+		_, err = fmt.Fprintf(a.out.stdout, "%s syncs on this machine, and no files were left out\n", what)
+		return err
+	}
+	_, err = fmt.Fprintf(a.out.stdout, "bringing back %s (%s) of %s; `lockstep wait %s` waits for that\n",
+		plural(uint64(res.Files), "file", "files"), size(res.Bytes), what, res.Folder)
+	return err
+}
+
+// warnUnmatched reports "only" patterns that match nothing.
+func warnUnmatched(w io.Writer, patterns []string) {
+	for _, p := range patterns {
+		fmt.Fprintf(w, "warning: the pattern %s matches nothing in this folder; check its spelling, including capital letters\n", printable(p))
+	}
+}

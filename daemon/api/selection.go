@@ -1,0 +1,106 @@
+package api
+
+// FolderFreeRequest takes a path off this machine.
+type FolderFreeRequest struct {
+	Target Target `json:"target"`
+	// AcceptFewerCopies goes ahead even if the folder's history is left with too few copies.
+	AcceptFewerCopies bool `json:"accept_fewer_copies,omitempty"`
+	// DryRun sends pending changes and makes all checks, but removes nothing.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// FolderFreeResult describes what was removed from this machine, or would be in a dry run.
+type FolderFreeResult struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Only is the resulting "only" setting.
+	Only string `json:"only"`
+	// Files and Bytes measure the removed files. HistoryBytes is the space that was freed in
+	// addition. It is 0 in a dry run.
+	Files        int   `json:"files"`
+	Bytes        int64 `json:"bytes"`
+	HistoryBytes int64 `json:"history_bytes"`
+	// Holders names the other machines and the buckets that hold the folder's history. Copies is how
+	// many there should be.
+	Holders []string `json:"holders"`
+	Copies  int      `json:"copies"`
+	// WasKeeper is true if this machine stored the folder's whole history until now.
+	WasKeeper bool `json:"was_keeper"`
+	// Stayed lists the first MaxStayed of the StayedCount paths that remain on disk and no longer sync.
+	Stayed      []StayedPath `json:"stayed"`
+	StayedCount int          `json:"stayed_count"`
+	DryRun      bool         `json:"dry_run"`
+}
+
+// TooFewCopies reports whether the folder's history has fewer copies than it should.
+func (r FolderFreeResult) TooFewCopies() bool { return len(r.Holders) < r.Copies }
+
+// MaxStayed limits FolderFreeResult.Stayed.
+const MaxStayed = 100
+
+// StayedPath is a path that is not safe to remove. A directory stands for all that is in it.
+type StayedPath struct {
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Code names the cause, and Reason describes it.
+	Code   string `json:"code" enum:"not_synced,changed,conflict,in_use,ignore_rules,failed"`
+	Reason string `json:"reason"`
+}
+
+// FolderKeepRequest makes this machine sync a path and all below it.
+type FolderKeepRequest struct {
+	Target Target `json:"target"`
+}
+
+// FolderKeepResult describes a path that syncs here again. Its files arrive in the background.
+type FolderKeepResult struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Only is the resulting "only" setting, which is "*" for everything.
+	Only string `json:"only"`
+	// Files and Bytes measure what was excluded until now.
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"`
+}
+
+// SelectionRequest asks how much of a directory this machine syncs.
+type SelectionRequest struct {
+	Target Target `json:"target"`
+}
+
+// Selection describes a directory at the head, and its largest subdirectories.
+type Selection struct {
+	SelectedPath
+	// Directories has at most MaxSelected subdirectories, largest first. More counts the others.
+	Directories []SelectedPath `json:"directories"`
+	More        int            `json:"more"`
+}
+
+// MaxSelected limits Selection.Directories.
+const MaxSelected = 200
+
+// SelectedPath measures the files and symlinks at or below a path, and the part that this machine syncs.
+type SelectedPath struct {
+	Path      string `json:"path"`
+	PathB64   string `json:"path_b64,omitempty"`
+	Files     int    `json:"files"`
+	Bytes     int64  `json:"bytes"`
+	FilesHere int    `json:"files_here"`
+	BytesHere int64  `json:"bytes_here"`
+	// Here says how much of it syncs on this machine.
+	Here           string `json:"here" enum:"all,some,none"`
+	HasDirectories bool   `json:"has_directories"`
+}
+
+// ExcludedRequest asks which of some paths this machine does not sync.
+type ExcludedRequest struct {
+	Folder string    `json:"folder"`
+	Paths  []RawPath `json:"paths"`
+}
+
+// ExcludedResult says for each path of the request whether the "only" setting excludes it.
+type ExcludedResult struct {
+	Excluded []bool `json:"excluded"`
+}

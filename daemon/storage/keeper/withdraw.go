@@ -1,0 +1,200 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// confirmTimeout is how long other keepers get to catch up before this node gives up its copy.
+const confirmTimeout = 20 * time.Second
+
+// Withdrawal is the end of this node's role as a keeper of a folder, at the user's request. It may
+// leave fewer than the folder's copies, but never none. Call Begin, and then either Abort or Finish.
+type Withdrawal struct {
+	service *Service
+	folder  meta.Folder
+	// Head is the revision up to which the holders have all that this node has claimed.
+	Head id.Revision
+	// Holders has the other keepers that have just confirmed that. At least one is a machine, and
+	// each has a Name.
+	Holders []meta.Keeper
+	// Copies is how many keepers the folder should have.
+	Copies int
+	// WasKeeper is true if this node was an active keeper at the start.
+	WasKeeper bool
+}
+
+// PlanWithdrawal has the other keepers of f catch up. It fails unless another machine then holds the
+// folder's history. It does not change this node's role.
+func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawal, error) {
+	if err := s.barrier(ctx); err != nil {
+		return nil, err
+	}
+	r := s.replicationOf(f.ID)
+	w := &Withdrawal{service: s, folder: f, Head: r.Head, Copies: r.Copies, WasKeeper: r.Keeper(s.self).Active}
+	var machines, available []string
+	var asked []meta.Keeper
+	reachable := s.reachable()
+	for _, k := range r.Keepers {
+		if k.ID == s.self || !k.Willing() {
+			continue
+		}
+		canAnswer := reachable(k) && !s.Suspended(k.Writer, f.ID)
+		if canAnswer {
+			asked = append(asked, k)
+		}
+		if k.IsBucket() {
+			continue
+		}
+		machines = append(machines, s.opts.Members.Name(k.ID))
+		if canAnswer {
+			available = append(available, s.opts.Members.Name(k.ID))
+		}
+	}
+	if len(machines) == 0 {
+		return nil, reason.Errorf(reason.NotHeldElsewhere, "no other machine stores the history of %s", f.Name).WithFolder(f.Name)
+	}
+	if len(available) == 0 {
+		return nil, reason.Errorf(reason.HolderUnavailable, "no other machine that stores %s is online and syncing (%s)", f.Name, strings.Join(machines, ", ")).
+			WithFolder(f.Name)
+	}
+	w.Holders = s.thoseWhoCatchUp(ctx, f.ID, asked)
+	if err := s.barrier(ctx); err != nil {
+		return nil, err
+	}
+	if !w.refreshHolders() {
+		return nil, reason.Errorf(reason.HolderBehind, "no other machine has confirmed that it holds all of %s (asked %s)", f.Name, strings.Join(available, ", ")).
+			WithFolder(f.Name)
+	}
+	return w, nil
+}
+
+// barrier waits until this node has applied all that the cluster has committed.
+func (s *Service) barrier(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
+		return err
+	}
+	return s.opts.Quorum.Barrier(ctx)
+}
+
+// thoseWhoCatchUp asks keepers to catch up with folder f, and returns those that do so in time.
+func (s *Service) thoseWhoCatchUp(ctx context.Context, f id.Folder, keepers []meta.Keeper) (answered []meta.Keeper) {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	index := s.opts.Machine.AppliedIndex()
+	failures := make([]error, len(keepers))
+	var requests sync.WaitGroup
+	for i, k := range keepers {
+		requests.Go(func() { failures[i] = s.catchUpOn(ctx, k.Writer, f, index) })
+	}
+	requests.Wait()
+	for i, k := range keepers {
+		if failures[i] == nil {
+			answered = append(answered, k)
+		}
+	}
+	return answered
+}
+
+// refreshHolders reads the holders' records again, and drops those that cannot be relied on. It reports
+// whether a machine is left.
+func (w *Withdrawal) refreshHolders() bool {
+	s := w.service
+	r := s.replicationOf(w.folder.ID)
+	own := r.Keeper(s.self)
+	own.ID = s.self
+	own.Watermark = min(own.Watermark, w.Head)
+	var holders []meta.Keeper
+	for _, before := range w.Holders {
+		k := r.Keeper(before.ID)
+		isCurrent := k.Active && k.Willing() && !k.Gone && k.Watermark >= w.Head
+		pair := meta.Replication{Copies: 1, Keepers: []meta.Keeper{own, k}}
+		if !isCurrent || !pair.CanResign(s.self) {
+			continue
+		}
+		if !k.IsBucket() {
+			k.Name = s.opts.Members.Name(k.ID)
+		}
+		holders = append(holders, k)
+	}
+	w.Holders = holders
+	return slices.ContainsFunc(holders, func(k meta.Keeper) bool { return !k.IsBucket() })
+}
+
+// Held reports whether another machine holds the version at p.
+func (w *Withdrawal) Held(p meta.Position) bool {
+	return slices.ContainsFunc(w.Holders, func(k meta.Keeper) bool { return !k.IsBucket() && k.Holds(p) })
+}
+
+// commit proposes a change to this node's record, and reports whether it was accepted.
+func (w *Withdrawal) commit(ctx context.Context, op meta.KeeperOp, k meta.Keeper) (accepted bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	k.ID = w.service.self
+	outcome, err := w.service.propose(ctx, op, w.folder.ID, k)
+	return outcome.Kind != meta.Refused, err
+}
+
+func (w *Withdrawal) record() meta.Keeper {
+	return w.service.replicationOf(w.folder.ID).Keeper(w.service.self)
+}
+
+// Begin announces that no other node may rely on this one, and then checks the holders again. Of two
+// nodes that withdraw at once, the later one in the log therefore sees that the other is leaving.
+// Call Abort if it fails.
+func (w *Withdrawal) Begin(ctx context.Context) error {
+	// A node without a record is refused, which also brings it up to date.
+	if _, err := w.commit(ctx, meta.KeeperLeave, meta.Keeper{Leaving: true}); err != nil {
+		return err
+	}
+	return w.checkHolders()
+}
+
+func (w *Withdrawal) checkHolders() error {
+	if w.refreshHolders() {
+		return nil
+	}
+	return reason.Errorf(reason.NotHeldElsewhere, "the other machines have just stopped storing the history of %s", w.folder.Name).
+		WithFolder(w.folder.Name)
+}
+
+// Abort takes back Begin, even if ctx is done.
+func (w *Withdrawal) Abort(ctx context.Context) error {
+	_, err := w.commit(context.WithoutCancel(ctx), meta.KeeperLeave, meta.Keeper{Leaving: false})
+	return err
+}
+
+// Finish ends this node's role. Its settings must no longer offer to keep the folder.
+func (w *Withdrawal) Finish(ctx context.Context) error {
+	if w.record().ID.IsZero() {
+		return w.service.barrier(ctx)
+	}
+	if _, err := w.commit(ctx, meta.KeeperOffer, meta.Keeper{Offer: meta.OfferNone}); err != nil {
+		return errors.Join(err, w.Abort(ctx))
+	}
+	defer w.service.WaitBatch()
+	if !w.record().Active {
+		return nil
+	}
+	resigned, err := w.commit(ctx, meta.KeeperResign, meta.Keeper{})
+	if err != nil || resigned {
+		return err
+	}
+	// Resigning would wait for every successor, which may be offline for days.
+	if err := w.checkHolders(); err != nil {
+		return err
+	}
+	_, err = w.commit(ctx, meta.KeeperDrop, meta.Keeper{})
+	return err
+}
