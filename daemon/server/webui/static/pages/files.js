@@ -5,6 +5,7 @@ import { Breadcrumbs, historyVersion, TimePicker } from "../components/history.j
 import { Thumbnail, Viewer } from "../components/photos.js";
 import { erasures, PurgeOption, Purges } from "../components/purge.js";
 import { recover, RollbackDialog } from "../components/restore.js";
+import { NotHere, NotHereNotice, useExcluded } from "../components/selection.js";
 import { call, download, revision } from "../lib/api.js";
 import { bytes, dateTime, number, revisionName } from "../lib/format.js";
 import { useDebounced, usePages, useStore } from "../lib/hooks.js";
@@ -98,6 +99,8 @@ export function Files({ folder, path, query }) {
   const pages = useListing(request, past ? 0 : historyVersion(folder));
   const selection = useSelection(JSON.stringify(rev));
   const shown = pages.data?.revision;
+  const excluded = useExcluded(folder, past ? [] : [path, ...(pages.data?.items ?? []).map((entry) => pathOf(entry))]);
+  const isMarked = (entryPath) => excluded.has(entryPath) && !excluded.has(path); // Otherwise a notice says it.
   const view = query.view ?? (isMostlyPhotos(pages.data) ? "grid" : "list");
   const urlWith = (changes) => folderURL(name, "files", path, { ...query, ...changes });
   const restore = (path) => () => openDialog(RollbackDialog, { folder: name, path, to: shown });
@@ -116,7 +119,7 @@ export function Files({ folder, path, query }) {
     const select = selection.checkbox(`Select ${label}`, [entryPath]);
     const save = () =>
       download(versionAt(name, entryPath, shown), entry.kind === "directory" ? "zip-link" : "link");
-    return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${linkTo(entry)} event=${entry} select=${select}>
+    return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${linkTo(entry)} event=${entry} select=${select} notHere=${isMarked(entryPath)}>
       ${entry.kind !== "symlink" && html`<${Button} class="quiet" icon="download" title="Download" aria-label="Download ${label}" action=${save} />`}
       ${past && html`<${Button} class="quiet" icon="rotate-ccw" title="Restore" aria-label="Restore ${label}" action=${restore(entryPath)} />`}
     <//>`;
@@ -124,7 +127,7 @@ export function Files({ folder, path, query }) {
   function tile(entry, i) {
     const entryPath = pathOf(entry);
     const label = labelWithin(path, entryPath);
-    const caption = html`<span class="caption">${label}</span>`;
+    const caption = html`<span class="caption">${label}</span>${isMarked(entryPath) && html`<small class="caption">Not on this machine</small>`}`;
     const start = pages.data.images[i];
     const open = () => openDialog(Viewer, { folder: name, request, rev: shown, start, total: pages.data.total_images });
     const content =
@@ -153,6 +156,7 @@ export function Files({ folder, path, query }) {
         You are looking at ${shown ? revisionName(shown) : "the past"}. <${Sentence} text=${pages.data?.notice} />
       <//>`
     }
+    ${excluded.has(path) && html`<${NotHereNotice} folder=${name} path=${path} />`}
     <${Card}>
       <header class="toolbar">
         <${Breadcrumbs} folder=${name} path=${path} query=${query} />
@@ -252,13 +256,14 @@ export function EntryTable({ event, select, order, onOrder, children }) {
   </table>`;
 }
 
-export function EntryRow({ entry, label, href, event, select, children }) {
+export function EntryRow({ entry, label, href, event, select, notHere, children }) {
   return html`<tr>
     <td>
       <div class="selectable">
         ${select}
         <div>
           <${href ? "a" : "span"} class="entry ${entry.kind}" href=${href}><${Icon} name=${kindIcons[entry.kind]} />${label}<//>
+          ${notHere && html`<${NotHere} />`}
           <small class="narrow">${dateTime(event.saved ?? event.time)} · ${event.node}${event.queued && " (queued)"}</small>
         </div>
       </div>

@@ -1,6 +1,7 @@
 import { Dialog, Form, notify, openDialog } from "../components/actions.js";
 import { Card, Field, Loaded } from "../components/basic.js";
 import { RetentionDialog, RetentionField } from "../components/retention.js";
+import { UnmatchedNotice } from "../components/selection.js";
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
@@ -9,7 +10,7 @@ import { html, useEffect, useRef, useState } from "../lib/view.js";
 // A setting that is missing here is shown as a text field with the daemon's description.
 const fields = {
   mode: { label: "Direction", options: { both: "Send and receive", send: "Send only", receive: "Receive only" } },
-  only: { label: "Paths to sync", help: "Comma-separated patterns, such as docs,/photos/2026. Use * for everything." },
+  only: { label: "Paths to sync", help: "Comma-separated patterns, such as docs,/photos/2026. Use * for everything. To free space, use the Space tab." },
   history: {
     label: "Old versions",
     options: { auto: "Store them here if needed", full: "Always store them here", thin: "Leave them to other machines" },
@@ -62,9 +63,12 @@ const valuesOf = (settings) => Object.fromEntries(settings.map(({ key, value }) 
 function SettingsForm({ name, settings }) {
   const [saved, setSaved] = useState(valuesOf(settings));
   const [edits, setEdits] = useState({});
+  const [unmatched, setUnmatched] = useState();
   const set = Object.fromEntries(Object.entries(edits).filter(([key, value]) => value !== saved[key]));
   async function save() {
-    setSaved(valuesOf((await call("folder/set", { name, set })).settings));
+    const result = await call("folder/set", { name, set });
+    setSaved(valuesOf(result.settings));
+    setUnmatched(result.unmatched);
     setEdits({});
     notify("Saved the settings");
   }
@@ -80,6 +84,7 @@ function SettingsForm({ name, settings }) {
     return html`<${Field} ...${fields[key] ?? { label: key, help: values }} ...${control} />`;
   }
   return html`<${Form} submit="Save" action=${submit} disabled=${Object.keys(set).length === 0}>
+    <${UnmatchedNotice} patterns=${unmatched} />
     ${settings.map(field)}
   <//>`;
 }

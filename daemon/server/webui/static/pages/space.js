@@ -1,5 +1,6 @@
-// What a folder's history takes on this machine.
+// What a folder's files and history take on this machine.
 import { Card, Empty, Loaded } from "../components/basic.js";
+import { SelectionTree } from "../components/selection.js";
 import { call } from "../lib/api.js";
 import { bytes, count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -7,8 +8,9 @@ import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
-export function Space({ folder: { name } }) {
-  const space = useLoad((signal) => call("space", { folder: name }, signal));
+export function Space({ folder }) {
+  const { name } = folder;
+  const space = useLoad((signal) => call("space", { folder: name }, signal), "", folder.only ?? "");
   const describe = ({ folders, largest, checkpoints }) =>
     html`<p class="padded">
         The history of ${name} takes <strong>${bytes(folders[0].stored_bytes)}</strong> on this machine, beside
@@ -21,7 +23,8 @@ export function Space({ folder: { name } }) {
         space of erased history. If you need nothing from there, free it with <code>lockstep gc --now</code>.
       </p>`}
       <${LargestFiles} folder=${name} files=${largest} />`;
-  return html`<${Card} title="Files whose history takes the most room"><${Loaded} from=${space}>${describe}<//><//>`;
+  return html`<${SelectionTree} folder=${folder} />
+    <${Card} title="Files whose history takes the most room"><${Loaded} from=${space}>${describe}<//><//>`;
 }
 
 function LargestFiles({ folder, files }) {

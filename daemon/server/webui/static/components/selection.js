@@ -1,0 +1,157 @@
+// Which directories of a folder are on this machine.
+import { call } from "../lib/api.js";
+import { bytes, count, number } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { baseName, display, pathOf, target } from "../lib/path.js";
+import { folderURL } from "../lib/router.js";
+import { html, useState } from "../lib/view.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { Badge, Card, Loaded, Notice, PathReasons } from "./basic.js";
+
+const nameOf = (folder, path) => (path ? display(baseName(path)) : folder);
+
+async function keep(folder, path) {
+  const result = await call("folder/keep", { target: target(folder, path) });
+  notify(`Bringing back ${count(result.files, "file")} (${bytes(result.bytes)})`);
+}
+
+function Stayed({ result }) {
+  if (result.stayed_count === 0) return null;
+  return html`<div>
+    <p>Not everything is safe to remove. ${count(result.stayed_count, "item")} will stay on disk without syncing:</p>
+    <${PathReasons} paths=${result.stayed} />
+  </div>`;
+}
+
+const hasTooFewCopies = (result) => result.holders.length < result.copies;
+
+function FreePreview({ result }) {
+  const holders = result.holders.join(", ");
+  return html`<p>
+      This removes ${count(result.files, "file")} (${bytes(result.bytes)}) and their history from this machine. They stay
+      on ${holders}, and you can bring them back at any time.
+    </p>
+    ${result.was_keeper && html`<p>This machine also stops storing the whole history of ${result.folder}.</p>`}
+    ${
+      hasTooFewCopies(result) &&
+      html`<${Notice} tone="warn">
+        <strong>That leaves ${result.holders.length} of ${result.copies} copies</strong>
+        <p>If you lose ${holders}, you lose these files and old versions. To add a copy, sync the whole folder on another machine.</p>
+      <//>`
+    }
+    <${Stayed} result=${result} />`;
+}
+
+function FreeDialog({ folder, path }) {
+  const request = { target: target(folder, path) };
+  const preview = useLoad((signal) => call("folder/free", { ...request, dry_run: true }, signal));
+  async function free() {
+    const result = await call("folder/free", { ...request, accept_fewer_copies: hasTooFewCopies(preview.data) });
+    notify(`Freed ${bytes(result.bytes + result.history_bytes)}`);
+    if (result.stayed_count <= preview.data.stayed_count) return true;
+    openDialog(() => html`<${Dialog} title="Some files stayed"><${Stayed} result=${result} /><//>`);
+    return false;
+  }
+  return html`<${Dialog} title="Take ${nameOf(folder, path)} off this machine?" submit="Free the space" disabled=${!preview.data} action=${free}>
+    <${Loaded} from=${preview}>${(result) => html`<${FreePreview} result=${result} />`}<//>
+  <//>`;
+}
+
+// PartDialog asks what a click on a partly synced directory means.
+function PartDialog({ folder, path }) {
+  return html`<${Dialog} title="Part of ${nameOf(folder, path)} is on this machine" submit="Keep all of it here" action=${() => keep(folder, path)}>
+    <p>You can bring back the rest, or free the space that this part takes.</p>
+    <div><button type="button" onClick=${() => openDialog(FreeDialog, { folder, path })}>Take all of it off this machine</button></div>
+  <//>`;
+}
+
+function useSelection(folder, path) {
+  return useLoad((signal) => call("folder/selection", { target: target(folder.name, path) }, signal), path, folder.only ?? "");
+}
+
+function Row({ folder, entry, children }) {
+  const path = pathOf(entry);
+  // The box follows the daemon's state, not the click.
+  function onClick(event) {
+    event.preventDefault();
+    if (entry.here === "none") keep(folder.name, path).catch((error) => notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true }));
+    else openDialog(entry.here === "all" ? FreeDialog : PartDialog, { folder: folder.name, path });
+  }
+  const size = {
+    all: bytes(entry.bytes),
+    some: `${bytes(entry.bytes_here)} of ${bytes(entry.bytes)}`,
+    none: `${bytes(entry.bytes)}, not here`,
+  }[entry.here];
+  return html`<div class="tree-row">
+    ${children}
+    <label class="selectable grow">
+      <input type="checkbox" checked=${entry.here === "all"} indeterminate=${entry.here === "some"} onClick=${onClick} />
+      <span>${nameOf(folder.name, path)}</span>
+    </label>
+    <span class="muted">${size}</span>
+  </div>`;
+}
+
+function Directory({ folder, entry }) {
+  const [open, setOpen] = useState(false);
+  const path = pathOf(entry);
+  const toggle = entry.has_directories
+    ? html`<button class="quiet toggle" aria-label="Directories in ${display(path)}" aria-expanded=${open} onClick=${() => setOpen(!open)} />`
+    : html`<span class="toggle" />`;
+  return html`<li>
+    <${Row} folder=${folder} entry=${entry}>${toggle}<//>
+    ${open && html`<${Subdirectories} folder=${folder} path=${path} />`}
+  </li>`;
+}
+
+function DirectoryList({ folder, selection }) {
+  return html`<ul>
+    ${selection.directories.map((entry) => html`<${Directory} key=${pathOf(entry)} folder=${folder} entry=${entry} />`)}
+    ${selection.more > 0 && html`<li class="muted">and ${number(selection.more)} smaller ones</li>`}
+  </ul>`;
+}
+
+function Subdirectories({ folder, path }) {
+  return html`<${Loaded} from=${useSelection(folder, path)}>${(selection) => html`<${DirectoryList} folder=${folder} selection=${selection} />`}<//>`;
+}
+
+/** SelectionTree has a checkbox for each directory. It loads one level at a time. */
+export function SelectionTree({ folder }) {
+  const tree = (selection) =>
+    html`<div class="tree padded">
+      <p class="muted">Clear a box to free the space. The directory stays on your other machines.</p>
+      <${Row} folder=${folder} entry=${selection} />
+      <${DirectoryList} folder=${folder} selection=${selection} />
+    </div>`;
+  return html`<${Card} title="On this machine"><${Loaded} from=${useSelection(folder, "")}>${tree}<//><//>`;
+}
+
+/** useExcluded returns the set of those paths that this machine does not sync. */
+export function useExcluded(folder, paths) {
+  async function load(signal) {
+    if (!folder.only) return new Set();
+    const { excluded } = await call("folder/excluded", { folder: folder.name, paths: paths.map((path) => target(folder.name, path).rel) }, signal);
+    return new Set(paths.filter((_, i) => excluded[i]));
+  }
+  return useLoad(load, folder.only ? [folder.only, paths] : "").data ?? new Set();
+}
+
+export const NotHere = () => html`<${Badge} label="Not on this machine" />`;
+
+/** NotHereNotice heads the listing of a directory that this machine does not sync. */
+export function NotHereNotice({ folder, path }) {
+  const actions = html`<${Button} action=${() => keep(folder, path)}>Keep on this machine<//>`;
+  return html`<${Notice} actions=${actions}>
+    This directory is not on this machine. You can still download its files, or ${" "}<a href=${folderURL(folder, "space")}>choose what to keep</a>.
+  <//>`;
+}
+
+/** UnmatchedNotice warns about patterns of the "only" setting that match nothing. */
+export function UnmatchedNotice({ patterns = [] }) {
+  return patterns.map(
+    (pattern) =>
+      html`<${Notice} tone="warn" role="alert">
+        The pattern <code>${pattern}</code> matches nothing in this folder. Check its spelling, including capital letters.
+      <//>`,
+  );
+}
