@@ -27,7 +27,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/storage/gc"
 	"github.com/lockstep-sync/lockstep/daemon/storage/keeper"
-	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -163,9 +162,6 @@ func (s *Service) Free(ctx context.Context, r api.FolderFreeRequest) (res api.Fo
 		return res, nil
 	}
 	if err := plan.checkCopies(r); err != nil {
-		return res, err
-	}
-	if err := failpoint.Hit("free/planned"); err != nil {
 		return res, err
 	}
 	removed, err := s.removeFiles(ctx, plan)
@@ -315,9 +311,6 @@ func (s *Service) removeFiles(ctx context.Context, plan *freeing) (vacate.Report
 
 // removeHistory returns the bytes that it has freed.
 func (s *Service) removeHistory(ctx context.Context, plan *freeing) (int64, error) {
-	if err := failpoint.Hit("free/vacated"); err != nil {
-		return 0, err
-	}
 	if err := plan.withdrawal.Finish(ctx); err != nil {
 		return 0, err
 	}

@@ -1,0 +1,74 @@
+package vacate_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/foldertest"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// plan prepares to remove the directory d, given the contents that are held elsewhere.
+func plan(t *testing.T, f *foldertest.Folder, held ...string) *vacate.Plan {
+	only, err := ignore.ParseOnly("*,!/d")
+	f.Must(err)
+	o := vacate.Options{Path: "d", Only: only, Held: map[id.Digest]bool{}}
+	for _, content := range held {
+		o.Held[id.Sum([]byte(content))] = true
+	}
+	p, err := vacate.NewPlan(t.Context(), f.Workspace, o)
+	f.Must(err)
+	return p
+}
+
+// remove carries out a plan, and checks the disk and the reported paths and causes.
+func remove(t *testing.T, f *foldertest.Folder, p *vacate.Plan, disk string, stayed ...string) {
+	t.Helper()
+	f.Must(p.Untrack())
+	report, err := p.Remove(t.Context())
+	f.Must(err)
+	var got []string
+	for _, x := range report.Stayed {
+		got = append(got, string(x.Path)+" "+x.Cause.Code)
+	}
+	if !slices.Equal(got, stayed) {
+		t.Errorf("stayed: got %q, want %q", got, stayed)
+	}
+	if got := f.Files(""); got != disk {
+		t.Errorf("disk: got %q, want %q", got, disk)
+	}
+}
+
+func TestRemovesWhatIsHeld(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		f.Given("write d/a=1 d/sub/b=2 d/link->a dd/c=1")
+		remove(t, f, plan(t, f, "1", "2"), "dd/ dd/c=1")
+	})
+}
+
+func TestLeavesWhatIsNotHeld(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		f.Given("write d/.lockstepignore=x d/edited=1 d/held=2 d/unheld=3")
+		f.Stop()
+		f.Edit("write d/edited=2 d/x=2")
+		remove(t, f, plan(t, f, "x", "1", "2"), "d/ d/.lockstepignore=x d/edited=2 d/unheld=3 d/x=2",
+			"d/edited changed", "d/unheld changed", "d/x not_synced", "d/.lockstepignore ignore_rules")
+	})
+}
+
+func TestLeavesLateEdits(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		f.Given("write d/a=1 d/b=1")
+		p := plan(t, f, "1")
+		f.Edit("write d/a=late")
+		defer failpoint.Reset()
+		failpoint.Set("vacate/checked", func() error {
+			f.Edit("write d/b=later")
+			return nil
+		})
+		remove(t, f, p, "d/ d/a=late d/b=later", "d/a changed", "d/b changed")
+	})
+}
