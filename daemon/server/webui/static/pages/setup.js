@@ -30,8 +30,8 @@ export function SetUp() {
     try {
       await call("setup", { name: name.trim(), token: joining ? tokenIn(invite) : "" });
       // If the machine cannot catch up, the overview says why.
-      const status = await call("status", { linearizable: true }).catch(() => null);
-      live.set({ status, error: null, samples: [] });
+      await call("status", { linearizable: true }).catch(() => {});
+      live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
       navigate("#/");
     } finally {
