@@ -39,7 +39,7 @@ func TestReadOnlyDirectory(t *testing.T) {
 	defer func() { stop() }()
 
 	wait := func() error {
-		_, err := api.OpWait.Call(m.ctx, m.c, api.WaitRequest{Folder: "docs"})
+		_, err := waitDocs(m.ctx, m.c)
 		return err
 	}
 	expect := func(present bool, paths ...string) {

@@ -42,7 +42,7 @@ func FinishLeave(h home.Dir) error {
 	if err := archiveNode(h, to); err != nil {
 		return fmt.Errorf("archive the node that has left: %w", err)
 	}
-	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
+	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile), h.Path(home.AnnexDir)); err != nil {
 		return fmt.Errorf("archive the node that has left: %w", err)
 	}
 	return atomicfile.Remove(h.ConfigFile())
