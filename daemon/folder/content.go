@@ -3,6 +3,7 @@ package folder
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -38,6 +39,9 @@ func (e *Engine) Selection() *ignore.Only { return e.opts.Only }
 
 // PlanRemoval finds the files that can be taken off this node. It changes nothing.
 func (e *Engine) PlanRemoval(ctx context.Context, o vacate.Options) (*vacate.Plan, error) {
+	if e.opts.ReadOnly {
+		return nil, fmt.Errorf("%s is a read-only directory, so no files can be removed from it", e.ws.Root)
+	}
 	return vacate.NewPlan(ctx, e.ws, o)
 }
 

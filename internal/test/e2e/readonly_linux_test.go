@@ -79,6 +79,10 @@ func testReadOnlyCard(t *testing.T, f filesystem) {
 		writeFile(t, b, ".lockstepignore", []byte(rules))
 		lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--timeout", "1m")
 	}
+	// An ignore file that cannot arrive does not hold back new files.
+	writeFile(t, b, "DCIM/.lockstepignore", []byte("*.tmp\n"))
+	lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--timeout", "1m")
+	lockstep(t, ctx, a, 0, "wait", folderName)
 	shoot(ours, 0, 6, 8, 9)
 	must(t, os.Remove(filepath.Join(ours.dir, photos, "1.JPG")))
 	expect("2", "3", "4", "5", "6")

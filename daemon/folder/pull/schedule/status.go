@@ -83,7 +83,9 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 		}
 	}
 	for it := range q.stages[ignoreFiles] {
-		s.NewIgnoreFiles[it.path()] = it.isNew
+		if it.wait.Reason != reconcile.SendOnly { // Otherwise it will never arrive.
+			s.NewIgnoreFiles[it.path()] = it.isNew
+		}
 	}
 	return s
 }
