@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -224,6 +225,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 		}
 	}
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
+	ws.OpenRoot = func(root string) (vfs.FS, error) { return s.manager.dir(root).Open() }
 	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsed(), KeepDeleted: unrelated, DryRun: res.DryRun})
 	if err != nil {
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)

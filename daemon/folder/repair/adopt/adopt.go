@@ -120,7 +120,11 @@ const (
 // Open returns an Adopter, which must be closed. The directory need not have a marker.
 func Open(o Options) (*Adopter, error) {
 	ws := o.Workspace
-	f, err := vfs.OpenReal(ws.Root)
+	open := ws.OpenRoot
+	if open == nil {
+		open = vfs.OpenReal
+	}
+	f, err := open(ws.Root)
 	if err != nil {
 		return nil, err
 	}
