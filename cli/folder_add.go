@@ -109,7 +109,7 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 	}
 	fmt.Fprintf(w, "%s %s from Syncthing's .stignore into %s, which applies %s\n", verb, plural(uint64(t.Rules), "rule", "rules"), t.File, where)
 	if t.AlreadySynced > 0 {
-		fmt.Fprintf(w, "the folder already has %s that these rules match, which will sync here too; the \"only\" setting leaves files out\n",
+		fmt.Fprintf(w, "the folder already has %s that these rules match, which this machine will neither send nor receive\n",
 			plural(uint64(t.AlreadySynced), "file", "files"))
 	}
 }

@@ -51,7 +51,8 @@
 //
 // # Ignore rules
 //
-// Ignore rules apply only to paths that are in neither the index nor the head.
+// Ignore rules apply only to paths that are not in the index, and that do not
+// resemble an entry of the head.
 // Ignored directories are not watched or scanned. If a rule file is unusable or
 // has not been pulled yet, all new paths in its directory are ignored.
 package watcher

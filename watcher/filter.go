@@ -30,7 +30,9 @@ func (w *Watcher) Filter(f vfs.FS, root id.Path, saved RuleFiles) Filter {
 	for dir, text := range saved {
 		dir = dir.Rebase("", root)
 		// An untracked rule file cannot be restored, so after a change it no longer keeps anything private.
-		if untracked, _ := w.untracked(dir.Join(ignore.Name)); !untracked || bytes.Equal(text, ReadRules(f, dir).Text()) {
+		live, err := w.live([]id.Path{dir.Join(ignore.Name)})
+		untracked := err == nil && len(live) == 0
+		if !untracked || bytes.Equal(text, ReadRules(f, dir).Text()) {
 			x.w.rules.put(dir, ignore.Parse(text), vfs.Stat{}, false)
 		}
 	}

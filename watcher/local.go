@@ -8,19 +8,21 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// LoadLocalRules reads the rules that apply only on this node, if there are any. Call it before Run.
-func (w *Watcher) LoadLocalRules(f vfs.FS) error {
+// ReadLocalRules reads the rules that apply only on this node. It returns nil if there are none.
+func ReadLocalRules(f vfs.FS) (*ignore.Rules, error) {
 	st, err := f.Lstat(ignore.LocalFile)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", ignore.LocalFile, err)
+		return nil, fmt.Errorf("read %s: %w", ignore.LocalFile, err)
 	}
 	local, _, _ := rulesAt(f, ignore.LocalFile, st, nil)
 	if why := local.Reason(); why != "" {
-		return fmt.Errorf("read %s: %s", ignore.LocalFile, why)
+		return nil, fmt.Errorf("read %s: %s", ignore.LocalFile, why)
 	}
-	w.rules.setLocal(local)
-	return nil
+	return local, nil
 }
+
+// SetLocalRules applies the result of ReadLocalRules. Call it before Run.
+func (w *Watcher) SetLocalRules(local *ignore.Rules) { w.rules.setLocal(local) }
 
 func (r *rules) setLocal(local *ignore.Rules) {
 	if local == nil {

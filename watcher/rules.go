@@ -13,11 +13,11 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// Head gives access to the folder's latest revision, so that ignore rules apply only to
-// untracked paths. It must be safe for concurrent use. An error stops Run.
+// Head gives access to the folder's latest revision, so that an ignored path can be recognized as
+// one of its entries. It must be safe for concurrent use. An error stops Run.
 type Head interface {
-	// Live returns the subset of paths that exist at the head.
-	Live(paths []id.Path) (map[id.Path]bool, error)
+	// Live returns the kind, size and mtime of those paths that exist at the head.
+	Live(paths []id.Path) (map[id.Path]vfs.Stat, error)
 	// AwaitingPull reports whether the head has a rule file at p that this node has never
 	// installed.
 	AwaitingPull(p id.Path) bool
@@ -312,8 +312,20 @@ func (w *Watcher) ignoresDenied(b BlockedPath) bool {
 	return err == nil && st.Kind != vfs.File
 }
 
-// live returns the subset of paths that exist at the head.
-func (w *Watcher) live(paths []id.Path) (map[id.Path]bool, error) {
+// Resembles reports whether what is on disk may be a copy of an entry of the head, as it is after a
+// forgotten file has been brought back. No other ignored path is reported, so none is read.
+func Resembles(disk, head vfs.Stat) bool {
+	if disk.Kind == vfs.Absent || disk.Kind != head.Kind {
+		return false
+	}
+	if disk.Kind != vfs.File {
+		return true
+	}
+	return disk.Size == head.Size && disk.MTime.Seconds == head.MTime.Seconds
+}
+
+// live is like Head.Live.
+func (w *Watcher) live(paths []id.Path) (map[id.Path]vfs.Stat, error) {
 	if w.opts.Head == nil {
 		return nil, nil
 	}
@@ -324,10 +336,10 @@ func (w *Watcher) live(paths []id.Path) (map[id.Path]bool, error) {
 	return live, nil
 }
 
-// untracked reports whether the unindexed path p is also absent from the head.
-func (w *Watcher) untracked(p id.Path) (bool, error) {
+// untracked reports whether the unindexed path p, which has the stat st, resembles nothing in the head.
+func (w *Watcher) untracked(p id.Path, st vfs.Stat) (bool, error) {
 	live, err := w.live([]id.Path{p})
-	return err == nil && !live[p], err
+	return err == nil && !Resembles(st, live[p]), err
 }
 
 // skips reports whether the unindexed path p is ignored and untracked.
@@ -338,7 +350,7 @@ func (w *Watcher) skips(f vfs.FS, p id.Path, st vfs.Stat) (bool, error) {
 	if !w.Ignores(f, p, st) {
 		return false, nil
 	}
-	return w.untracked(p)
+	return w.untracked(p, st)
 }
 
 // skipsDir reports whether directory p is untracked and ignored by a rule. It does not consider
@@ -354,7 +366,7 @@ func (w *Watcher) skipsDir(p id.Path) (bool, error) {
 	if indexed {
 		return false, nil
 	}
-	return w.untracked(p)
+	return w.untracked(p, vfs.Stat{Kind: vfs.Dir})
 }
 
 // skipsEvent reports whether e concerns an ignored, untracked path. Such paths never become
@@ -373,7 +385,7 @@ func (l *loop) skipsEvent(f vfs.FS, e event, p id.Path) bool {
 	if _, indexed, err := l.w.opts.Index.Lookup(p); err != nil || indexed {
 		return false
 	}
-	free, err := l.w.untracked(p)
+	free, err := l.w.untracked(p, st)
 	return err == nil && free
 }
 

@@ -196,11 +196,11 @@ func TestUnusableRules(t *testing.T) {
 
 type fakeHead struct {
 	mu     sync.Mutex
-	live   map[id.Path]bool
+	live   map[id.Path]vfs.Stat
 	coming bool
 }
 
-func (h *fakeHead) Live(paths []id.Path) (map[id.Path]bool, error) { return h.live, nil }
+func (h *fakeHead) Live(paths []id.Path) (map[id.Path]vfs.Stat, error) { return h.live, nil }
 
 func (h *fakeHead) AwaitingPull(p id.Path) bool {
 	h.mu.Lock()
@@ -208,18 +208,23 @@ func (h *fakeHead) AwaitingPull(p id.Path) bool {
 	return h.coming && p == ignore.Name
 }
 
-// Paths at the head are reported even if ignored. No others are reported until the head's rule
+// Paths that resemble those at the head are reported even if ignored. No others are reported until the head's rule
 // file has been pulled.
 func TestHead(t *testing.T) {
 	t.Parallel()
 	x := newFixture(t)
-	h := &fakeHead{live: map[id.Path]bool{"a.o": true, "out": true}, coming: true}
+	h := &fakeHead{coming: true}
 	x.o.Head = h
 	x.mkdir("out")
 	x.write("out/f", "1")
 	x.write("a.o", "1")
 	x.write("b", "1")
 	x.write("b.o", "1")
+	copied, err := os.Stat(x.path("a.o"))
+	x.must(err)
+	head := vfs.Stat{Kind: vfs.File, Size: 1}
+	head.MTime.Seconds = copied.ModTime().Unix()
+	h.live = map[id.Path]vfs.Stat{"a.o": head, "b.o": {Kind: vfs.File, Size: 1}, "out": {Kind: vfs.Dir}}
 	x.start()
 	x.expectIndexed("a.o", "out")
 	h.mu.Lock()

@@ -431,7 +431,7 @@ func (p *pool) statEntries(n vfs.DirCache, dir id.Path, names []string, known ma
 	live, err := p.w.live(paths)
 	for _, c := range ignored {
 		switch {
-		case live[c.path]:
+		case Resembles(c.st, live[c.path]):
 			out = append(out, c)
 		case c.st.Kind == vfs.Dir:
 			err = p.unwatch(c.path, err)

@@ -29,7 +29,8 @@ type TranslatedRules struct {
 	// nodes, and false if it applies only on this one.
 	File   string `json:"file"`
 	Shared bool   `json:"shared"`
-	// AlreadySynced counts the files that the rules match but the folder already has. They sync.
+	// AlreadySynced counts the files that the rules match but the folder already has. This node
+	// neither sends nor receives them.
 	AlreadySynced int `json:"already_synced,omitempty"`
 }
 

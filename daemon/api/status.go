@@ -196,6 +196,8 @@ type FolderStatus struct {
 	Unwatched int `json:"unwatched,omitempty"`
 	// StillSynced counts the paths that sync although an ignore rule matches them.
 	StillSynced int `json:"still_synced,omitempty"`
+	// IgnoredHere counts the paths that other nodes sync, but that this node's own ignore rules leave out.
+	IgnoredHere int `json:"ignored_here,omitempty"`
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
 	// until the resulting full scan completes.
 	EventsLost time.Time `json:"events_lost,omitzero"`

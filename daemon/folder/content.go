@@ -31,7 +31,8 @@ func (e *Engine) Verify(ctx context.Context, o integrity.VerifyOptions) error {
 // Thin returns Options.Thin.
 func (e *Engine) Thin() bool { return e.opts.Thin }
 
-// Whole reports whether this node syncs all paths of the folder.
+// Whole reports whether this node has no "only" setting. Local ignore rules do not count, because
+// most match nothing in the head, and a keeper stores the history of all paths in any case.
 func (e *Engine) Whole() bool { return e.opts.Only == nil }
 
 // Selection returns the paths that this node syncs.

@@ -24,9 +24,9 @@ type Edit struct {
 // SendsEdits reports whether changes on this node's disk reach history.
 func (e *Engine) SendsEdits() bool { return e.opts.Mode != ModeReceive }
 
-// Includes reports whether this node's "only" setting selects the path of an edit.
+// Includes reports whether this node syncs the path of an edit.
 func (e *Engine) Includes(x Edit) bool {
-	return e.opts.Only.Includes(x.Path, cmp.Or(x.New.Kind, x.Old.Kind) == entry.Dir)
+	return e.includes(x.Path, cmp.Or(x.New.Kind, x.Old.Kind) == entry.Dir)
 }
 
 // Edit changes the disk as the user would, so the result syncs like any other local change. It needs

@@ -21,6 +21,7 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -136,9 +137,6 @@ func (o Options) workspace() *workspace.Workspace {
 
 func (o Options) policy() reconcile.Policy {
 	p := reconcile.Policy{ReceiveOnly: o.Mode == ModeReceive}
-	if o.Only != nil {
-		p.Includes = o.Only.Includes
-	}
 	if o.Mode == ModeSend { // It must not send what others ignore.
 		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
 	}
@@ -166,6 +164,8 @@ type Engine struct {
 
 	transactions *Transactions
 	stillSynced  *stillSynced
+	// selection is Options.Only without what the local ignore rules match, once start has read them.
+	selection atomic.Pointer[ignore.Only]
 
 	// These belong to the loop. Use them through do.
 	policy   reconcile.Policy
@@ -194,20 +194,23 @@ func New(o Options) *Engine {
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request), treeChanged: make(chan struct{}, 1),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
 	}
+	e.selection.Store(o.Only)
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
 	e.stillSynced = newStillSynced()
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
-		Workspace: ws, Peers: o.Peers, Share: o.Share, Only: o.Only, ReceiveOnly: e.policy.ReceiveOnly,
+		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.includes, ReceiveOnly: e.policy.ReceiveOnly,
 		Prefer:         func() []id.Node { return e.board.get().authors },
 		Propose:        e.proposeLateWrite,
 		Scanned:        func() bool { return !e.watch.Status().LastScan.IsZero() },
 		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
+		Rule:           func(p id.Path, isDir bool) ignore.Match { return e.watch.Rule(p, isDir) },
+		Exposed:        func(f vfs.FS, from, to id.Path) (id.Path, error) { return e.watch.Exposed(f, from, to) },
 	})
 	e.packer = content.NewPacker(ws, e.do, o.Thin, e.upload)
 	e.checker = integrity.New(ws, integrity.Options{Peers: o.Peers, Do: e.do, Stopped: e.Stopped, Reinstall: e.reinstall})
-	index := watcherIndex{ws, o.Only, e.board}
+	index := watcherIndex{ws, &e.selection, e.board}
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only, DirCTimes: o.SharedAttrs != 0 && o.Mode != ModeReceive,
 		Databases: index, Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
@@ -305,6 +308,9 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.loadLocalRules(); err != nil {
 		return err
 	}
+	if e.selection.Load() != nil {
+		e.policy.Includes = e.includes
+	}
 	if err := e.checkRestored(); err != nil {
 		return err
 	}
@@ -351,7 +357,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := recovery.AdoptHistory(e.ws, e.outbox, e.policy.ReceiveOnly); err != nil {
 		return err
 	}
-	if err := adopt.Exclude(ctx, e.ws, e.opts.Only); err != nil {
+	if err := adopt.Exclude(ctx, e.ws, e.selection.Load()); err != nil {
 		return err
 	}
 	if err := adopt.Reindex(ctx, e.ws, e.opts.Only); err != nil {

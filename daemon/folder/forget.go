@@ -126,8 +126,8 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 	}()
 	top := synced.Lookup(p)
 	switch {
-	case !top.Exists() && !e.opts.Only.Includes(p, true):
-		return nil, &NotForgettableError{Code: reason.ForgetExcluded, Why: reason.Because(reason.Failed, e.excluded())}
+	case !top.Exists() && !e.includes(p, true):
+		return nil, &NotForgettableError{Code: reason.ForgetExcluded, Why: reason.Because(reason.Failed, e.excluded(p, true))}
 	case !top.Exists():
 		return nil, &NotForgettableError{Code: reason.Failed, Why: errors.New("it is not tracked in the folder's current revision")}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/watcher"
 )
 
 // IgnoredPath is an untracked path on disk that a rule ignores.
@@ -37,14 +38,24 @@ func (e *Engine) Ignored(ctx context.Context, emit func(IgnoredPath) error) erro
 	return e.ignoredBelow(ctx, f, "", emit)
 }
 
+// loadLocalRules reads the ignore rules of this node. What they match is neither sent nor received.
 func (e *Engine) loadLocalRules() error {
 	f, err := e.ws.Open()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return e.watch.LoadLocalRules(f)
+	local, err := watcher.ReadLocalRules(f)
+	if err != nil {
+		return err
+	}
+	e.watch.SetLocalRules(local)
+	e.selection.Store(e.opts.Only.Ignoring(local))
+	return nil
 }
+
+// includes reports whether neither the "only" setting nor a local ignore rule leaves p out.
+func (e *Engine) includes(p id.Path, isDir bool) bool { return e.selection.Load().Includes(p, isDir) }
 
 // openWithRules opens the root once the first scan has read all ignore files.
 func (e *Engine) openWithRules(ctx context.Context) (vfs.FS, error) {
@@ -85,9 +96,12 @@ func (e *Engine) ignoredBelow(ctx context.Context, f vfs.FS, dir id.Path, emit f
 	return ctx.Err()
 }
 
-// excluded returns the reason for a path that the "only" setting leaves out.
-func (e *Engine) excluded() *reason.Reason {
-	return &reason.Reason{Code: reason.Excluded, Detail: "only=" + e.opts.Only.String()}
+// excluded returns the reason for a path that this node does not include.
+func (e *Engine) excluded(p id.Path, isDir bool) *reason.Reason {
+	if !e.opts.Only.Includes(p, isDir) {
+		return &reason.Reason{Code: reason.Excluded, Detail: "only=" + e.opts.Only.String()}
+	}
+	return reason.New(reason.IgnoredLocally)
 }
 
 // ruleOf returns the reason that a path is ignored.
@@ -114,9 +128,12 @@ func (e *Engine) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule IgnoredPath
 	if _, tracked, err := e.ws.Local.Get(e.ws.ID, p); err != nil || tracked {
 		return rule, false, err
 	}
-	live, err := watcherIndex{e.ws, e.opts.Only, e.board}.Live([]id.Path{p})
-	if err != nil || live[p] {
+	live, err := watcherIndex{e.ws, &e.selection, e.board}.Live([]id.Path{p})
+	if err != nil {
 		return rule, false, err
+	}
+	if kind == vfs.Dir && live[p].Kind == vfs.Dir { // It is about to be tracked.
+		return rule, false, nil
 	}
 	if m.Rule.BuiltIn() {
 		return IgnoredPath{Path: p, Kind: kind, Pattern: builtInPrefix + m.Rule.Text}, true, nil

@@ -3,6 +3,7 @@ package folder
 import (
 	"io"
 	"math"
+	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -16,7 +17,7 @@ import (
 // watcherIndex presents the synced tree and the head by path. It implements the watcher's interfaces.
 type watcherIndex struct {
 	ws    *workspace.Workspace
-	only  *ignore.Only
+	only  *atomic.Pointer[ignore.Only] // Engine.selection
 	board *board
 }
 
@@ -27,9 +28,10 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 		return stats, err
 	}
 	tree := x.ws.Local.Tree(x.ws.ID)
+	only := x.only.Load()
 	for r := range tree.ChildrenAfter(parent, after) {
 		p := dir.Join(r.Name)
-		if x.only != nil && !x.only.Includes(p, r.Kind == entry.Dir) {
+		if !only.Includes(p, r.Kind == entry.Dir) {
 			continue
 		}
 		stats[r.Name] = x.stat(p, r)
@@ -42,7 +44,7 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 
 func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 	r, ok, err := x.ws.Local.Get(x.ws.ID, p)
-	if !ok || !x.only.Includes(p, r.Kind == entry.Dir) {
+	if !ok || !x.only.Load().Includes(p, r.Kind == entry.Dir) {
 		return vfs.Stat{}, false, err
 	}
 	return x.stat(p, r), true, nil
@@ -72,17 +74,17 @@ func (x watcherIndex) Recognize(size int64, content io.ReaderAt) bool {
 	return sqlite.IsValidSize(size) && sqlite.IsDatabase(content)
 }
 
-func (x watcherIndex) Live(paths []id.Path) (map[id.Path]bool, error) {
+func (x watcherIndex) Live(paths []id.Path) (map[id.Path]vfs.Stat, error) {
 	v := x.ws.Machine.View()
 	defer v.Close()
-	live := map[id.Path]bool{}
+	live := map[id.Path]vfs.Stat{}
 	for _, p := range paths {
 		head, _, err := v.At(x.ws.ID, p, math.MaxUint64)
 		if err != nil {
 			return nil, err
 		}
-		if head.Entry.Kind != entry.Absent && x.only.Includes(p, head.Entry.Kind == entry.Dir) {
-			live[p] = true
+		if head.Entry.Kind != entry.Absent && x.only.Load().Includes(p, head.Entry.Kind == entry.Dir) {
+			live[p] = workspace.StatOf(head.Entry)
 		}
 	}
 	return live, nil

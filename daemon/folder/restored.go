@@ -156,7 +156,7 @@ func (e *Engine) backup(ctx context.Context) (recovery.Backup, error) {
 	if !ok {
 		return recovery.Backup{}, err
 	}
-	backup := recovery.Backup{Generation: restored.Found, Only: e.opts.Only}
+	backup := recovery.Backup{Generation: restored.Found, Only: e.selection.Load()}
 	if backup.Generation.Revision != 0 {
 		return backup, nil
 	}

@@ -46,8 +46,8 @@ type snapshot struct {
 	reserved   []id.Path
 	// undiscarded has the reserved subtrees whose transactions cannot be discarded.
 	undiscarded []Blocked
-	// stillSynced is described at Info.
-	stillSynced int
+	// stillSynced and ignoredHere are described at Info.
+	stillSynced, ignoredHere int
 	// changed is closed when there is a newer snapshot.
 	changed chan struct{}
 }
@@ -199,6 +199,8 @@ type Info struct {
 	Left, Skipped int
 	// StillSynced counts the paths that ForgetIgnored would untrack. It lags behind changes.
 	StillSynced int
+	// IgnoredHere counts the paths of the head that this node's own ignore rules leave out. It lags too.
+	IgnoredHere int
 }
 
 // Info returns the folder's state without waiting for the engine.
@@ -216,7 +218,7 @@ func (e *Engine) Info() (Info, error) {
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
-		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced,
+		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced, IgnoredHere: s.ignoredHere,
 	}
 	if info.Held = e.deletes.Held(); info.Held != nil {
 		info.LocalChanges += info.Held.Deletes
@@ -301,7 +303,7 @@ func (e *Engine) Lacking() (blocked, needSpace int) {
 // Part reports whether the disk deliberately holds only part of the applied revision.
 func (e *Engine) Part() bool {
 	s := e.board.get()
-	return e.opts.Only != nil || s.pulls.Counts[schedule.Skipped] > 0 || len(s.local.LocalOnly) > 0
+	return e.opts.Only != nil || s.pulls.LeavesOut || s.pulls.Counts[schedule.Skipped] > 0 || len(s.local.LocalOnly) > 0
 }
 
 // NeverSynced lists the special files and mount points in the folder.

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -59,7 +60,7 @@ func (s *stillSynced) awaitChange(ctx context.Context, rest time.Duration) {
 	}
 }
 
-// runStillSynced keeps Info.StillSynced current until ctx is done.
+// runStillSynced keeps Info.StillSynced and Info.IgnoredHere current until ctx is done.
 func (e *Engine) runStillSynced(ctx context.Context) error {
 	var rest time.Duration
 	for {
@@ -69,6 +70,7 @@ func (e *Engine) runStillSynced(ctx context.Context) error {
 		}
 		start := time.Now()
 		e.countStillSynced(ctx)
+		e.countIgnoredHere(ctx)
 		rest = recountRestFactor * time.Since(start)
 	}
 }
@@ -83,6 +85,34 @@ func (e *Engine) countStillSynced(ctx context.Context) {
 	}
 	if count != e.board.get().stillSynced {
 		e.board.update(func(s *snapshot) { s.stillSynced = count })
+	}
+}
+
+func (e *Engine) countIgnoredHere(ctx context.Context) {
+	before := e.board.get()
+	hasLocalRules := e.selection.Load() != e.opts.Only
+	if !hasLocalRules || !before.pulls.LeavesOut {
+		return
+	}
+	view := e.ws.Machine.View()
+	defer view.Close()
+	head, err := view.Head(e.ws.ID)
+	count := 0
+	if err == nil {
+		err = view.Tree(e.ws.ID, "", head.Revision, func(v meta.Version) error {
+			isDir := v.Entry.Kind == entry.Dir
+			if e.opts.Only.Includes(v.Path, isDir) && !e.includes(v.Path, isDir) {
+				count++
+			}
+			return ctx.Err()
+		})
+	}
+	if err != nil {
+		e.ws.Log.Debug("failed to count the paths that are ignored only here", "error", err)
+		return
+	}
+	if count != before.ignoredHere {
+		e.board.update(func(s *snapshot) { s.ignoredHere = count })
 	}
 }
 

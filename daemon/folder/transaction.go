@@ -510,8 +510,8 @@ func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
 			displaced = append(displaced, occupant)
 		}
 		for _, x := range displaced {
-			if p := remote.Path(x); !ts.engine.opts.Only.Includes(p, remote.Head(x).Kind == entry.Dir) {
-				return fmt.Errorf("it would delete %q, which this machine's \"only\" setting excludes; run it on a machine that syncs that path", string(p))
+			if p := remote.Path(x); !ts.engine.includes(p, remote.Head(x).Kind == entry.Dir) {
+				return fmt.Errorf("it would delete %q, which this machine's \"only\" setting excludes or its own rules ignore; run it on a machine that syncs that path", string(p))
 			}
 		}
 	}

@@ -206,8 +206,8 @@ func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Rea
 	switch {
 	case err != nil:
 		return "", nil, err
-	case !tracked && committed && !e.opts.Only.Includes(p, head.Kind == entry.Dir):
-		return Ignored, e.excluded(), nil
+	case !tracked && committed && !e.includes(p, head.Kind == entry.Dir):
+		return Ignored, e.excluded(p, head.Kind == entry.Dir), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:
 		return Unknown, nil, nil
 	case !tracked && sqlite.Owner(f, p) != "":

@@ -101,7 +101,7 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 	if err != nil {
 		return res, fmt.Errorf("add folder: %w", err)
 	}
-	if rules.isNew() {
+	if rules != nil {
 		if err := s.placeSyncthingRules(rules, f, joined); err != nil {
 			return res, fmt.Errorf("add folder: %w", err)
 		}
@@ -139,7 +139,7 @@ func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Set
 	if err := rules.save(); err != nil {
 		return err
 	}
-	if rules.isNew() {
+	if rules != nil {
 		s.manager.opts.Log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
 	}
 	return s.manager.add(f, res.Name, res.Path, set)
@@ -246,11 +246,8 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if err = errors.Join(err, v.Close()); err != nil {
 		return res, err
 	}
-	if plan.Private.Count > 0 {
-		return res, privateFilesError(res, plan.Private)
-	}
-	if rules.isNew() {
-		res.Stignore.AlreadySynced = plan.PrivateInHead
+	if rules != nil {
+		res.Stignore.AlreadySynced = plan.IgnoredHere
 	}
 	res.Plan = planOf(plan, prefer, len(pruned) > 0 && !unrelated)
 	if res.DryRun {

@@ -10,9 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -35,14 +33,12 @@ type syncthingRules struct {
 	// obsolete is true if the directory's ignore file is just an earlier copy of the translation, and
 	// would conflict with the folder's.
 	obsolete bool
-	// earlier is true if the .stignore is gone, and Text is the local file that it was translated into.
-	earlier bool
 }
 
 // readSyncthingRules translates the .stignore in root. It changes nothing.
 func readSyncthingRules(root rootdir.Dir) (*syncthingRules, error) {
 	if _, err := os.Lstat(filepath.Join(root.Path, stignore.Name)); errors.Is(err, fs.ErrNotExist) {
-		return readEarlierTranslation(root)
+		return nil, nil
 	}
 	dir, err := os.OpenRoot(root.Path)
 	if err != nil {
@@ -58,24 +54,6 @@ func readSyncthingRules(root rootdir.Dir) (*syncthingRules, error) {
 	}
 	return &syncthingRules{Translation: translation, root: root}, nil
 }
-
-// readEarlierTranslation returns the local rules of root if they came from a .stignore.
-func readEarlierTranslation(root rootdir.Dir) (*syncthingRules, error) {
-	text, err := os.ReadFile(filepath.Join(root.Path, ignore.LocalFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("add folder: %w", err)
-	}
-	if !bytes.Contains(text, []byte(stignore.Name)) { // Every translation names its source.
-		return nil, nil
-	}
-	return &syncthingRules{Translation: stignore.Translation{Text: text}, root: root, earlier: true}, nil
-}
-
-// isNew reports whether there are rules that were translated just now.
-func (r *syncthingRules) isNew() bool { return r != nil && !r.earlier }
 
 // placeSyncthingRules decides where the rules belong. f is the folder to join, if joined is true.
 func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined bool) error {
@@ -132,7 +110,7 @@ func (r *syncthingRules) removeObsolete() error {
 
 // save durably writes the rules. It keeps any that the files have.
 func (r *syncthingRules) save() error {
-	if !r.isNew() {
+	if r == nil {
 		return nil
 	}
 	files := []id.Path{ignore.LocalFile}
@@ -168,16 +146,4 @@ func (r *syncthingRules) appendTo(file id.Path) error {
 		text = append(text, '\n')
 	}
 	return replaceIgnoreFile(dir, file, st, string(append(text, r.Text...)))
-}
-
-// privateFilesError refuses a join that would upload files that Syncthing kept on this machine.
-func privateFilesError(res api.FolderAddResult, private adopt.Paths) error {
-	var items []reason.Item
-	for _, p := range planPaths(private).Sample {
-		items = append(items, reason.Item{Path: p.Path, PathB64: p.PathB64, Note: "ignored by " + stignore.Name})
-	}
-	return reason.Errorf(reason.StignoreFilesTracked,
-		"add folder: folder %q already syncs other versions of files that Syncthing ignored in %s, so yours would be sent; the directory was not added",
-		res.Name, res.Path).
-		WithItems(items)
 }

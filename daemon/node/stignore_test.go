@@ -123,9 +123,38 @@ func TestMoveInFromSyncthing(t *testing.T) {
 	m.mustAdd(merged, ".lockstep/ignore")
 	m.expectSynced(merged, ".lockstepignore", "a", "b")
 
-	if _, err := m.add(m.dir(".stignore=a", "a=private"), false); !strings.Contains(fmt.Sprint(err), "yours would be sent") {
-		t.Fatalf("join with a private version of a synced file: %v", err)
+}
+
+// What the joiner's .stignore matches is left out there, whether or not it equals the folder's file.
+func TestMoveInLeavesOutSyncedFiles(t *testing.T) {
+	m := newMoveIn(t)
+	first := m.dir("same=1", "other=1", "a=1")
+	if _, err := m.add(first, false); err != nil {
+		t.Fatal(err)
 	}
+	m.expectSynced(first, "a", "other", "same")
+
+	root := m.dir(".stignore=same\nother", "same=1", "other=secret")
+	res, err := m.add(root, false)
+	if err != nil || res.Stignore.AlreadySynced != 2 {
+		t.Fatalf("join: %+v, %v", res.Stignore, err)
+	}
+	before := mustWaitDocs(t, m.ctx, m.c)
+	m.write(root, "same=secret")
+	if after := mustWaitDocs(t, m.ctx, m.c); after != before {
+		t.Errorf("an ignored file was committed in revision %d", after)
+	}
+	waitUntil(t, "status counts the paths that are left out", func() bool {
+		status, err := api.OpStatus.Call(m.ctx, m.c, api.StatusRequest{})
+		if err != nil || len(status.Problems) > 0 {
+			t.Fatalf("status: %v, %v", status.Problems, err)
+		}
+		return status.Folders[0].IgnoredHere == 2
+	})
+	if _, err := api.OpForgetIgnored.Call(m.ctx, m.c, api.ForgetIgnoredRequest{Folder: "docs"}); err != nil {
+		t.Fatal(err)
+	}
+	m.expectSynced(root, "a", "other", "same") // The others keep syncing them.
 }
 
 // An undo or a rollback can delete the shared file like this.
@@ -156,15 +185,15 @@ func TestMoveInSurvivesDeletedStignore(t *testing.T) {
 	}
 	m.expectSynced(theirs, ".key", ".lockstepignore")
 	m.dir()
-	if _, err := m.add(root, false); !strings.Contains(fmt.Sprint(err), "yours would be sent") {
-		t.Fatalf("join with a private version of a synced file: %v", err)
-	}
-	m.remove(root, ".key")
 	m.remove(root, ".lockstepignore") // Otherwise it becomes a conflict copy, whose name varies.
 	if _, err := m.add(root, false); err != nil {
 		t.Fatal(err)
 	}
 	m.expectSynced(root, ".key", ".lockstepignore", "b")
+	key, err := readVersion(m.ctx, m.c, docs(".key"), number(mustWaitDocs(t, m.ctx, m.c)))
+	if err != nil || string(key) != "shared" {
+		t.Errorf("the folder's .key is %q, %v", key, err)
+	}
 }
 
 func TestMoveInKeepsBothIgnoreFiles(t *testing.T) {

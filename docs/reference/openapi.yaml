@@ -1165,6 +1165,9 @@ components:
           type: string
         id:
           type: string
+        ignored_here:
+          format: int64
+          type: integer
         in_sync:
           type: boolean
         local_changes:

@@ -2,6 +2,7 @@ package ignore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -17,6 +18,8 @@ type Only struct {
 	text     string
 	rules    []Rule
 	excluded Rule // synthetic rule returned for excluded paths
+	// ignored has rules whose matches are left out too. If there are any, rules may be empty.
+	ignored []*Rules
 }
 
 // OnlyError describes an invalid pattern and how to correct it.
@@ -204,6 +207,14 @@ func (o *Only) Includes(p id.Path, dir bool) bool {
 	if o == nil || p == "" {
 		return true
 	}
+	for _, rules := range o.ignored {
+		if rules.leavesOut(p, dir) {
+			return false
+		}
+	}
+	if len(o.rules) == 0 {
+		return true
+	}
 	last := o.lastMatch(p)
 	switch {
 	case o.isInclude(last):
@@ -212,6 +223,35 @@ func (o *Only) Includes(p id.Path, dir bool) bool {
 		return o.mayIncludeBelow(p, last)
 	}
 	return p.Base() == Name && o.Includes(p.Dir(), true)
+}
+
+// Ignoring returns a selection that also leaves out what the rules of a LocalFile ignore. It returns o
+// if local is nil or empty. The result has the same String as o.
+func (o *Only) Ignoring(local *Rules) *Only {
+	if local == nil || local.Len() == 0 {
+		return o
+	}
+	var narrower Only
+	if o != nil {
+		narrower = *o
+	}
+	narrower.ignored = append(slices.Clip(narrower.ignored), local)
+	return &narrower
+}
+
+// leavesOut reports whether r ignores p or an ancestor. A rule file goes with its directory, because
+// a node needs all shared rules.
+func (r *Rules) leavesOut(p id.Path, dir bool) bool {
+	if !dir && p.Base() == Name {
+		return r.leavesOut(p.Dir(), true)
+	}
+	for ; p != ""; p = p.Dir() {
+		if rule := r.last(string(p), len(p)-len(p.Base()), dir); rule != nil && rule.Ignores() {
+			return true
+		}
+		dir = true
+	}
+	return false
 }
 
 // mayIncludeBelow reports whether a rule after index last could include a descendant of dir.

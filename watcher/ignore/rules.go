@@ -24,7 +24,7 @@ const (
 	// Name is the name of a rule file. Any directory may have one.
 	Name = ".lockstepignore"
 	// LocalFile is the path of the rule file that applies only on this node. It can ignore more than
-	// the other rules do, but not less.
+	// the other rules do, but not less. What it ignores is not received either; see Only.Ignoring.
 	LocalFile = id.ReservedName + "/ignore"
 	// MaxBytes is the maximum size of a usable rule file.
 	MaxBytes = 1 << 20

@@ -49,6 +49,7 @@ const (
 	PathsNeverSynced     Code = "paths_never_synced"     // Count
 	SpaceNeeded          Code = "space_needed"
 	StillSynced          Code = "still_synced"   // Folder, Count
+	IgnoredHere          Code = "ignored_here"   // Count
 	Unwatched            Code = "unwatched"      // Count
 	Rescanning           Code = "rescanning"     // Time
 	Rescanned            Code = "rescanned"      // Time
@@ -171,6 +172,9 @@ const (
 	SymlinkUnsupported Code = "symlink_unsupported"
 	Rejected           Code = "rejected"            // Detail
 	IgnoreFileBlocked  Code = "ignore_file_blocked" // Path, Cause
+
+	IgnoredPathInWay     Code = "ignored_path_in_way"
+	RenameExposesIgnored Code = "rename_exposes_ignored" // Path
 )
 
 // Causes of a deliberate difference between the disk and the head revision.
@@ -205,6 +209,7 @@ const (
 const (
 	IgnoreRule          Code = "ignore_rule"         // Detail
 	IgnoreFileInvalid   Code = "ignore_file_invalid" // Path, Detail
+	IgnoredLocally      Code = "ignored_locally"
 	OnlyIgnoredContents Code = "only_ignored_contents"
 	Excluded            Code = "excluded" // Detail
 )

@@ -116,7 +116,6 @@ const (
 	InvalidIgnoreRules     Code = "invalid_ignore_rules"
 	RootUnavailable        Code = "root_unavailable" // Path
 	StignoreUntranslatable Code = "stignore_untranslatable"
-	StignoreFilesTracked   Code = "stignore_files_tracked"
 	IgnoreFileNotRegular   Code = "ignore_file_not_regular"
 	IgnoreFileTooLarge     Code = "ignore_file_too_large"
 	IgnoreFileNotText      Code = "ignore_file_not_text"

@@ -121,7 +121,6 @@ var folderFailures = table{
 	reason.InvalidIgnoreRules:     {hint: "correct the rules and save them again"},
 	reason.RootUnavailable:        {hint: "check that {path:plain} is available"},
 	reason.StignoreUntranslatable: {hint: "nothing was synced; correct or remove that rule, and add the folder again"},
-	reason.StignoreFilesTracked:   {hint: "move these files away, leave them out with --only, or ignore them on another machine and run `lockstep folder forget --ignored` there"},
 	reason.IgnoreFileNotRegular:   {hint: "remove it, or replace it with a regular file"},
 	reason.IgnoreFileTooLarge:     {hint: "shorten it in a text editor"},
 	reason.IgnoreFileNotText:      {hint: "change it in a text editor"},

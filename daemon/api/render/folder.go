@@ -88,6 +88,10 @@ var folderMessages = table{
 		one:  "1 path matches an ignore rule but still syncs",
 		hint: "to stop that without deleting anything, run `lockstep folder forget --ignored {folder}`",
 	},
+	reason.IgnoredHere: {
+		text: "{count} paths of the folder are not synced on this machine, because .lockstep/ignore matches them",
+		one:  "1 path of the folder is not synced on this machine, because .lockstep/ignore matches it",
+	},
 	reason.Unwatched: {
 		text: "{count} directories cannot be watched and are scanned periodically",
 		one:  "1 directory cannot be watched and is scanned periodically",

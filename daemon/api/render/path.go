@@ -26,8 +26,16 @@ var pathMessages = table{
 		text: "a directory that contains ignored files is in the way",
 		hint: "move or delete them",
 	},
+	reason.IgnoredPathInWay: {
+		text: "the folder's version is waiting, because you have something ignored under that name; yours was neither sent nor changed",
+		hint: "move yours away to receive it, or keep yours by running `lockstep folder forget --ignored` on a machine that has the other",
+	},
+	reason.RenameExposesIgnored: {
+		text: "the directory has not been renamed here, because {path} would no longer be ignored and would be sent",
+		hint: "add a rule for its new path to .lockstepignore, or move it away",
+	},
 	reason.ExcludedFilesInWay: {
-		text: "files excluded by this machine's \"only\" setting are in the way",
+		text: "files that this machine's \"only\" setting or .lockstep/ignore leaves out are in the way",
 		hint: "move or delete them",
 	},
 	reason.NameCollision:      {text: "this filesystem cannot distinguish its name from {path}"},
@@ -88,6 +96,7 @@ var pathMessages = table{
 
 	reason.IgnoreRule:          {text: "it matches the rule {detail}"},
 	reason.IgnoreFileInvalid:   {text: "the ignore file {path} cannot be used: {detail}"},
+	reason.IgnoredLocally:      {text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it"},
 	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
 	reason.Excluded:            {text: "it is excluded on this machine by {detail}"},
 

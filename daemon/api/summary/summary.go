@@ -166,6 +166,7 @@ func conditions(f api.FolderStatus) (out reasonList) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
 	out.addCount(reason.StillSynced, f.Name, f.StillSynced)
+	out.addCount(reason.IgnoredHere, f.Name, f.IgnoredHere)
 	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
 	if !f.EventsLost.IsZero() {
 		code := reason.Rescanned

@@ -159,7 +159,7 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 			return inaccessible(f, path)
 		case st.Kind == vfs.Other:
 			return reason.New(reason.SpecialFileInWay)
-		case st.Kind != vfs.Absent && !t.Old.Exists() && !p.opts.Only.Includes(path, st.Kind == vfs.Dir):
+		case st.Kind != vfs.Absent && !t.Old.Exists() && p.excludes(path, st):
 			return reason.New(reason.ExcludedFilesInWay)
 		case t.State == materialize.Blocked && t.changesDirMode() && belongsToOther(f, st):
 			return &reason.Reason{Code: reason.NotOwner, Detail: fmt.Sprintf("%03o", vfs.WithoutSetID(t.New.Mode))}
@@ -175,6 +175,9 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 	adoptable := t.Kind == reconcile.Install && t.New.Kind == entry.Dir
 	if st, _ := f.Lstat(t.Path); st.Kind == vfs.Dir && !adoptable && p.opts.HasOnlyIgnored(f, t.Path) {
 		return reason.New(reason.IgnoredFilesInWay)
+	}
+	if p.meetsIgnored(f, t) {
+		return reason.New(reason.IgnoredPathInWay)
 	}
 	return nil
 }

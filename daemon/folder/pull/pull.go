@@ -42,8 +42,12 @@ type Options struct {
 	HasOnlyIgnored func(vfs.FS, id.Path) bool
 	// Scanned, if set, reports whether the folder has been scanned, so that its sidecars are known.
 	Scanned func() bool
-	// Only, if set, selects the paths that this node syncs.
-	Only *ignore.Only
+	// Includes, if set, selects the paths that this node syncs.
+	Includes func(p id.Path, isDir bool) bool
+	// Rule, if set, returns the ignore rule that applies to a path.
+	Rule func(p id.Path, isDir bool) ignore.Match
+	// Exposed, if set, returns an ignored path that renaming a directory would cause to be sent, or "".
+	Exposed func(f vfs.FS, from, to id.Path) (id.Path, error)
 }
 
 // A Puller changes one folder's disk. It is safe for concurrent use once Recover has returned.

@@ -240,6 +240,8 @@ func (j *Job) checkDisk(f vfs.FS) {
 			t.fail(ioFailure(reason.WriteFailed, err))
 		case refusal != nil:
 			t.fail(materialize.Result{State: materialize.Blocked, Reason: refusal})
+		case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir:
+			j.puller.checkExposure(f, t)
 		case !t.writes():
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {

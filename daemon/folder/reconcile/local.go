@@ -144,13 +144,8 @@ func (p *localPlanner) examine(path id.Path) *site {
 	if st.Kind == vfs.Absent || !p.includes(path, KindOf(st)) {
 		return at
 	}
-	if !at.occupant.Exists() && p.local.Ignored(path) {
-		committed := p.committedAt(at, location)
-		// An ignored directory must not get a conflict name, which would expose its contents.
-		dirWouldConflict := st.Kind == vfs.Dir && committed.Kind != entry.Dir
-		if !committed.Exists() || dirWouldConflict {
-			return at
-		}
+	if !at.occupant.Exists() && p.local.Ignored(path) && !p.admitsIgnored(at, location, st) {
+		return at
 	}
 	p.identify(at, st)
 	p.moveReserved(at)
@@ -158,6 +153,29 @@ func (p *localPlanner) examine(path id.Path) *site {
 	p.observe(at, st)
 	p.applyPolicy(at)
 	return at
+}
+
+// admitsIgnored reports whether an ignored path without a record is planned nevertheless. It must be
+// the same as the head's entry, so that nothing is revealed, not even as a conflict copy.
+func (p *localPlanner) admitsIgnored(at *site, l entry.Location, st vfs.Stat) bool {
+	committed := p.committedAt(at, l)
+	if committed.Kind != KindOf(st) {
+		return false
+	}
+	if committed.Kind == entry.Dir {
+		return true
+	}
+	content, _, ok := p.local.Content(at.path)
+	if !ok {
+		p.plan.Waiting[at.path] = Unread
+		return false
+	}
+	return content == committed.Content && p.isUnclaimed(committed.ID)
+}
+
+// isUnclaimed reports whether an entry of the head has neither a record nor a queued change.
+func (p *localPlanner) isUnclaimed(e entry.ID) bool {
+	return !p.Synced.Get(e).Exists() && p.Queued(e) == QueuedNothing
 }
 
 // moveReserved also reserves the new paths of the reserved subtrees in a moved directory.
@@ -271,7 +289,7 @@ func (p *localPlanner) assignID(at *site) {
 	if v.Kind == at.new.Kind { // A conflict copy of a private file must be private too.
 		at.new.Attributes = KeepUnstorable(p.Capabilities, at.new.Entry, v.Entry)
 	}
-	if v.Kind == at.new.Kind && v.Content == at.new.Content && !p.Synced.Get(v.ID).Exists() && p.Queued(v.ID) == QueuedNothing {
+	if v.Kind == at.new.Kind && v.Content == at.new.Content && p.isUnclaimed(v.ID) {
 		at.new.ID = v.ID
 		at.new.Version = v.Version
 		at.silent = true

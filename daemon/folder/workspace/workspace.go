@@ -244,6 +244,20 @@ func ContentOf(f chunks.File) entry.Content {
 	return entry.Content{Size: f.Size, Hash: f.Content, Manifest: f.Manifest}
 }
 
+// StatOf returns the kind, size and mtime that an entry has on disk.
+func StatOf(e entry.Entry) vfs.Stat {
+	st := vfs.Stat{Size: e.Size, MTime: e.ModTime}
+	switch e.Kind {
+	case entry.File:
+		st.Kind = vfs.File
+	case entry.Dir:
+		st.Kind = vfs.Dir
+	case entry.Symlink:
+		st.Kind = vfs.Symlink
+	}
+	return st
+}
+
 // Lstat is like f.Lstat, but treats a path below a symlink as absent.
 func Lstat(f vfs.DirCache, p id.Path) (vfs.Stat, error) {
 	st, err := f.Lstat(p)

@@ -23,3 +23,16 @@ func TestBrowserForgetIgnored(t *testing.T) {
 	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
 	u.expect("build.log", "output")
 }
+
+// The folder's page says what this machine's own rules leave out.
+func TestBrowserIgnoredHere(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.save(u.laptop, "build.log", "output")
+	lockstep(t, u.ctx, u.desktop, 0, "folder", "pause", folderName)
+	writeFile(t, u.desktop, ignore.LocalFile, []byte("*.log\n"))
+	lockstep(t, u.ctx, u.desktop, 0, "folder", "resume", folderName)
+	u.click(folderName)
+	u.see("match 1 path of this folder")
+	u.audit("ignored-here")
+}

@@ -25,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // item is a file, directory or symlink, on a disk or in history.
@@ -158,7 +159,9 @@ func (c *cluster) checkConverged() {
 		if n.options.Mode == folder.ModeSend {
 			continue
 		}
-		included := func(p string, it item) bool { return n.options.Only.Includes(id.Path(p), it.value == "/") }
+		localRules, _ := os.ReadFile(n.path(ignore.LocalFile)) // Most nodes have none.
+		selection := n.options.Only.Ignoring(ignore.Parse(localRules))
+		included := func(p string, it item) bool { return selection.Includes(id.Path(p), it.value == "/") }
 		disk, head := c.readTree(n.options.Root), c.headTree()
 		for p, it := range head {
 			require(disk[p] == it || !included(p, it), "%q is %v on %s, but %v in the head", p, disk[p], n.name, it)

@@ -140,8 +140,12 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 		c.compareTree(entry.Root)
 	}
 	newest := make(map[entry.ID]int, len(decided))
+	moved := map[entry.ID]bool{} // only needed with a filter
 	for i, own := range decided {
 		newest[own.ID] = i
+		if s.Includes != nil && own.Relocates {
+			moved[own.ID] = true
+		}
 	}
 	for i, own := range decided { // The stores read ascending IDs much faster than descending ones.
 		switch {
@@ -149,6 +153,8 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 		case s.Includes == nil && own.Became(s.Remote.Head(own.ID)):
 			c.done[own.ID] = true
 			q.wake(own.ID)
+		case s.Includes != nil && !moved[own.ID]:
+			c.compareChanged(own.ID)
 		default:
 			c.compare(own.ID)
 			c.done[own.ID] = true
@@ -161,7 +167,7 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 				c.assignLanes()
 			}
 			last = revision
-			c.compare(e)
+			c.compareChanged(e)
 		}
 	}
 	for _, e := range q.recheck {
@@ -236,6 +242,21 @@ func (c *comparer) compare(e entry.ID) {
 	}
 }
 
+// compareChanged is like compare for an entry that has a new version. It skips the contents of a
+// directory that has stayed in its place, because most saves change the time of their directory.
+func (c *comparer) compareChanged(e entry.ID) {
+	if c.done[e] {
+		return
+	}
+	have, want := c.Synced.Get(e), c.head(e)
+	inPlace := have.Exists() && want.IsLive() && have.Location == want.Location
+	if inPlace && c.queue.items[e] == nil {
+		c.compareEntry(have, want)
+	} else {
+		c.compareRecord(have, want)
+	}
+}
+
 func (c *comparer) compareTree(dir entry.ID) {
 	synced := map[entry.ID]bool{}
 	for have := range c.Synced.Children(dir) {
@@ -262,13 +283,21 @@ func (c *comparer) differs(have reconcile.Record, want entry.Version) bool {
 	return !have.Exists() || have.Entry != want.Entry || have.Version != want.Version || have.OffDisk()
 }
 
-func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
+// compareEntry compares one entry, but not its descendants.
+func (c *comparer) compareEntry(have reconcile.Record, want entry.Version) {
+	if !c.queue.leavesOut && want.IsLive() && !c.isWanted(want) {
+		c.queue.leavesOut = true
+	}
 	c.queue.wake(want.ID)
 	if c.queue.items[want.ID] != nil {
 		c.arrived(c.add(have, want).path())
 	} else if c.differs(have, want) {
 		c.addOrDefer(have, want)
 	}
+}
+
+func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
+	c.compareEntry(have, want)
 	// With a filter, moving a directory can include or exclude anything in it.
 	descends := c.queue.recheckAll || c.Includes != nil
 	if descends && c.mayHaveChildren(have, want) {

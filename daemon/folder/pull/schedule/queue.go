@@ -119,6 +119,8 @@ type Queue struct {
 	head       id.Revision
 	recheck    []entry.ID
 	recheckAll bool
+	// leavesOut is described at Status.
+	leavesOut bool
 }
 
 // New returns a queue that starts by comparing all entries.

@@ -45,6 +45,8 @@ type Status struct {
 	Blocked, Waiting []Pending
 	// NewIgnoreFiles has the paths of ignore files that have never been installed.
 	NewIgnoreFiles map[id.Path]bool
+	// LeavesOut is true once the head has had an entry at a path that the node does not sync.
+	LeavesOut bool
 }
 
 // Obstacle returns the class and cause if a path has a local change that will not be proposed.
@@ -55,6 +57,7 @@ const maxWaiting = 100
 // Status returns the current state. Its cost depends on the number of entries that are stuck.
 func (q *Queue) Status(obstacle Obstacle) Status {
 	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, NewIgnoreFiles: map[id.Path]bool{}}
+	s.LeavesOut = q.leavesOut
 	if q.recheckAll || len(q.recheck) > 0 {
 		s.Attempted--
 	}

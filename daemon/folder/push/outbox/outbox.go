@@ -54,6 +54,8 @@ type Change struct {
 	ID entry.ID
 	// Path is where the change was made, or "" if that is unknown.
 	Path id.Path
+	// Relocates is true for a create, move or delete.
+	Relocates bool
 	// recorded is the fingerprint of what the synced tree got, or 0 if that is unknown.
 	recorded uint64
 	dirTime  bool
@@ -111,6 +113,7 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 		q.any = p
 		if c.Old.Location != c.New.Location {
 			q.location = p
+			p.changes[i].Relocates = true
 		}
 		o.entries[c.ID] = q
 		p.changes[i].ID = c.ID

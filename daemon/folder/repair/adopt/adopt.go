@@ -56,10 +56,8 @@ type Report struct {
 	OnlyHere  Paths
 	OnlyThere Paths
 	Unread    Paths // could not be read, or changed while it was read
-	// Private is the part of Different that Options.Private ignores. PrivateInHead counts the files of
-	// the head that it ignores.
-	Private       Paths
-	PrivateInHead int
+	// IgnoredHere counts the files of the head that the local ignore rules leave out.
+	IgnoredHere int
 }
 
 // Options configures an Adopter.
@@ -68,7 +66,8 @@ type Options struct {
 	Workspace *workspace.Workspace
 	// Only selects the paths to compare. Nil selects all.
 	Only *ignore.Only
-	// Private, if set, has rules that apply in addition to the directory's ignore files.
+	// Private, if set, has rules that are about to be added to the directory's ignore.LocalFile.
+	// What either of them ignores is left out too.
 	Private *ignore.Rules
 	// Tracked, if set, reports whether a path was synced all along. Without a row, such a path is new.
 	Tracked func(p id.Path, isDir bool) bool
@@ -87,6 +86,8 @@ type Adopter struct {
 	fs    vfs.FS
 	view  *meta.View
 	rules ignore.Set
+	// selection is Options.Only without what the local rules ignore.
+	selection *ignore.Only
 
 	mu        sync.Mutex // guards the rest while Compare runs
 	remote    *history.Tree
@@ -108,6 +109,8 @@ type item struct {
 	head entry.Version
 	// differs is true if the head has something else here or in the place of an ancestor.
 	differs bool
+	// ignored is true if an ignore file matches it. It is then adopted or left alone, but never stored.
+	ignored bool
 	// archived is set by Archive.
 	archived entry.ID
 }
@@ -129,21 +132,14 @@ func Open(o Options) (*Adopter, error) {
 		return nil, err
 	}
 	f = vfs.Adapt(f, ws.Capabilities())
+	localRules, err := watcher.ReadLocalRules(f)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
 	v := ws.Machine.View()
 	a := &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.Entries(ws.ID), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}
-	a.rules.SetLocal(o.Private)
+	a.selection = o.Only.Ignoring(localRules).Ignoring(o.Private)
 	return a, nil
-}
-
-// isPrivate reports whether Options.Private ignores a path.
-func (a *Adopter) isPrivate(p id.Path, isDir bool) bool {
-	if a.o.Private == nil {
-		return false
-	}
-	var rules ignore.Set
-	rules.Put("", a.o.Private)
-	m := rules.Match(p, isDir)
-	return m.Ignored() && !m.Rule.BuiltIn()
 }
 
 // Close releases the directory and the snapshot.
@@ -162,12 +158,13 @@ func (a *Adopter) Compare(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	err = a.view.Tree(a.ws.ID, "", head.Revision, func(v meta.Version) error {
-		if v.Entry.Kind != entry.Dir && a.o.Only.Includes(v.Path, false) {
+		switch {
+		case v.Entry.Kind == entry.Dir || !a.o.Only.Includes(v.Path, false):
+		case !a.selection.Includes(v.Path, false):
+			a.report.IgnoredHere++
+		default:
 			if st, err := workspace.Lstat(a.fs, v.Path); err == nil && st.Kind == vfs.Absent {
 				a.report.OnlyThere.add(v.Path)
-			}
-			if a.isPrivate(v.Path, false) {
-				a.report.PrivateInHead++
 			}
 		}
 		return nil
@@ -189,9 +186,12 @@ func (a *Adopter) walk(ctx context.Context, g *errgroup.Group, dir *item) error 
 			return err
 		}
 		it := a.examine(dir, name)
+		if it == nil {
+			continue
+		}
+		it.ignored = rules.Match(it.path, it.row.Kind == entry.Dir).Ignored()
 		switch {
-		case it == nil:
-		case !it.head.IsLive() && rules.Match(it.path, it.row.Kind == entry.Dir).Ignored():
+		case it.ignored && it.head.Kind != it.row.Kind:
 		case it.row.Kind != entry.Dir:
 			g.Go(func() error { return a.compare(ctx, it) })
 		default:
@@ -218,7 +218,7 @@ func (a *Adopter) examine(dir *item, name string) *item {
 		return nil
 	}
 	kind := reconcile.KindOf(st)
-	if kind == 0 || !a.o.Only.Includes(p, kind == entry.Dir) {
+	if kind == 0 || !a.selection.Includes(p, kind == entry.Dir) {
 		return nil
 	}
 	l := entry.Location{Parent: dir.row.ID, Name: name}
@@ -336,10 +336,9 @@ func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 	if !it.differs {
 		return &a.report.OnlyHere
 	}
-	if a.isPrivate(it.path, it.row.Kind == entry.Dir) {
-		a.report.Private.add(it.path)
+	if !it.ignored {
+		a.differing = append(a.differing, it)
 	}
-	a.differing = append(a.differing, it)
 	return &a.report.Different
 }
 
@@ -350,7 +349,7 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 	}
 	if e != it.head.ID && a.remote.Head(e).IsLive() {
 		current := a.remote.Path(e)
-		if st, _ := a.fs.Lstat(current); st.Kind == it.row.Stat.Kind && a.o.Only.Includes(current, st.Kind == vfs.Dir) {
+		if st, _ := a.fs.Lstat(current); st.Kind == it.row.Stat.Kind && a.selection.Includes(current, st.Kind == vfs.Dir) {
 			return false
 		}
 	}

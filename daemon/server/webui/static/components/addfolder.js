@@ -103,7 +103,7 @@ function translated(stignore) {
   const where = stignore.shared ? "on every machine" : "only on this machine";
   const text = `. Translated Syncthing's .stignore into ${stignore.file}, which applies ${where}`;
   if (!stignore.already_synced) return text;
-  return `${text}. Matching files that the folder already has still sync`;
+  return `${text}. Matching files that the folder already has do not sync on this machine`;
 }
 
 /** AddFolderDialog creates a folder, or joins the existing one called name. It asks before merging. */

@@ -39,3 +39,12 @@ export function StillSynced({ status, only }) {
     <//>`;
   });
 }
+
+/** IgnoredHere says how much of a folder the rules of this machine leave out. */
+export function IgnoredHere({ status, name }) {
+  const paths = status.folders.find((folder) => folder.name === name)?.ignored_here;
+  if (!paths) return null;
+  return html`<p class="muted">
+    The rules in .lockstep/ignore match ${count(paths, "path")} of this folder, which this machine neither sends nor receives.
+  </p>`;
+}

@@ -3,7 +3,7 @@ import { Alerts } from "../components/alerts.js";
 import { Banners } from "../components/banners.js";
 import { Badge, PageHeader } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
-import { StillSynced } from "../components/stillsynced.js";
+import { IgnoredHere, StillSynced } from "../components/stillsynced.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { folderState } from "../lib/status.js";
@@ -40,6 +40,7 @@ export function Folder({ status, folder, tab, path, query }) {
       <${Problems} status=${status} only=${folder.name} />
       <${StillSynced} status=${status} only=${folder.name} />
     <//>
+    <${IgnoredHere} status=${status} name=${folder.name} />
     <nav class="tabs" aria-label="Folder">
       ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}
     </nav>
