@@ -20,6 +20,9 @@ type ListRequest struct {
 	Prefix RawPath `json:"prefix,omitempty"`
 	// Search selects the entries whose name contains it, ignoring case.
 	Search string `json:"search,omitempty"`
+	// After selects the paths that sort after it. It is relative to the folder. Unlike Cursor, it
+	// leaves the choice of the revision to Rev.
+	After RawPath `json:"after,omitempty"`
 	// Cursor is the Next value of the previous page. It takes precedence over Rev, so that all
 	// pages show the same revision.
 	Cursor string `json:"cursor,omitempty"`

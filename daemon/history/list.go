@@ -25,7 +25,10 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		return page, reason.Errorf(reason.InvalidRequest, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
 	}
 	limit := min(cmp.Or(r.Limit, api.MaxListLimit), api.MaxListLimit)
-	var after id.Path
+	after := id.Path(r.After)
+	if err := after.Check(); after != "" && err != nil {
+		return page, reason.Errorf(reason.InvalidRequest, "list %s after %q: %w", r.Target, r.After, err)
+	}
 	if r.Cursor != "" {
 		if r.Rev, after, err = parseCursor(r.Cursor); err != nil {
 			return page, err
@@ -84,7 +87,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 		return ctx.Err()
 	}
-	if p != "" && r.Cursor == "" {
+	if p != "" && after == "" {
 		if err := visit(self); err != nil {
 			return page, err
 		}

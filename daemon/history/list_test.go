@@ -48,6 +48,8 @@ func TestList(t *testing.T) {
 		{"", req{}, `a a0 b n z\xff`},
 		{"", req{Rev: number(1)}, `a a-b a0 m z\xff`},
 		{"", req{Prefix: "a"}, "a a0"},
+		{"", req{After: "a0"}, `b n z\xff`},
+		{"", req{After: "a-b", Rev: number(1), Recursive: true}, `a/s a/s/Tax a/x a0 m z\xff`},
 		{"a", req{}, "a/x"},
 		{"a/x", req{}, "a/x"},
 		{"a", req{Rev: number(1), Recursive: true}, "a/s a/s/Tax a/x"},

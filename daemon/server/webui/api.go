@@ -21,7 +21,7 @@ const (
 // registerAPI adds the operations to mux and returns their description.
 func registerAPI(mux *http.ServeMux, node api.Service, auth *authenticator, home string) *huma.OpenAPI {
 	web := newAPI(mux, auth)
-	h := handlers{node: node, auth: auth, home: home, listings: &listings{}, selections: &selections{}, thumbnails: newThumbnails()}
+	h := handlers{node: node, auth: auth, home: home, listings: newListings(), selections: &selections{}, thumbnails: newThumbnails()}
 
 	// These operations exist only on the web.
 	post(web, "login", "Exchange a one-time code for the token", h.login, withoutToken)

@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -21,16 +20,16 @@ const (
 )
 
 type browseRequest struct {
-	Target     api.Target `json:"target"`
-	Rev        api.Rev    `json:"rev,omitzero" doc:"The default is the head."`
-	Deleted    bool       `json:"deleted,omitempty" doc:"List deleted paths instead of existing ones."`
-	Recursive  bool       `json:"recursive,omitempty"`
-	Search     string     `json:"search,omitempty" doc:"Select the names that contain this, ignoring case."`
-	Sort       string     `json:"sort,omitempty" enum:"name,size,time" doc:"The default is name. Existing directories come first."`
-	Descending bool       `json:"descending,omitempty"`
-	ImagesOnly bool       `json:"images_only,omitempty"`
-	Offset     int        `json:"offset,omitempty" minimum:"0"`
-	Limit      int        `json:"limit,omitempty"`
+	Target     api.Target  `json:"target"`
+	Rev        api.Rev     `json:"rev,omitzero" doc:"The default is the head."`
+	Deleted    bool        `json:"deleted,omitempty" doc:"List deleted paths instead of existing ones."`
+	Recursive  bool        `json:"recursive,omitempty"`
+	Search     string      `json:"search,omitempty" doc:"Select the names that contain this, ignoring case."`
+	Sort       string      `json:"sort,omitempty" enum:"name,size,time" doc:"Existing directories come first. The default is name, but over 1,000 entries may stay unsorted."`
+	Descending bool        `json:"descending,omitempty"`
+	Offset     int         `json:"offset,omitempty" minimum:"0" doc:"Where to continue a sorted listing."`
+	After      api.RawPath `json:"after,omitempty" doc:"Where to continue an unsorted listing: the last path of the previous page."`
+	Limit      int         `json:"limit,omitempty"`
 }
 
 type browseResponse struct {
@@ -38,6 +37,8 @@ type browseResponse struct {
 	Notice       string          `json:"notice,omitempty"`
 	Items        []api.ListEntry `json:"items" nullable:"false"`
 	More         bool            `json:"more"`
+	Unsorted     bool            `json:"unsorted" doc:"Whether the items are in byte order of paths. The totals and offsets then cover only what was read for this page."`
+	Costly       bool            `json:"costly" doc:"Whether a large listing had to be read whole. Ask for its other pages at the same revision, or it is read again."`
 	Total        int             `json:"total" doc:"The number of entries on all pages."`
 	Images       []int           `json:"images" nullable:"false" doc:"For each item, its offset among the images, or -1."`
 	TotalImages  int             `json:"total_images"`
@@ -51,57 +52,99 @@ type listedEntry struct {
 	isImage bool
 }
 
-// listing holds all entries that match a request.
+// order is how a listing is sorted. The zero value means that it is not.
+type order struct {
+	by               string
+	descending       bool
+	directoriesFirst bool
+}
+
+// listing holds entries that match a request.
 type listing struct {
-	request   api.ListRequest // with a revision number
+	request   api.ListRequest
+	order     order
 	entries   []*listedEntry
 	truncated bool
+}
+
+// readListing continues after first, which is the answer to r, until it has enough entries or all.
+func readListing(ctx context.Context, node api.Service, r api.ListRequest, first api.ListPage, enough int) (*listing, error) {
+	l := &listing{request: r}
+	l.add(first.List)
+	r.Cursor = first.Next
+	for r.Cursor != "" && len(l.entries) < enough {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		page, err := api.OpList.Call(ctx, node, r)
+		if err != nil {
+			return nil, err
+		}
+		l.add(page.List)
+		r.Cursor = page.Next
+	}
+	l.truncated = r.Cursor != ""
+	return l, nil
+}
+
+// sorted returns the listing in the order o. It does not change l.
+func (l *listing) sorted(o order) *listing {
+	if l.order == o {
+		return l
+	}
+	result := *l
+	result.order = o
+	result.entries = slices.SortedFunc(slices.Values(l.entries), o.compare)
+	return &result
 }
 
 // listings remembers the last large listing, so that paging and sorting do not read it again. It
 // is safe for concurrent use.
 type listings struct {
-	mu     sync.Mutex // held while reading a listing, which bounds memory
+	turn   chan struct{} // full while the fields below are in use; one read at a time bounds memory
 	last   *listing
 	expiry *time.Timer
 }
 
-// complete returns the listing that starts with first, which is the answer to r. The caller must not change it.
-func (l *listings) complete(ctx context.Context, node api.Service, r api.ListRequest, first api.ListPage) (*listing, error) {
-	r.Rev = revisionNumber(first.Revision)
-	all := &listing{request: r}
-	all.add(first.List)
+func newListings() *listings {
+	return &listings{turn: make(chan struct{}, 1)}
+}
+
+// sorted returns the whole listing that starts with first, which is the answer to r. The caller
+// must not change it.
+func (l *listings) sorted(ctx context.Context, node api.Service, r api.ListRequest, first api.ListPage, o order) (*listing, error) {
 	if first.Next == "" {
-		return all, nil
+		var small listing
+		small.add(first.List)
+		return small.sorted(o), nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.last != nil && l.last.request == r {
-		return l.last, nil
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
-	l.last = nil
-	r.Cursor = first.Next
-	for r.Cursor != "" && len(all.entries) < maxSorted {
-		page, err := api.OpList.Call(ctx, node, r)
+	r.Rev = revisionNumber(first.Revision)
+	if l.last == nil || l.last.request != r {
+		l.last = nil
+		all, err := readListing(ctx, node, r, first, maxSorted)
 		if err != nil {
 			return nil, err
 		}
-		all.add(page.List)
-		r.Cursor = page.Next
+		l.last = all
 	}
-	all.truncated = r.Cursor != ""
-	l.last = all
+	l.last = l.last.sorted(o)
 	if l.expiry == nil {
 		l.expiry = time.AfterFunc(listingLifetime, l.forget)
 	}
 	l.expiry.Reset(listingLifetime)
-	return all, nil
+	return l.last, nil
 }
 
 func (l *listings) forget() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.turn <- struct{}{}
 	l.last = nil
+	<-l.turn
 }
 
 func (l *listing) add(entries []api.ListEntry) {
@@ -136,56 +179,69 @@ func (e *listedEntry) eventTime() time.Time {
 	return cmp.Or(e.Saved, e.Time)
 }
 
-// compare orders entries as r asks.
-func (r *browseRequest) compare(a, b *listedEntry) int {
+func (o order) compare(a, b *listedEntry) int {
 	aIsDir := a.Kind == "directory"
-	if !r.Deleted && aIsDir != (b.Kind == "directory") {
+	if o.directoriesFirst && aIsDir != (b.Kind == "directory") {
 		if aIsDir {
 			return -1
 		}
 		return 1
 	}
-	order := 0
-	switch r.Sort {
+	result := 0
+	switch o.by {
 	case "size":
-		order = cmp.Compare(a.Size, b.Size)
+		result = cmp.Compare(a.Size, b.Size)
 	case "time":
-		order = a.eventTime().Compare(b.eventTime())
+		result = a.eventTime().Compare(b.eventTime())
 	default:
-		order = strings.Compare(a.key, b.key)
+		result = strings.Compare(a.key, b.key)
 	}
-	if r.Descending {
-		order = -order
+	if o.descending {
+		result = -result
 	}
-	if order != 0 {
-		return order
+	if result != 0 {
+		return result
 	}
 	return cmp.Or(strings.Compare(a.key, b.key), strings.Compare(a.Path, b.Path), strings.Compare(a.PathB64, b.PathB64))
 }
 
-// browse sorts a whole listing, and returns one page of it.
+// browse returns one page of a listing. Unless r names an order, a large listing keeps that of the
+// history's index, so that the cost of a page does not depend on the size of the directory.
 func (h handlers) browse(ctx context.Context, r browseRequest) (browseResponse, error) {
-	request := api.ListRequest{Target: r.Target, Rev: r.Rev, Deleted: r.Deleted, Recursive: r.Recursive, Search: r.Search}
+	page := newList[api.ListEntry](r.Limit)
+	request := api.ListRequest{Target: r.Target, Rev: r.Rev, Deleted: r.Deleted, Recursive: r.Recursive, Search: r.Search, After: r.After}
+	if r.After != "" {
+		request.Limit = page.limit + 1
+	}
 	first, err := api.OpList.Call(ctx, h.node, request)
 	if err != nil {
 		return browseResponse{}, err
 	}
-	all, err := h.listings.complete(ctx, h.node, request, first)
+	res := browseResponse{Revision: first.Revision, Notice: first.Notice, Images: []int{}}
+	isLarge := len(first.List) == api.MaxListLimit && first.Next != ""
+	anyOrder := r.Sort == "" && !r.Descending && r.Offset == 0
+	startsUnsorted := isLarge && anyOrder
+	res.Unsorted = startsUnsorted || r.After != ""
+
+	var found *listing
+	if res.Unsorted {
+		found, err = readListing(ctx, h.node, request, first, page.limit+1)
+	} else {
+		found, err = h.listings.sorted(ctx, h.node, request, first, order{cmp.Or(r.Sort, "name"), r.Descending, !r.Deleted})
+	}
 	if err != nil {
 		return browseResponse{}, err
 	}
-	res := browseResponse{Revision: first.Revision, Notice: first.Notice, Images: []int{}, TooManyFound: all.truncated}
-	page := newList[api.ListEntry](r.Limit)
-	for _, e := range slices.SortedFunc(slices.Values(all.entries), r.compare) {
+	res.Costly = !res.Unsorted && first.Next != ""
+	res.TooManyFound = !res.Unsorted && found.truncated
+	res.Total = len(found.entries)
+	for i, e := range found.entries {
 		image := -1
 		if e.isImage {
 			image = res.TotalImages
 			res.TotalImages++
-		} else if r.ImagesOnly {
-			continue
 		}
-		res.Total++
-		if res.Total > r.Offset && page.add(e.ListEntry) == nil {
+		if i >= r.Offset && !page.More && page.add(e.ListEntry) == nil {
 			res.Images = append(res.Images, image)
 		}
 	}

@@ -181,7 +181,6 @@ func TestBrowseSortsAcrossPages(t *testing.T) {
 	for options, want := range map[string]string{
 		`"sort": "name"`:                     "a1.txt -1 a9.jpg 0 a10.jpg 1 B.txt -1 c.png 2 ",
 		`"sort": "size", "descending": true`: "c.png 0 a9.jpg 1 a1.txt -1 B.txt -1 a10.jpg 2 ",
-		`"images_only": true`:                "a9.jpg 0 a10.jpg 1 c.png 2 ",
 	} {
 		got := ""
 		page := browseResponse{More: true}

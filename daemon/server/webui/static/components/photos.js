@@ -1,12 +1,12 @@
 // Thumbnails, and the viewer that steps through the images of a listing.
 import { call, download, revision } from "../lib/api.js";
 import { bytes, number } from "../lib/format.js";
-import { useLoad } from "../lib/hooks.js";
+import { loadPage } from "../lib/listing.js";
 import { baseName, display, pathOf, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Button, Dialog } from "./actions.js";
-import { Icon, Loaded } from "./basic.js";
+import { ErrorNotice, Icon } from "./basic.js";
 import { ImagePreview } from "./compare.js";
 
 // A browser opens only six connections to a host. Thumbnails take turns on two, so that the rest
@@ -43,14 +43,51 @@ export function Thumbnail({ version }) {
   </span>`;
 }
 
-/** Viewer shows the images of a browse request at the revision rev, starting with the one at the offset start. */
-export function Viewer({ folder, request, rev, start, total }) {
-  const [offset, setOffset] = useState(start);
-  const page = useLoad(
-    (signal) => call("browse", { ...request, rev: revision(rev), images_only: true, offset, limit: 1 }, signal),
-    offset,
-  );
-  const step = (by) => setOffset((n) => Math.max(0, Math.min(total - 1, n + by)));
+// neighbor returns the place of the next (by = 1) or previous (by = -1) image, or null if there is none.
+async function neighbor(request, { cursors, page, index }, by, signal) {
+  for (;;) {
+    index += by;
+    if (index >= page.items.length) {
+      if (!page.next) return null;
+      cursors = [...cursors, page.next];
+      page = await loadPage(request, cursors.at(-1), signal);
+      index = -1;
+    } else if (index < 0) {
+      if (cursors.length === 0) return null;
+      cursors = cursors.slice(0, -1);
+      page = await loadPage(request, cursors.at(-1), signal);
+      index = page.items.length;
+    } else if (page.images[index] >= 0) {
+      return { cursors, page, index };
+    }
+  }
+}
+
+/**
+ * Viewer steps through the images of a browse request. start is the place of the first one to show:
+ * {cursors, page, index}, with the cursors that led to its page, and its index there.
+ */
+export function Viewer({ folder, request, start }) {
+  const rev = start.page.revision;
+  const [place, setPlace] = useState(start);
+  const [error, setError] = useState(null);
+  const [controller] = useState(() => new AbortController());
+  useEffect(() => () => controller.abort(), []);
+  // Steps wait for each other, so that none is lost while a page loads.
+  const destination = useRef(Promise.resolve(start));
+  function step(by) {
+    destination.current = destination.current.then(async (from) => {
+      try {
+        const to = (await neighbor({ ...request, rev: revision(rev) }, from, by, controller.signal)) ?? from;
+        setPlace(to);
+        setError(null);
+        return to;
+      } catch (failure) {
+        setError(failure);
+        return from;
+      }
+    });
+  }
   useEffect(() => {
     function onKey(event) {
       const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
@@ -59,21 +96,26 @@ export function Viewer({ folder, request, rev, start, total }) {
     addEventListener("keydown", onKey);
     return () => removeEventListener("keydown", onKey);
   }, []);
-  const entry = page.data?.items[0];
-  const path = entry && pathOf(entry);
-  const version = entry && versionAt(folder, path, rev);
-  const image = () =>
-    entry &&
-    html`<${ImagePreview} version=${version} path=${path} size=${entry.size} label="${display(baseName(path))} · ${bytes(entry.size)}" />`;
-  const buttons = html`<button type="button" aria-disabled=${offset === 0} onClick=${() => step(-1)}>Previous</button>
-    <span class="muted" role="status">${number(offset + 1)} of ${number(total)}</span>
-    <button type="button" aria-disabled=${offset === total - 1} onClick=${() => step(1)}>Next</button>`;
+  const { cursors, page, index } = place;
+  const entry = page.items[index];
+  const path = pathOf(entry);
+  const version = versionAt(folder, path, rev);
+  // In an unsorted listing, the offsets of images count from the start of the page.
+  const offset = page.images[index];
+  const isFirst = offset === 0 && (!page.unsorted || cursors.length === 0);
+  const isLast = offset === page.total_images - 1 && (!page.unsorted || !page.next);
+  const buttons = html`<button type="button" aria-disabled=${isFirst} onClick=${() => step(-1)}>Previous</button>
+    ${!page.unsorted && html`<span class="muted" role="status">${number(offset + 1)} of ${number(page.total_images)}</span>`}
+    <button type="button" aria-disabled=${isLast} onClick=${() => step(1)}>Next</button>`;
   return html`<${Dialog} title="Photos">
-    <div class="viewer"><${Loaded} from=${page}>${image}<//></div>
+    <div class="viewer">
+      <${ImagePreview} key=${path} version=${version} path=${path} size=${entry.size} label="${display(baseName(path))} · ${bytes(entry.size)}" />
+    </div>
+    <${ErrorNotice} error=${error} />
     <div class="inline">
       <div class="inline push">${buttons}</div>
-      <a class="button" href=${folderURL(folder, "versions", path, { rev: entry?.revision })}>Versions</a>
-      <${Button} icon="download" disabled=${!entry} action=${() => download(version)}>Download<//>
+      <a class="button" href=${folderURL(folder, "versions", path, { rev: entry.revision })}>Versions</a>
+      <${Button} icon="download" action=${() => download(version)}>Download<//>
     </div>
   <//>`;
 }

@@ -18,7 +18,8 @@ const skipReasons = {
   untracked: "this revision only started or stopped syncing it",
 };
 
-const row = (change) =>
+/** plannedChange shows one item of a dry run. */
+export const plannedChange = (change) =>
   html`<li>
     <${ActionBadge} action=${change.action} names=${actions} />
     <span>
@@ -40,7 +41,7 @@ function describe({ result, items }) {
     ${
       shown.length > 0 &&
       html`<ul class="changes scroll" tabindex="0" aria-label="Changes">
-        ${shown.map(row)} ${hidden > 0 && html`<li class="muted">and ${number(hidden)} more</li>`}
+        ${shown.map(plannedChange)} ${hidden > 0 && html`<li class="muted">and ${number(hidden)} more</li>`}
       </ul>`
     }`;
 }

@@ -66,6 +66,7 @@ export function usePages(load, key, version) {
   const page = useLoad((signal) => load(cursors.at(-1), signal), [id, cursors.at(-1)], version);
   return {
     ...page,
+    cursors,
     number: cursors.length + 1,
     previous: cursors.length > 0 ? () => setPosition({ id, cursors: cursors.slice(0, -1) }) : null,
     next: page.data?.next ? () => setPosition({ id, cursors: [...cursors, page.data.next] }) : null,

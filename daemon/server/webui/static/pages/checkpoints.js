@@ -6,10 +6,11 @@ import { Breadcrumbs, loadLog } from "../components/history.js";
 import { call, download, revision } from "../lib/api.js";
 import { bytes, capitalize, count, dateTime, number } from "../lib/format.js";
 import { useDebounced, useLoad, usePages } from "../lib/hooks.js";
+import { useListing } from "../lib/listing.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { checkpointURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
-import { EntryRow, EntryTable, labelWithin, ListingPager, useListing, useSearch } from "./files.js";
+import { EntryRow, EntryTable, labelWithin, ListingPager, useSearch } from "./files.js";
 
 export function Checkpoints({ checkpoint, checkpointFolder, path, query }) {
   const list = useLoad((signal) => call("checkpoints", { name: checkpoint }, signal), checkpoint);

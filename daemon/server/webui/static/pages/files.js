@@ -1,22 +1,24 @@
 // A folder's files at any revision, and its deleted files.
 import { Button, openDialog } from "../components/actions.js";
 import { Badge, Card, Empty, Icon, Loaded, Notice, Pager, Sentence } from "../components/basic.js";
+import { BatchDialog } from "../components/batch.js";
 import { Breadcrumbs, historyVersion, TimePicker } from "../components/history.js";
 import { Thumbnail, Viewer } from "../components/photos.js";
 import { erasures, PurgeOption, Purges } from "../components/purge.js";
 import { recover, RollbackDialog } from "../components/restore.js";
 import { NotHere, NotHereNotice, useExcluded } from "../components/selection.js";
-import { call, download, revision } from "../lib/api.js";
+import { download, revision } from "../lib/api.js";
 import { bytes, dateTime, number, revisionName } from "../lib/format.js";
-import { useDebounced, usePages, useStore } from "../lib/hooks.js";
+import { useDebounced, useStore } from "../lib/hooks.js";
+import { PAGE_SIZE, useListing } from "../lib/listing.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
-const PAGE_SIZE = 100;
 const kindIcons = { directory: "folder", file: "file", symlink: "link" };
 
 const orders = {
+  "": "Default order",
   name: "Name, A to Z",
   "-name": "Name, Z to A",
   "-time": "Newest first",
@@ -24,15 +26,6 @@ const orders = {
   "-size": "Largest first",
   size: "Smallest first",
 };
-
-/** useListing pages through the result of a browse request. */
-export function useListing(request, version) {
-  async function load(offset = 0, signal) {
-    const page = await call("browse", { ...request, offset, limit: PAGE_SIZE }, signal);
-    return { ...page, next: page.more && offset + PAGE_SIZE };
-  }
-  return usePages(load, request, version);
-}
 
 // useSearch saves its text in the browser's history entry, so that Back returns to the results.
 export function useSearch() {
@@ -57,8 +50,6 @@ export function labelWithin(dir, path) {
   return display(path.split("/").slice(depth).join("/") || path);
 }
 
-const isMostlyPhotos = (page) => page?.total_images >= 4 && page.total_images > page.total / 2;
-
 // useSelection holds the selected paths across pages. A change of scope clears it.
 function useSelection(scope) {
   const [state, setState] = useState({});
@@ -78,7 +69,27 @@ function useSelection(scope) {
       checked=${covered.every((path) => paths.has(path))}
       onChange=${(event) => set(covered, event.target.checked)}
     />`;
-  return { paths: [...paths], checkbox, clear: () => setState({}) };
+  return { paths: [...paths], checkbox, deselect: (done) => set(done, false), clear: () => setState({}) };
+}
+
+// SelectionBar offers its children as the actions for a useSelection result, after the checkbox all.
+function SelectionBar({ selection, all, children }) {
+  if (selection.paths.length === 0) return null;
+  return html`<div class="selection inline">
+    ${all}
+    <strong class="push" role="status">${number(selection.paths.length)} selected</strong>
+    ${children}
+    <button onClick=${selection.clear}>Clear</button>
+  </div>`;
+}
+
+// applyToSelection opens a BatchDialog. Afterwards it deselects what is done, and reloads pages.
+function applyToSelection(selection, pages, props) {
+  function onApplied(paths) {
+    selection.deselect(paths);
+    pages.reload();
+  }
+  openDialog(BatchDialog, { ...props, paths: selection.paths, onApplied });
 }
 
 export function Files({ folder, path, query }) {
@@ -87,13 +98,13 @@ export function Files({ folder, path, query }) {
   const [showOptions, setShowOptions] = useState(false);
   const rev = query.time ? { kind: "time", time: query.time, text: query.time } : revision(query.rev);
   const past = rev.kind !== "head";
-  const order = Object.hasOwn(orders, query.sort) ? query.sort : "name";
+  const order = Object.hasOwn(orders, query.sort) ? query.sort : "";
   const request = {
     target: target(name, path),
     rev,
     search,
     recursive: search !== "",
-    sort: order.replace("-", ""),
+    sort: order.replace("-", "") || undefined,
     descending: order.startsWith("-"),
   };
   const pages = useListing(request, past ? 0 : historyVersion(folder));
@@ -101,7 +112,7 @@ export function Files({ folder, path, query }) {
   const shown = pages.data?.revision;
   const excluded = useExcluded(folder, past ? [] : [path, ...(pages.data?.items ?? []).map((entry) => pathOf(entry))]);
   const isMarked = (entryPath) => excluded.has(entryPath) && !excluded.has(path); // Otherwise a notice says it.
-  const view = query.view ?? (isMostlyPhotos(pages.data) ? "grid" : "list");
+  const view = query.view ?? (pages.data?.mostlyPhotos ? "grid" : "list");
   const urlWith = (changes) => folderURL(name, "files", path, { ...query, ...changes });
   const restore = (path) => () => openDialog(RollbackDialog, { folder: name, path, to: shown });
   const linkTo = (entry) =>
@@ -128,24 +139,27 @@ export function Files({ folder, path, query }) {
     const entryPath = pathOf(entry);
     const label = labelWithin(path, entryPath);
     const caption = html`<span class="caption">${label}</span>${isMarked(entryPath) && html`<small class="caption">Not on this machine</small>`}`;
-    const start = pages.data.images[i];
-    const open = () => openDialog(Viewer, { folder: name, request, rev: shown, start, total: pages.data.total_images });
+    const open = () => openDialog(Viewer, { folder: name, request, start: { cursors: pages.cursors, page: pages.data, index: i } });
     const content =
-      start < 0
+      pages.data.images[i] < 0
         ? html`<a href=${linkTo(entry)}><span class="picture"><${Icon} name=${kindIcons[entry.kind]} /></span>${caption}</a>`
         : html`<button onClick=${open}><${Thumbnail} key=${entry.content} version=${versionAt(name, entryPath, shown)} />${caption}</button>`;
     return html`<li key=${entryPath} title=${label}>${content}${selection.checkbox(`Select ${label}`, [entryPath])}</li>`;
   }
   const selectPage = (items) => selection.checkbox("Select this page", items.map((entry) => pathOf(entry)));
-  function entries({ items }) {
+  function entries({ items, unsorted }) {
     if (items.length === 0)
       return html`<${Empty} icon=${search ? "search" : "folder"} title=${search ? "No names match" : "This directory is empty"} />`;
     if (view === "grid") return html`<ul class="photos">${items.map(tile)}</ul>`;
     const onOrder = (sort) => navigate(urlWith({ sort }));
-    return html`<${EntryTable} event="Changed" select=${selectPage(items)} order=${order} onOrder=${onOrder}>${items.map(row)}<//>`;
+    return html`<${EntryTable} event="Changed" select=${selectPage(items)} order=${order || (unsorted ? "" : "name")} onOrder=${onOrder}>${items.map(row)}<//>`;
   }
   const viewButton = ([value, label]) =>
     html`<button aria-pressed=${value === view} onClick=${() => navigate(urlWith({ view: value }))}>${label}</button>`;
+  const apply = (operation, rev) => () => applyToSelection(selection, pages, { folder: name, operation, rev });
+  const goBack = past
+    ? html`<button aria-label="Restore selected" disabled=${!shown} onClick=${apply("rollback", revision(shown))}>Restore</button>`
+    : html`<button aria-label="Undo selected" title="Undo the last change to each" onClick=${apply("undo")}>Undo</button>`;
   const pastActions = html`<a class="button" href=${urlWith({ rev: null, time: null })}>Back to now</a>
     <button disabled=${!shown} onClick=${restore(path)}>
       ${path ? "Restore this directory" : "Roll back to here"}
@@ -168,33 +182,39 @@ export function Files({ folder, path, query }) {
         </button>
         <div class="inline options ${showOptions || search ? "" : "wide"}">
           ${searchBox}
-          <select aria-label="Sort by" value=${order} onChange=${(event) => navigate(urlWith({ sort: event.target.value }))}>
+          <select aria-label="Sort by" value=${order} onChange=${(event) => navigate(urlWith({ sort: event.target.value || null }))}>
             ${Object.entries(orders).map(([value, label]) => html`<option value=${value}>${label}</option>`)}
           </select>
           <${TimePicker} label="As of" value=${query.time} onValue=${(time) => navigate(urlWith({ rev: null, time }))} />
           <${Button} icon="download" disabled=${!shown} action=${() => zip([])}>Download as zip<//>
         </div>
       </header>
+      <${ListingNote} pages=${pages} />
       <${Loaded} from=${pages}>${entries}<//>
       <${ListingPager} pages=${pages} />
     <//>
-    ${
-      selection.paths.length > 0 &&
-      html`<div class="selection inline">
-        ${view === "grid" && pages.data && selectPage(pages.data.items)}
-        <strong class="push" role="status">${number(selection.paths.length)} selected</strong>
-        <${Button} class="primary" aria-label="Download selected" disabled=${!shown} action=${() => zip(selection.paths)}>Download<//>
-        <button onClick=${selection.clear}>Clear</button>
-      </div>`
-    }
+    <${SelectionBar} selection=${selection} all=${view === "grid" && pages.data && selectPage(pages.data.items)}>
+      <${Button} class="primary" aria-label="Download selected" disabled=${!shown} action=${() => zip(selection.paths)}>Download<//>
+      ${goBack}
+    <//>
     ${past && path && html`<${PurgeOption} folder=${name} path=${path} />`}`;
+}
+
+/** ListingNote says why a large useListing result is not sorted, or not kept up to date. */
+function ListingNote({ pages }) {
+  if (pages.frozen)
+    return html`<p class="listing-note inline muted">
+      <span class="grow">This large list does not update by itself.</span><button onClick=${pages.reload}>Refresh</button>
+    </p>`;
+  if (!pages.data?.unsorted) return null;
+  return html`<p class="listing-note muted">This large list is in character order, with directories among the files. You can choose another order.</p>`;
 }
 
 /** ListingPager moves through a useListing result. */
 export function ListingPager({ pages }) {
   const page = pages.data;
   return html`${page?.too_many_found && html`<${Notice}>Only the first ${number(page.total)} items by path are shown. Search to find the others.<//>`}
-    <${Pager} pages=${pages} total=${page && Math.ceil(page.total / PAGE_SIZE)} />`;
+    <${Pager} pages=${pages} total=${page && !page.unsorted && Math.ceil(page.total / PAGE_SIZE)} />`;
 }
 
 export function Deleted({ folder }) {
@@ -202,6 +222,7 @@ export function Deleted({ folder }) {
   const [search, searchBox] = useSearch();
   const version = `${historyVersion(folder)} ${useStore(erasures)}`;
   const pages = useListing({ target: target(name), deleted: true, recursive: true, search, sort: "time", descending: true }, version);
+  const selection = useSelection(name);
   function row(entry) {
     const path = pathOf(entry);
     const href =
@@ -214,20 +235,25 @@ export function Deleted({ folder }) {
         action=${() => recover(name, path).then(pages.reload)}
         >Recover<//
       >`;
-    return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted}>
+    const select = selection.checkbox(`Select ${display(path)}`, [path]);
+    return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted} select=${select}>
       ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
     <//>`;
   }
   function table(page) {
+    const select = selection.checkbox("Select this page", page.items.map((entry) => pathOf(entry)));
     if (page.items.length > 0)
-      return html`<${EntryTable} event="Deleted">${page.items.map(row)}<//>`;
+      return html`<${EntryTable} event="Deleted" select=${select}>${page.items.map(row)}<//>`;
     return html`<${Empty} icon="trash" title=${search ? "No names match" : "No deleted files"}
       >Files deleted on any machine can be recovered here.<//
     >`;
   }
   return html`<${Card} title="Deleted files" actions=${searchBox}
-      ><${Loaded} from=${pages}>${table}<//><${ListingPager} pages=${pages}
+      ><${ListingNote} pages=${pages} /><${Loaded} from=${pages}>${table}<//><${ListingPager} pages=${pages}
     /><//>
+    <${SelectionBar} selection=${selection}>
+      <button class="primary" aria-label="Recover selected" onClick=${() => applyToSelection(selection, pages, { folder: name, operation: "undelete" })}>Recover</button>
+    <//>
     <${Purges} folder=${name} />`;
 }
 

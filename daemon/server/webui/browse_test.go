@@ -1,0 +1,118 @@
+package webui
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// largeDirectory answers list requests, and counts the entries that it returns.
+type largeDirectory struct {
+	paths    []string // in byte order
+	revision uint64
+	read     int
+	onList   func()
+}
+
+func newLargeDirectory(size int) (*largeDirectory, handlers) {
+	d := &largeDirectory{revision: 1, onList: func() {}}
+	for i := range size {
+		d.paths = append(d.paths, fmt.Sprintf("%06d.jpg", i))
+	}
+	node := api.Handlers{}
+	api.OpList.Handle(node, d.list)
+	return d, handlers{node: node, listings: newListings()}
+}
+
+func (d *largeDirectory) list(_ context.Context, r api.ListRequest) (api.ListPage, error) {
+	d.onList()
+	page := api.ListPage{Revision: d.revision}
+	if r.Rev.Kind == api.RevNumber {
+		page.Revision = r.Rev.Number
+	}
+	if r.Limit == 0 {
+		r.Limit = api.MaxListLimit
+	}
+	start, _ := slices.BinarySearch(d.paths, max(r.Cursor, string(r.After))+"\x00")
+	end := min(start+r.Limit, len(d.paths))
+	for _, p := range d.paths[start:end] {
+		page.List = append(page.List, api.ListEntry{Path: p, PathState: api.PathState{Kind: "file"}})
+	}
+	if end < len(d.paths) {
+		page.Next = d.paths[end-1]
+	}
+	d.read += len(page.List)
+	return page, nil
+}
+
+// browseWithin fails the test if a request reads more than budget entries.
+func (d *largeDirectory) browseWithin(t *testing.T, h handlers, budget int, r browseRequest) browseResponse {
+	t.Helper()
+	d.read = 0
+	r.Limit = 100
+	page, err := h.browse(t.Context(), r)
+	must(t, err)
+	if d.read > budget {
+		t.Fatalf("%+v read %d entries, want at most %d", r, d.read, budget)
+	}
+	return page
+}
+
+func TestDefaultOrderReadsOnlyThePage(t *testing.T) {
+	d, h := newLargeDirectory(100_000)
+	page := d.browseWithin(t, h, api.MaxListLimit, browseRequest{})
+	var seen []string
+	for {
+		if !page.Unsorted || page.Costly || page.TooManyFound || page.Revision != d.revision {
+			t.Fatalf("at revision %d, got %+v", d.revision, page)
+		}
+		for _, e := range page.Items {
+			seen = append(seen, e.Path)
+		}
+		if !page.More {
+			break
+		}
+		d.revision++
+		page = d.browseWithin(t, h, 101, browseRequest{After: api.RawPath(seen[len(seen)-1])})
+	}
+	if !slices.Equal(seen, d.paths) {
+		t.Errorf("the pages have %d entries, which are not the directory's %d", len(seen), len(d.paths))
+	}
+}
+
+func TestChosenOrderReadsTheDirectoryOnce(t *testing.T) {
+	d, h := newLargeDirectory(5000)
+	page := d.browseWithin(t, h, 5000, browseRequest{Sort: "name", Descending: true})
+	if !page.Costly || page.Total != 5000 || page.Items[0].Path != "004999.jpg" {
+		t.Fatalf("got %+v", page)
+	}
+	d.revision++
+	for _, sort := range []string{"name", "size", "time"} {
+		page = d.browseWithin(t, h, api.MaxListLimit, browseRequest{Rev: revisionNumber(1), Sort: sort, Offset: 4900})
+		if page.More || page.Items[99].Path != "004999.jpg" {
+			t.Errorf("by %s: got %+v", sort, page)
+		}
+	}
+}
+
+func TestSortingCanBeCancelled(t *testing.T) {
+	d, h := newLargeDirectory(10_000)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	d.onList = func() {
+		if d.read >= 2000 {
+			cancel()
+		}
+	}
+	_, err := h.browse(ctx, browseRequest{Sort: "size"})
+	if !errors.Is(err, context.Canceled) || d.read > 3000 {
+		t.Errorf("read %d entries, with the error %v", d.read, err)
+	}
+	if page := d.browseWithin(t, h, 10_000, browseRequest{Sort: "size"}); page.Total != 10_000 {
+		t.Errorf("the next attempt found %d entries", page.Total)
+	}
+}
