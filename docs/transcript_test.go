@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
-var record = flag.Bool("record", false, "update the tutorial transcripts")
+var record = flag.Bool("record", false, "update the tutorial transcripts and the README's terminal session")
 
 // transcriptPage is the page whose output is recorded.
 const transcriptPage = "tutorial/first-sync.md"
