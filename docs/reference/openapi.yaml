@@ -90,17 +90,28 @@ components:
     BrowseRequest:
       additionalProperties: false
       properties:
+        after:
+          description: "Where to continue an unsorted listing: the last path of the previous page."
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
         deleted:
           description: List deleted paths instead of existing ones.
           type: boolean
         descending:
           type: boolean
-        images_only:
-          type: boolean
         limit:
           format: int64
           type: integer
         offset:
+          description: Where to continue a sorted listing.
           format: int64
           minimum: 0
           type: integer
@@ -113,7 +124,7 @@ components:
           description: Select the names that contain this, ignoring case.
           type: string
         sort:
-          description: The default is name. Existing directories come first.
+          description: Existing directories come first. The default is name, but over 1,000 entries may stay unsorted.
           enum:
             - name
             - size
@@ -125,6 +136,9 @@ components:
     BrowseResponse:
       additionalProperties: false
       properties:
+        costly:
+          description: Whether a large listing had to be read whole. Ask for its other pages at the same revision, or it is read again.
+          type: boolean
         images:
           description: For each item, its offset among the images, or -1.
           items:
@@ -153,6 +167,9 @@ components:
         total_images:
           format: int64
           type: integer
+        unsorted:
+          description: Whether the items are in byte order of paths. The totals and offsets then cover only what was read for this page.
+          type: boolean
       type: object
     ChangesWithRollbackResult:
       additionalProperties: false
@@ -1545,6 +1562,17 @@ components:
     ListRequest:
       additionalProperties: false
       properties:
+        after:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
         cursor:
           type: string
         deleted:
