@@ -257,7 +257,7 @@ func TestUpWithRunningDaemon(t *testing.T) {
 	}
 	// Failing to create a token is only a warning.
 	api.OpInvite.Handle(w.fake, func(context.Context, api.InviteRequest) (api.Invite, error) {
-		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "no quorum")
+		return api.Invite{}, api.Errorf(api.CodeNoQuorum, "too few machines are online")
 	})
 	w.up(t, 0, "third")
 	if !strings.Contains(w.err.String(), "could not create a join command: too few machines are online; run `lockstep invite` later") {

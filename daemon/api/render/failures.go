@@ -232,7 +232,7 @@ var homeFailures = table{
 	reason.HomeLocked:          {hint: "stop it first, or choose another directory with --home"},
 	reason.LocationsUnreadable: {hint: "if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)"},
 	reason.ListenFailed:        {hint: "choose another address with --listen"},
-	reason.HomeMissing:         {hint: "create one with `lockstep up PATH` or `lockstep init`"},
+	reason.HomeMissing:         {hint: "set it up with `lockstep up PATH` or `lockstep init`"},
 	reason.DaemonNotRunning:    {hint: "start it with `lockstep up --detach`, or as a service with `lockstep service install`"},
 	reason.DaemonUnresponsive:  {hint: "run `lockstep status` to check that enough machines are online"},
 	reason.UIOff:               {hint: "check ui_listen with `lockstep config`, and restart the daemon"},
