@@ -4,12 +4,20 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/foldertest"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
+
+// given commits the result of a script, and stops the folder.
+func given(f *foldertest.Folder, script string) {
+	f.Start(ingest.Options{})
+	f.Given(script)
+	f.Stop()
+}
 
 // plan prepares to remove the directory d, given the contents that are held elsewhere.
 func plan(t *testing.T, f *foldertest.Folder, held ...string) *vacate.Plan {
@@ -44,15 +52,14 @@ func remove(t *testing.T, f *foldertest.Folder, p *vacate.Plan, disk string, sta
 
 func TestRemovesWhatIsHeld(t *testing.T) {
 	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
-		f.Given("write d/a=1 d/sub/b=2 d/link->a dd/c=1")
+		given(f, "write d/a=1 d/sub/b=2 d/link->a dd/c=1")
 		remove(t, f, plan(t, f, "1", "2"), "dd/ dd/c=1")
 	})
 }
 
 func TestLeavesWhatIsNotHeld(t *testing.T) {
 	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
-		f.Given("write d/.lockstepignore=x d/edited=1 d/held=2 d/unheld=3")
-		f.Stop()
+		given(f, "write d/.lockstepignore=x d/edited=1 d/held=2 d/unheld=3")
 		f.Edit("write d/edited=2 d/x=2")
 		remove(t, f, plan(t, f, "x", "1", "2"), "d/ d/.lockstepignore=x d/edited=2 d/unheld=3 d/x=2",
 			"d/edited changed", "d/unheld changed", "d/x not_synced", "d/.lockstepignore ignore_rules")
@@ -61,7 +68,7 @@ func TestLeavesWhatIsNotHeld(t *testing.T) {
 
 func TestLeavesLateEdits(t *testing.T) {
 	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
-		f.Given("write d/a=1 d/b=1")
+		given(f, "write d/a=1 d/b=1")
 		p := plan(t, f, "1")
 		f.Edit("write d/a=late")
 		defer failpoint.Reset()

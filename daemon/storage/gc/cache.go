@@ -206,6 +206,13 @@ func (c *Collector) Free(ctx context.Context, selected meta.Selection) (int64, e
 		return 0, err
 	}
 	exempt := liveset.Exemptions{selected.Folder: {EvictFrom: c.self, Freed: selected.Versions}}
-	stats, _, err := c.collectExcept(ctx, api.GCRequest{Exhaustive: true}, exempt)
-	return max(0, stats.Freed), err
+	for {
+		stats, _, err := c.collectExcept(ctx, api.GCRequest{Exhaustive: true}, exempt)
+		if !errors.Is(err, chunks.ErrCollecting) {
+			return max(0, stats.Freed), err
+		}
+		if err := ctxutil.Sleep(ctx, time.Second); err != nil { // A scheduled collection is running.
+			return 0, err
+		}
+	}
 }

@@ -40,6 +40,7 @@ func checkOnDisk(t *testing.T, n *harness.Node, want bool, paths ...string) {
 }
 
 func TestFreeAndKeep(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	c := startWithVideos(t, ctx, 2)
@@ -77,6 +78,27 @@ func TestFreeAndKeep(t *testing.T) {
 	if !slices.Equal(set.Unmatched, []string{"/Videos"}) {
 		t.Errorf("unmatched patterns: got %q", set.Unmatched)
 	}
+}
+
+func TestUpJoinWithOnly(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 1)
+	a := c.Nodes[0]
+	writeFile(t, a, "letters/bank", []byte("letter"))
+	writeFile(t, a, "videos/film", []byte("film"))
+	lockstep(t, ctx, a, 0, "wait")
+	b, err := c.Add(ctx, "b")
+	must(t, err)
+	token := decode[api.Invite](t, lockstep(t, ctx, a, 0, "invite", "--json").Stdout).Token
+	out := lockstep(t, ctx, b, 0, "up", "--join", token, "--name", folderName, "--only", "/letters,/Typo", b.Tree).Stdout
+	if !strings.Contains(out, "/Typo matches nothing") {
+		t.Errorf("no warning in:\n%s", out)
+	}
+	lockstep(t, ctx, b, 0, "wait")
+	checkOnDisk(t, b, true, "letters/bank")
+	checkOnDisk(t, b, false, "videos")
 }
 
 func TestFreeNeedsAnotherMachine(t *testing.T) {

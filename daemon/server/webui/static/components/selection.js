@@ -3,7 +3,6 @@ import { call } from "../lib/api.js";
 import { bytes, count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
-import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Badge, Card, Loaded, Notice, PathReasons } from "./basic.js";
@@ -84,7 +83,7 @@ function Row({ folder, entry, children }) {
   }[entry.here];
   return html`<div class="tree-row">
     ${children}
-    <label class="selectable grow">
+    <label class="selectable">
       <input type="checkbox" checked=${entry.here === "all"} indeterminate=${entry.here === "some"} onClick=${onClick} />
       <span>${nameOf(folder.name, path)}</span>
     </label>
@@ -142,7 +141,7 @@ export const NotHere = () => html`<${Badge} label="Not on this machine" />`;
 export function NotHereNotice({ folder, path }) {
   const actions = html`<${Button} action=${() => keep(folder, path)}>Keep on this machine<//>`;
   return html`<${Notice} actions=${actions}>
-    This directory is not on this machine. You can still download its files, or ${" "}<a href=${folderURL(folder, "space")}>choose what to keep</a>.
+    This directory is not on this machine. You can still download its files.
   <//>`;
 }
 

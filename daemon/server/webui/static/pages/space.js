@@ -13,8 +13,8 @@ export function Space({ folder }) {
   const space = useLoad((signal) => call("space", { folder: name }, signal), "", folder.only ?? "");
   const describe = ({ folders, largest, checkpoints }) =>
     html`<p class="padded">
-        The history of ${name} takes <strong>${bytes(folders[0].stored_bytes)}</strong> on this machine, beside
-        ${" "}${bytes(folders[0].working_bytes)} of current files. To keep less, change
+        The history of ${name} takes <strong>${bytes(folders[0].stored_bytes)}</strong> on this
+        machine${!folder.only && `, beside ${bytes(folders[0].working_bytes)} of current files`}. To keep less, change
         ${" "}<a href=${folderURL(name, "settings")}>History to keep</a>.
       </p>
       ${checkpoints > 0 &&
