@@ -40,10 +40,10 @@ func FinishLeave(h home.Dir) error {
 	removeMarkers(h)
 	to := home.Dir(h.Path(c.LeftTo))
 	if err := archiveNode(h, to); err != nil {
-		return fmt.Errorf("archive the node that has left: %w", err)
+		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
-	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile), h.Path(home.AnnexDir)); err != nil {
-		return fmt.Errorf("archive the node that has left: %w", err)
+	if err := moveEntries(h, to, h.Path(home.AnnexDir), h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
+		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
 	return atomicfile.Remove(h.ConfigFile())
 }
