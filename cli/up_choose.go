@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -55,8 +54,10 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root, name string) ([]ap
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(pending, func(p mappings.Pending) bool { return p.Root == root }) {
-		return nil, nil
+	for _, p := range pending {
+		if p.Root == root {
+			return nil, nil
+		}
 	}
 	matches := func(f api.Folder) bool { return f.Path == root || f.Name == name }
 	folders, err := api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})

@@ -365,3 +365,39 @@ func TestRemoveNodeWhenReplicationTargetDies(t *testing.T) {
 	must(t, leaving.Kill())
 	checkSurvivesOverwrite(t, ctx, other, tagged)
 }
+
+// The leader of three machines leaves, but not while it has the only copy of some history.
+func TestLeaderLeaves(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 3)
+	must(t, c.WaitVoters(ctx, 3))
+	leaver := waitLeader(t, ctx, c)
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == leaver })
+	for _, n := range others {
+		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
+		lockstep(t, ctx, n, 0, "folder", "pause", folderName)
+	}
+	for _, text := range []string{"old", "new"} {
+		writeFile(t, leaver, "f", []byte(text))
+		lockstep(t, ctx, leaver, 0, "wait")
+	}
+	for _, n := range others {
+		lockstep(t, ctx, n, 0, "folder", "resume", folderName)
+	}
+	lockstep(t, ctx, leaver, 0, "wait", "--all")
+	checkFails(t, ctx, leaver, 1, []string{"old versions", "--force"}, "leave", "--yes")
+
+	lockstep(t, ctx, others[0], 0, "folder", "set", folderName, "history=full")
+	must(t, harness.Until(ctx, "the departure", func() error {
+		_, err := api.OpLeave.Call(ctx, leaver.Client(), api.LeaveRequest{})
+		return err
+	}))
+	writeFile(t, others[0], "later", []byte("later"))
+	lockstep(t, ctx, others[0], 0, "wait", "--all")
+	checkMemberNames(t, ctx, others[0], others[0].Name, others[1].Name)
+	if got := lockstep(t, ctx, others[0], 0, "cat", folderName+":f@1").Stdout; got != "old" {
+		t.Errorf("the first version is %q, want old", got)
+	}
+}

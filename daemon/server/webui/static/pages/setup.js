@@ -71,7 +71,7 @@ export function SetUp() {
 function Departure({ name, previous_home, cut_off }) {
   return html`<${Notice} role="status">
     <strong>This machine has left the cluster.</strong>
-    <p>Your files were not touched. Its history is kept in <code>${previous_home}</code>, which you can delete.</p>
+    <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
     <p>If you are done, run <code>lockstep stop</code>.</p>
   <//>`;
