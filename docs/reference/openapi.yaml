@@ -725,6 +725,37 @@ components:
             - array
             - "null"
       type: object
+    ExcludedRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        paths:
+          items:
+            oneOf:
+              - type: string
+              - description: A path that is not valid UTF-8.
+                properties:
+                  b64:
+                    contentEncoding: base64
+                    type: string
+                required:
+                  - b64
+                type: object
+          type:
+            - array
+            - "null"
+      type: object
+    ExcludedResult:
+      additionalProperties: false
+      properties:
+        excluded:
+          items:
+            type: boolean
+          type:
+            - array
+            - "null"
+      type: object
     FileSpace:
       additionalProperties: false
       properties:
@@ -805,6 +836,8 @@ components:
       properties:
         dry_run:
           type: boolean
+        mode:
+          type: string
         name:
           type: string
         only:
@@ -832,16 +865,26 @@ components:
           type: string
         joined:
           type: boolean
+        mode:
+          type: string
         name:
           type: string
         path:
           type: string
         plan:
           $ref: "#/components/schemas/FolderPlan"
+        read_only:
+          type: boolean
         saved:
           $ref: "#/components/schemas/SavedFiles"
         stignore:
           $ref: "#/components/schemas/TranslatedRules"
+        unmatched:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     FolderAllowRequest:
       additionalProperties: false
@@ -878,6 +921,83 @@ components:
         suspect_files:
           format: int64
           type: integer
+      type: object
+    FolderFreeRequest:
+      additionalProperties: false
+      properties:
+        accept_fewer_copies:
+          type: boolean
+        dry_run:
+          type: boolean
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    FolderFreeResult:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        copies:
+          format: int64
+          type: integer
+        dry_run:
+          type: boolean
+        files:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        history_bytes:
+          format: int64
+          type: integer
+        holders:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        only:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        stayed:
+          items:
+            $ref: "#/components/schemas/StayedPath"
+          type:
+            - array
+            - "null"
+        stayed_count:
+          format: int64
+          type: integer
+        was_keeper:
+          type: boolean
+      type: object
+    FolderKeepRequest:
+      additionalProperties: false
+      properties:
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    FolderKeepResult:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        files:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        only:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
       type: object
     FolderMoveRequest:
       additionalProperties: false
@@ -1100,6 +1220,12 @@ components:
         settings:
           items:
             $ref: "#/components/schemas/FolderSetting"
+          type:
+            - array
+            - "null"
+        unmatched:
+          items:
+            type: string
           type:
             - array
             - "null"
@@ -1406,6 +1532,44 @@ components:
           format: int64
           minimum: 0
           type: integer
+      type: object
+    LeaveRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        force:
+          type: boolean
+      type: object
+    LeaveResult:
+      additionalProperties: false
+      properties:
+        cut_off:
+          type: boolean
+        dry_run:
+          type: boolean
+        files_at_risk:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        history_at_risk:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        name:
+          type: string
+        previous_home:
+          type: string
+        unsent:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     LinkResponse:
       additionalProperties: false
@@ -2678,6 +2842,77 @@ components:
           format: date-time
           type: string
       type: object
+    SelectedPath:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        bytes_here:
+          format: int64
+          type: integer
+        files:
+          format: int64
+          type: integer
+        files_here:
+          format: int64
+          type: integer
+        has_directories:
+          type: boolean
+        here:
+          enum:
+            - all
+            - some
+            - none
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+      type: object
+    Selection:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        bytes_here:
+          format: int64
+          type: integer
+        directories:
+          items:
+            $ref: "#/components/schemas/SelectedPath"
+          type:
+            - array
+            - "null"
+        files:
+          format: int64
+          type: integer
+        files_here:
+          format: int64
+          type: integer
+        has_directories:
+          type: boolean
+        here:
+          enum:
+            - all
+            - some
+            - none
+          type: string
+        more:
+          format: int64
+          type: integer
+        path:
+          type: string
+        path_b64:
+          type: string
+      type: object
+    SelectionRequest:
+      additionalProperties: false
+      properties:
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
     SetIgnoreRulesRequest:
       additionalProperties: false
       properties:
@@ -2686,6 +2921,20 @@ components:
         text:
           type: string
         version:
+          type: string
+      type: object
+    SetUpRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        token:
+          type: string
+      type: object
+    SetUpResult:
+      additionalProperties: false
+      properties:
+        name:
           type: string
       type: object
     ShowCommit:
@@ -2894,6 +3143,25 @@ components:
           type:
             - array
             - "null"
+      type: object
+    StayedPath:
+      additionalProperties: false
+      properties:
+        code:
+          enum:
+            - not_synced
+            - changed
+            - conflict
+            - in_use
+            - ignore_rules
+            - failed
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        reason:
+          type: string
       type: object
     Tag:
       additionalProperties: false
@@ -3549,6 +3817,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Erase the history of a removed folder
+  /api/v1/folder/excluded:
+    post:
+      operationId: folder-excluded
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ExcludedRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ExcludedResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Say which of some paths this machine does not sync
   /api/v1/folder/forget-ignored:
     post:
       operationId: folder-forget-ignored
@@ -3572,6 +3863,52 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Stop tracking the paths that ignore rules match, without deleting them on any node
+  /api/v1/folder/free:
+    post:
+      operationId: folder-free
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderFreeRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderFreeResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Take a path and its history off this machine, once another machine holds them
+  /api/v1/folder/keep:
+    post:
+      operationId: folder-keep
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderKeepRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderKeepResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Sync a path on this machine again
   /api/v1/folder/move:
     post:
       operationId: folder-move
@@ -3687,6 +4024,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Stop syncing a folder
+  /api/v1/folder/selection:
+    post:
+      operationId: folder-selection
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SelectionRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Selection"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Measure a directory's subdirectories, and how much of each this machine syncs
   /api/v1/folder/set:
     post:
       operationId: folder-set
@@ -3871,6 +4231,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Make one or all invites unusable
+  /api/v1/leave:
+    post:
+      operationId: leave
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/LeaveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LeaveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Take this machine out of its cluster
   /api/v1/link:
     post:
       operationId: link
@@ -4165,6 +4548,29 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Restore an earlier state as a new revision, or preview that
+  /api/v1/setup:
+    post:
+      operationId: setup
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetUpRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetUpResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Begin or join a cluster on a machine that is not set up
   /api/v1/show:
     post:
       operationId: show
