@@ -52,7 +52,7 @@ func TestSession(t *testing.T) {
 		return strings.ReplaceAll(colourCode.ReplaceAllString(text, ""), work, "/home")
 	}
 	var lines []sessionLine
-	for _, s := range readPage(t, "testdata/session.md") {
+	for _, s := range readPage(t, "testdata/session.txt") {
 		lines = append(lines, sessionLine{s.machine, shorten(strings.ReplaceAll(s.command, "TOKEN", m.token))})
 		output, err := m.do(s)
 		if err != nil {
