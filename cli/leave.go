@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
@@ -79,11 +80,29 @@ func confirmLeave(ctx context.Context, a *app, svc api.Service, r api.LeaveReque
 	if err != nil {
 		return err
 	}
+	if err := checkPreview(preview, r.Force); err != nil {
+		return err
+	}
 	if err := printDeparture(a.prompt.stderr, preview); err != nil {
 		return err
 	}
 	const question = "Leave? This machine keeps its files, but needs a new invite to come back."
 	return a.prompt.confirm(ctx, question, api.Errorf(api.CodeFailed, "leave: nothing was changed"))
+}
+
+// checkPreview refuses a departure that needs --force because of risks which a dry run only reports.
+func checkPreview(preview api.LeaveResult, force bool) error {
+	switch {
+	case force:
+		return nil
+	case len(preview.FilesAtRisk) > 0:
+		return reason.Errorf(reason.NodeHasOnlyCopy, "leave: %s may have the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
+	case len(preview.HistoryAtRisk) > 0:
+		// A dry run does not ask the others to take over, and waits only briefly.
+		return api.Errorf(api.CodeFailed, "leave: some old versions of %s may exist only on %s", strings.Join(preview.HistoryAtRisk, ", "), preview.Name).
+			WithHint("`lockstep leave --yes` has the others copy them first, and refuses if they cannot; or use --force to leave anyway")
+	}
+	return nil
 }
 
 // stopAfterLeaving waits until the daemon has archived the node, and stops it.
@@ -118,8 +137,18 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 		fmt.Fprintf(&sb, "warning: the other machines cannot be told; run `lockstep node rm %s --force` on one of them,\n"+
 			"or `lockstep recover` if they cannot sync without this one\n", res.Name)
 	}
+	if res.Removed {
+		sb.WriteString("warning: this machine was removed earlier, so it cannot check that the others have its files and history\n")
+	}
+	if len(res.NotArchived) > 0 {
+		fmt.Fprintf(&sb, "warning: some history of %s could not be archived; keep the files and the .lockstep directory there\n", strings.Join(res.NotArchived, ", "))
+	}
 	if !res.DryRun {
-		fmt.Fprintf(&sb, "its history is kept in %s, which you can delete\n", printable(res.PreviousHome))
+		advice := "which may be the only copy"
+		if res.HandedOver {
+			advice = "which you can delete"
+		}
+		fmt.Fprintf(&sb, "its history is kept in %s, %s\n", printable(res.PreviousHome), advice)
 		sb.WriteString("to begin or join afresh: lockstep up PATH, or lockstep ui\n")
 		sb.WriteString("otherwise, if you installed the service: lockstep service uninstall\n")
 	}

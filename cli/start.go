@@ -203,6 +203,10 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 	if err != nil {
 		return err
 	}
+	// After `lockstep leave`, systemd would restart a daemon that fails for ever.
+	if a.env.getenv("NOTIFY_SOCKET") != "" && !hasNode(home) && node.WasUsed(home) {
+		o.awaitSetUp = true
+	}
 	if !hasNode(home) && o.awaitSetUp {
 		if err := node.CreateHome(home); err != nil {
 			return err

@@ -43,7 +43,8 @@ see "lockstep join --help".
 If there is no --name and the cluster has no folder named like PATH, you are
 asked which folder it is. Without a terminal, --join lists the choices instead.
 
-A missing PATH is created if its parent exists or it is under $HOME.`,
+A missing PATH is created if its parent exists or it is under $HOME. A directory
+that Lockstep may not write, such as a camera's card, needs --mode send.`,
 		Example: `  lockstep up ~/notes
   lockstep up --join TOKEN --name notes ~/notes`,
 		Args: cobra.MaximumNArgs(1),
@@ -63,6 +64,7 @@ A missing PATH is created if its parent exists or it is under $HOME.`,
 	f.StringVar(&o.folder, "name", "", "name of the `FOLDER` (default: the directory name)")
 	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	f.StringVar(&o.only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
+	f.StringVar(&o.mode, "mode", "", "`DIRECTION` in which this machine syncs: both, send or receive (default: both)")
 	return cmd
 }
 
@@ -70,7 +72,7 @@ type upOptions struct {
 	node                        nodeOptions
 	log                         daemonOptions
 	token, folder, prefer, path string
-	only                        string
+	only, mode                  string
 	detach                      bool
 }
 
@@ -94,6 +96,12 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	}
 	if o.only != "" && o.path == "" {
 		return badUsage("up: --only requires a PATH")
+	}
+	if o.mode != "" && o.path == "" {
+		return badUsage("up: --mode requires a PATH")
+	}
+	if !slices.Contains([]string{"", "both", "send", "receive"}, o.mode) {
+		return badUsage("up: invalid --mode %q: use both, send or receive", o.mode)
 	}
 	if o.path != "" { // validate before spending the single-use token
 		r, err := addRequest(a.env, o.path, o.folder, o.prefer)
@@ -177,6 +185,7 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 			return err
 		}
 		folder.Only = u.opts.only
+		folder.Mode = u.opts.mode
 		r.Folder = folder
 	}
 	sameCluster, err := node.TokenIsOf(u.state.home, u.opts.token)
@@ -278,6 +287,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 			return err
 		}
 		r.Only = u.opts.only
+		r.Mode = u.opts.mode
 		if r.Name, err = u.chooseFolder(ctx, r); err != nil {
 			return err
 		}
@@ -288,6 +298,9 @@ func (u *upCommand) ready(ctx context.Context) error {
 		createdFolder = !res.Joined
 		if known && r.Only != "" && u.state.join.Outcome != api.JoinNewMember {
 			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `lockstep folder set %s only=PATTERNS`\n", res.Name)
+		}
+		if known && r.Mode != "" && u.state.join.Outcome != api.JoinNewMember {
+			fmt.Fprintf(u.app.out.stderr, "warning: --mode applies when a folder is added; to change it, run `lockstep folder set %s mode=%s`\n", res.Name, r.Mode)
 		}
 		if err := rep.printFolder(res, known); err != nil {
 			return err

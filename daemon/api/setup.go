@@ -38,6 +38,12 @@ type LeaveResult struct {
 	HistoryAtRisk []string `json:"history_at_risk"`
 	// CutOff is true if the other machines cannot be told, and so still count this one as a member.
 	CutOff bool `json:"cut_off"`
+	// Removed is true if the machine had been removed already, so that it could not check what the others have.
+	Removed bool `json:"removed"`
+	// HandedOver is true if the others were found to have all of its files and history. It is false in a dry run.
+	HandedOver bool `json:"handed_over"`
+	// NotArchived names the folders with history that could not be moved from their directories to PreviousHome.
+	NotArchived []string `json:"not_archived,omitempty"`
 	// PreviousHome is a home directory with the machine's history. It is omitted in a dry run.
 	PreviousHome string `json:"previous_home,omitempty"`
 	DryRun       bool   `json:"dry_run"`

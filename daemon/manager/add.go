@@ -136,6 +136,9 @@ func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Set
 			return fmt.Errorf("add folder: %w", err)
 		}
 	}
+	if err := s.manager.dir(res.Path).RestoreRules(s.manager.opts.Home); err != nil {
+		return fmt.Errorf("add folder: restore the ignore rules of %s: %w", res.Path, err)
+	}
 	if err := rules.save(); err != nil {
 		return err
 	}
@@ -226,7 +229,11 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	}
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
 	ws.OpenRoot = func(root string) (vfs.FS, error) { return s.manager.dir(root).Open() }
-	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsed(), KeepDeleted: unrelated, DryRun: res.DryRun})
+	kept, err := rootdir.KeptRules(s.manager.opts.Home, res.Path)
+	if err != nil {
+		return res, fmt.Errorf("add folder: read the ignore rules of %s: %w", res.Path, err)
+	}
+	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsedAfter(kept), KeepDeleted: unrelated, DryRun: res.DryRun})
 	if err != nil {
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}

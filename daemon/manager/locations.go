@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -78,7 +79,7 @@ func LastRoot(db *local.DB, f id.Folder) (root string, synced bool, err error) {
 	if synced || err != nil {
 		return mapping.Root, synced, err
 	}
-	former, err := db.Note(formerRootNote(f))
+	former, err := db.Note(mappings.FormerRootNote(f))
 	return string(former), false, err
 }
 
@@ -116,7 +117,7 @@ func openSynced(h home.Dir, db *local.DB, f id.Folder) (vfs.FS, error) {
 }
 
 func openFormerRoot(db *local.DB, f id.Folder) (vfs.FS, error) {
-	root, err := db.Note(formerRootNote(f))
+	root, err := db.Note(mappings.FormerRootNote(f))
 	if err != nil {
 		return nil, err
 	}

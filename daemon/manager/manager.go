@@ -559,7 +559,7 @@ func (m *Manager) vacate(ctx context.Context, f id.Folder, root string, everywhe
 		}
 		m.opts.Log.Warn("history remains in a directory that is no longer synced", "path", packsDir(root), "error", err)
 	}
-	return m.opts.Local.SetNote(formerRootNote(f), []byte(root), true)
+	return m.opts.Local.SetNote(mappings.FormerRootNote(f), []byte(root), true)
 }
 
 func (m *Manager) keptElsewhere(f id.Folder) bool {

@@ -63,9 +63,6 @@ func (m *Manager) WaitReady(ctx context.Context) error {
 // removedNote is the local note that holds the result of Manager.Removed.
 const removedNote = "removed"
 
-// formerRootNote names the local note with the root that folder f had when it was last removed from this node.
-func formerRootNote(f id.Folder) string { return "root-" + f.String() }
-
 // RemovedFolder is a folder that this node synced until it was removed from the cluster.
 type RemovedFolder struct {
 	Root     string         `json:"root"`
@@ -111,7 +108,7 @@ func (m *Manager) forgetRemoved(f id.Folder, root string) error {
 // HistoryLeft returns the directory in which a folder that was removed from this node has left packs,
 // or "" if there are none.
 func (m *Manager) HistoryLeft(f id.Folder) string {
-	root, _ := m.opts.Local.Note(formerRootNote(f))
+	root, _ := m.opts.Local.Note(mappings.FormerRootNote(f))
 	if len(root) == 0 || !m.opts.Chunks.UsesFolder(f) || m.mapped(f) {
 		return ""
 	}

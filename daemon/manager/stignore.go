@@ -89,12 +89,15 @@ func (s *Service) placeSyncthingRules(r *syncthingRules, f id.Folder, joined boo
 	return nil
 }
 
-// parsed returns the rules for matching.
-func (r *syncthingRules) parsed() *ignore.Rules {
-	if r == nil {
+// parsedAfter returns the rules in text, followed by those of r, for matching. It is nil if there are none.
+func (r *syncthingRules) parsedAfter(text string) *ignore.Rules {
+	if r != nil {
+		text += string(r.Text)
+	}
+	if text == "" {
 		return nil
 	}
-	return ignore.Parse(r.Text)
+	return ignore.Parse([]byte(text))
 }
 
 // removeObsolete replaces an obsolete ignore file with the local rules.

@@ -90,13 +90,58 @@ func TestReadOnlyDirectory(t *testing.T) {
 
 	_, err = api.OpFolderRemove.Call(m.ctx, m.c, api.FolderRemoveRequest{Name: "docs"})
 	must(err)
-	if left, err := os.ReadDir(home.Dir(h).Path(home.AnnexDir)); err != nil || len(left) > 0 {
-		t.Errorf("the home still has %v, %v", left, err)
+	if left, err := os.ReadDir(home.Dir(h).Path(home.AnnexDir)); err != nil || len(left) != 1 || left[0].IsDir() {
+		t.Errorf("the home has %v, %v; want only the ignore rules", left, err)
 	}
 	for _, name := range []string{id.ReservedName, ".lockstepignore"} {
 		if _, err := os.Lstat(filepath.Join(moved, name)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s was written into the directory: %v", name, err)
 		}
+	}
+}
+
+// The private rules of a read-only directory apply when it is added again, even if it is writable by then.
+func TestReadOnlyDirectoryKeepsItsRules(t *testing.T) {
+	for _, how := range []string{"folder rm", "leave"} {
+		t.Run(how, func(t *testing.T) {
+			base, h := newHome(t)
+			m := &moveIn{t: t, ctx: testContext(t), c: api.NewClient(h), base: base}
+			must := func(_ any, err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			root := mkdir(t, base, "card")
+			m.write(root, "photo=1", "secret=2")
+			dir := rootdir.ReadOnly(home.Dir(h), root)
+			must(nil, dir.CreateAnnex())
+			m.write(dir.Own(), ".lockstep/ignore=secret")
+			must(nil, mappings.SavePending(home.Dir(h), []mappings.Pending{{ID: id.NewFolder(), Name: "docs", Root: root, Settings: local.Settings{Mode: "send"}}}))
+			defer startNode(t, m.ctx, h)()
+			waitUntil(t, "the folder to be added", func() bool {
+				_, err := waitDocs(m.ctx, m.c)
+				return err == nil
+			})
+
+			if how == "leave" {
+				must(api.OpLeave.Call(m.ctx, m.c, api.LeaveRequest{Force: true}))
+				waitUntil(t, "the departure", func() bool {
+					_, err := api.OpStatus.Call(m.ctx, m.c, api.StatusRequest{})
+					return api.IsNotSetUp(err)
+				})
+				must(nil, os.WriteFile(home.Dir(h).SettingsFile(), []byte(`listen = "127.0.0.1:0"`), 0o600))
+				must(api.OpSetUp.Call(m.ctx, m.c, api.SetUpRequest{Name: "a"}))
+				waitUntil(t, "the new node", func() bool {
+					_, err := api.OpStatus.Call(m.ctx, m.c, api.StatusRequest{})
+					return err == nil
+				})
+			} else {
+				must(api.OpFolderRemove.Call(m.ctx, m.c, api.FolderRemoveRequest{Name: "docs"}))
+			}
+			must(m.add(root, false))
+			m.expectSynced(root, "photo")
+		})
 	}
 }
 

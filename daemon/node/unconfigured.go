@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"os"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -14,6 +15,13 @@ import (
 // CreateHome creates the home directory dir for a daemon that runs with RunOptions.AwaitSetUp. It
 // fails if dir contains a node or unrelated files.
 func CreateHome(dir string) error { return home.Dir(dir).Create() }
+
+// WasUsed reports whether a daemon has run in the home directory dir. That tells a home whose node has
+// left from one on a disk that is not mounted yet.
+func WasUsed(dir string) bool {
+	_, err := os.Lstat(home.Dir(dir).LockFile())
+	return err == nil
+}
 
 // awaitSetUp serves api.OpSetUp, until it has created a node or ctx is done.
 func (d *daemon) awaitSetUp(ctx context.Context) error {

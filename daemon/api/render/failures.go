@@ -127,7 +127,7 @@ var folderFailures = table{
 	reason.RemoveNotLocal:         {hint: "use --everywhere to remove it from all machines"},
 	reason.HistoryNotMoved:        {hint: "free space there, wait until another machine or a bucket has the history, or use --everywhere if no machine needs the folder"},
 	reason.DirectoryNotMoved:      {hint: "move the directory first; this command only records its new location"},
-	reason.DirectoryReadOnly:      {hint: "add it as send-only with `lockstep folder add PATH --mode send`, or make it writable"},
+	reason.DirectoryReadOnly:      {hint: "repeat the command with --mode send to add it as send-only, or make it writable"},
 	reason.FolderReadOnly:         {hint: "if it is writable now, run `lockstep folder rm {folder}` and add it again"},
 	reason.WrongDirectory: {
 		hint: "move the hidden .lockstep directory too; " +
@@ -206,8 +206,8 @@ var clusterFailures = table{
 	reason.LeaveCutOff:        {hint: "try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them"},
 	reason.LeaveUnsent:        {hint: "see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here"},
 	reason.NodeHasOnlyCopy: {
-		hint: "wait until `lockstep status` shows another machine in sync, or use --force to remove it anyway; " +
-			"its files are not deleted",
+		hint: "wait until `lockstep status` shows another machine in sync, and run `lockstep folder keep PATH` there if it has freed a directory; " +
+			"or use --force to remove it anyway; its files are not deleted",
 	},
 	reason.NodeHasOnlyHistory: {hint: "try again while {nodes:plain} and the other keepers are online (a keeper needs history=full, or history=auto without only=), or use --force to remove it anyway and lose those versions"},
 	reason.StillVoter:         {hint: "try again in a few seconds; `lockstep node ls` shows the voters"},

@@ -286,6 +286,10 @@ func selectFolder(pending []mappings.Pending, r api.FolderAddRequest) error {
 			pending[i].Name = cmp.Or(r.Name, p.Name)
 			pending[i].Prefer = r.Prefer
 			pending[i].Settings.Only = cmp.Or(r.Only, p.Settings.Only)
+			pending[i].Settings.Mode = cmp.Or(r.Mode, p.Settings.Mode)
+			if r.Mode == "both" { // The settings omit the default.
+				pending[i].Settings.Mode = ""
+			}
 		} else if p.Name == r.Name {
 			return reason.Errorf(reason.JoinFolderExists, "join: this machine already has a folder %q at %s; nothing was changed", p.Name, p.Root).
 				WithFolder(p.Name)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -42,7 +43,7 @@ func FinishLeave(h home.Dir) error {
 	if err := archiveNode(h, to); err != nil {
 		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
-	if err := moveEntries(h, to, h.Path(home.AnnexDir), h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
+	if err := moveEntries(h, to, h.Path(home.AlertsFile), h.Path(home.BucketRecoveryFile)); err != nil {
 		return fmt.Errorf("archive the machine that has left: %w", err)
 	}
 	return atomicfile.Remove(h.ConfigFile())
@@ -53,6 +54,7 @@ func FinishLeave(h home.Dir) error {
 func removeMarkers(h home.Dir) {
 	folders, _ := mappings.ToKeep(h, nil)
 	for _, f := range folders {
+		_ = rootdir.Find(h, f.Root).RemoveAnnex() // Adding the directory tries again.
 		if folder.CheckRoot(f.Root, f.ID) == nil {
 			_ = os.Remove(folder.MarkerPath(f.Root))
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
@@ -100,7 +101,7 @@ func archiveNode(h, to home.Dir) error {
 	if err := moveEntries(h, to, parts...); err != nil {
 		return err
 	}
-	forget := func(fatal func(error)) error { return forgetFolders(to, fatal) }
+	forget := func(fatal func(error)) error { return forgetFolders(to, c.LeftTo != "", fatal) }
 	if err := diskguard.Run(to, forget); err != nil && !quarantine.IsCorrupt(err) {
 		return err
 	}
@@ -143,14 +144,18 @@ func createIdentity(dir string) (*transport.Identity, error) {
 	return ident, transport.SaveIdentity(dir, ident)
 }
 
-// forgetFolders removes all folders from the local store.
-func forgetFolders(h home.Dir, fatal func(error)) error {
+// forgetFolders removes all folders from the local store. keepRoots lets the node read the packs that
+// are still in their directories.
+func forgetFolders(h home.Dir, keepRoots bool, fatal func(error)) error {
 	db, err := local.Open(h.LocalDir(), local.Options{Fatal: fatal})
 	if err != nil {
 		return err
 	}
 	all, err := db.Folders()
 	for _, f := range all {
+		if keepRoots {
+			err = errors.Join(err, db.SetNote(mappings.FormerRootNote(f.ID), []byte(f.Root), true))
+		}
 		err = errors.Join(err, content.Forget(db, nil, f.ID))
 	}
 	return errors.Join(err, db.Close())

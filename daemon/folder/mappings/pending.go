@@ -57,6 +57,10 @@ func ToKeep(h home.Dir, names map[id.Folder]string) ([]Pending, error) {
 	return all, nil
 }
 
+// FormerRootNote is the key of a note in the local store with the root that folder f had when it was
+// last removed from this node. Packs that remain there are read from there.
+func FormerRootNote(f id.Folder) string { return "root-" + f.String() }
+
 // NamesNote is the key of a note in the local store that maps folder IDs to names. A rejoin writes
 // it, so that the folders which the cluster lacks can be created again.
 const NamesNote = "folders"

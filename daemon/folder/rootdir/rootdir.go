@@ -126,10 +126,13 @@ func (d Dir) copyLocalRules() error {
 	return atomicfile.Write(to, text, 0o600)
 }
 
-// RemoveAnnex deletes the annex, if there is one.
+// RemoveAnnex deletes the annex, if there is one. Its local ignore rules are kept for RestoreRules.
 func (d Dir) RemoveAnnex() error {
 	if !d.IsReadOnly() {
 		return nil
+	}
+	if err := d.keepRules(); err != nil {
+		return fmt.Errorf("keep the ignore rules of %s: %w", d.Path, err)
 	}
 	if err := os.RemoveAll(d.annex); err != nil {
 		return fmt.Errorf("remove the annex of %s: %w", d.Path, err)

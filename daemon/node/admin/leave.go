@@ -20,7 +20,8 @@ const sendTimeout = 15 * time.Second
 // Leave removes this node from the cluster, and has the daemon archive it.
 func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
 	res := api.LeaveResult{Name: s.opts.Members.Name(s.opts.Members.Self()), DryRun: r.DryRun}
-	if !s.opts.Quorum.Removed() {
+	res.Removed = s.opts.Quorum.Removed()
+	if !res.Removed {
 		if err := s.depart(ctx, r, &res); err != nil {
 			return res, err
 		}
@@ -28,12 +29,15 @@ func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResul
 	if r.DryRun {
 		return res, nil
 	}
+	// There is no way back, so a client that gives up must not leave the archive incomplete.
+	res.NotArchived = s.opts.Folders.StoreForArchive(context.WithoutCancel(ctx))
+	// The folders have stopped, so the node also restarts after an error.
+	defer s.opts.Fail(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has left the cluster"})
 	previous, err := rejoin.BeginLeave(s.opts.Home)
 	if err != nil {
 		return res, err
 	}
 	res.PreviousHome = string(previous)
-	s.opts.Fail(&cluster.FatalError{Remedy: cluster.Restart, Reason: "it has left the cluster"})
 	return res, nil
 }
 
@@ -71,6 +75,8 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 	err = s.remove(ctx, action, removal, self, &removed)
 	res.FilesAtRisk = removed.FilesAtRisk
 	res.HistoryAtRisk = removed.HistoryAtRisk
+	atRisk := slices.Concat(res.Unsent, res.FilesAtRisk, res.HistoryAtRisk)
+	res.HandedOver = err == nil && len(atRisk) == 0
 	return err
 }
 

@@ -391,7 +391,10 @@ func TestLeaderLeaves(t *testing.T) {
 
 	lockstep(t, ctx, others[0], 0, "folder", "set", folderName, "history=full")
 	must(t, harness.Until(ctx, "the departure", func() error {
-		_, err := api.OpLeave.Call(ctx, leaver.Client(), api.LeaveRequest{})
+		res, err := api.OpLeave.Call(ctx, leaver.Client(), api.LeaveRequest{})
+		if err == nil && !res.HandedOver {
+			t.Errorf("the hand-over is not confirmed: %+v", res)
+		}
 		return err
 	}))
 	writeFile(t, others[0], "later", []byte("later"))

@@ -84,6 +84,48 @@ func TestSmallSystemDisk(t *testing.T) {
 	}
 }
 
+// The archive of a machine that has left can read the history that was in the folder.
+func TestLeaveWithPacksInFolder(t *testing.T) {
+	for name, homeHasRoom := range map[string]bool{"moved": true, "left behind": false} {
+		t.Run(name, func(t *testing.T) {
+			ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return n.Home })
+			a, b := c.Nodes[0], c.Nodes[1]
+			fill := filepath.Join(a.Home, "fill")
+			must(t, writeRandom(fill, zeros{}, freeBytes(t, a.Home)-smallDisk/5-12<<20))
+			must(t, c.Share(ctx, folderName))
+			old := randomBytes(1, 16<<20)
+			for _, content := range [][]byte{old, []byte("new")} {
+				writeFile(t, a, "photo", content)
+				lockstep(t, ctx, a, 0, "wait", folderName, "--copies", "2", "--timeout", "2m")
+			}
+			packs := treePath(a, string(chunks.FolderPacks))
+			if found, _ := os.ReadDir(packs); len(found) == 0 {
+				t.Fatal("the history is not in the folder")
+			}
+			if homeHasRoom {
+				must(t, os.Remove(fill))
+			}
+			out := lockstep(t, ctx, a, 0, "leave", "--yes", "--force").Stdout
+			if strings.Contains(out, "could not be archived") == homeHasRoom {
+				t.Errorf("leave printed %q", out)
+			}
+			must(t, b.Stop(ctx))
+			if homeHasRoom {
+				must(t, os.RemoveAll(packs))
+			}
+			archives, _ := filepath.Glob(filepath.Join(a.Home, "previous-left-*"))
+			if len(archives) != 1 {
+				t.Fatalf("the archives are %q, want one", archives)
+			}
+			lockstep(t, ctx, a, 0, "--home", archives[0], "up", "--detach")
+			defer lockstep(t, ctx, a, 0, "--home", archives[0], "stop")
+			if got := lockstep(t, ctx, a, 0, "--home", archives[0], "cat", folderName+":photo@1").Stdout; got != string(old) {
+				t.Error("the first version has changed")
+			}
+		})
+	}
+}
+
 // A keeper whose packs are restored with the folder stops counting as a copy until it has them again.
 func TestPacksRestoredWithFolder(t *testing.T) {
 	ctx, c := startOnSmallDisk(t, func(n *harness.Node) string { return n.Home })

@@ -68,10 +68,12 @@ export function SetUp() {
     <//>`;
 }
 
-function Departure({ name, previous_home, cut_off }) {
+function Departure({ name, previous_home, cut_off, handed_over, not_archived }) {
   return html`<${Notice} role="status">
     <strong>This machine has left the cluster.</strong>
     <p>Your files were not touched. Its history is kept here until you delete it: <code>${previous_home}</code></p>
+    ${!handed_over && html`<p>That may be the only copy.</p>`}
+    ${not_archived?.length > 0 && html`<p>Some history of ${not_archived.join(", ")} could not be archived. Keep the files and the <code>.lockstep</code> directory there.</p>`}
     ${cut_off && html`<p>The other machines were not told. Remove ${name} on one of them.</p>`}
     <p>If you are done, run <code>lockstep stop</code>.</p>
   <//>`;
@@ -93,6 +95,9 @@ export function LeaveDialog() {
   const [force, setForce] = useState(false);
   const leave = async () => departure.set(await call("leave", { force }));
   function warnings(result) {
+    if (result.removed) {
+      return html`<${Notice} tone="warn"><p>It was removed earlier, so it cannot check that the others have its files and history.</p><//>`;
+    }
     const risks = risksOf(result);
     if (risks.length === 0) return null;
     return html`<${Notice} tone="warn">${risks.map((text) => html`<p>${text}</p>`)}<//>

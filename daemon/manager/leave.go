@@ -1,0 +1,38 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// StoreForArchive stops all folders, and puts into the home the history that is only in their
+// directories, as remove does. The node must stop afterwards. It returns the sorted names of the
+// folders for which that failed, whose directories are therefore still needed.
+func (m *Manager) StoreForArchive(ctx context.Context) (incomplete []string) {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	for f, e := range m.Engines() {
+		m.close(f)
+		if err := m.storeInHome(ctx, f, e); err != nil {
+			m.opts.Log.Warn("history remains in a directory that is no longer synced", "root", e.Root(), "error", err)
+			incomplete = append(incomplete, m.Name(f))
+		}
+	}
+	slices.Sort(incomplete)
+	return incomplete
+}
+
+// storeInHome packs the files of a stopped folder and moves its packs. A failure does not skip the other steps.
+func (m *Manager) storeInHome(ctx context.Context, f id.Folder, e *folder.Engine) error {
+	unreadable, err := e.Content().Rescue(ctx)
+	if unreadable > 0 {
+		err = errors.Join(err, fmt.Errorf("%d files have changed or cannot be read", unreadable))
+	}
+	err = errors.Join(err, e.Content().RescueDisplaced(ctx))
+	return errors.Join(err, m.opts.Chunks.Vacate(ctx, f))
+}
