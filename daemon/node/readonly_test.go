@@ -118,7 +118,8 @@ func TestReadOnlyDirectoryKeepsItsRules(t *testing.T) {
 			must(nil, dir.CreateAnnex())
 			m.write(dir.Own(), ".lockstep/ignore=secret")
 			must(nil, mappings.SavePending(home.Dir(h), []mappings.Pending{{ID: id.NewFolder(), Name: "docs", Root: root, Settings: local.Settings{Mode: "send"}}}))
-			defer startNode(t, m.ctx, h)()
+			stop := startNode(t, m.ctx, h)
+			defer func() { stop() }()
 			waitUntil(t, "the folder to be added", func() bool {
 				_, err := waitDocs(m.ctx, m.c)
 				return err == nil
@@ -130,12 +131,9 @@ func TestReadOnlyDirectoryKeepsItsRules(t *testing.T) {
 					_, err := api.OpStatus.Call(m.ctx, m.c, api.StatusRequest{})
 					return api.IsNotSetUp(err)
 				})
-				must(nil, os.WriteFile(home.Dir(h).SettingsFile(), []byte(`listen = "127.0.0.1:0"`), 0o600))
-				must(api.OpSetUp.Call(m.ctx, m.c, api.SetUpRequest{Name: "a"}))
-				waitUntil(t, "the new node", func() bool {
-					_, err := api.OpStatus.Call(m.ctx, m.c, api.StatusRequest{})
-					return err == nil
-				})
+				stop()
+				must(nil, Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}))
+				stop = startNode(t, m.ctx, h)
 			} else {
 				must(api.OpFolderRemove.Call(m.ctx, m.c, api.FolderRemoveRequest{Name: "docs"}))
 			}

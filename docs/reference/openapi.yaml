@@ -1554,6 +1554,8 @@ components:
           type:
             - array
             - "null"
+        handed_over:
+          type: boolean
         history_at_risk:
           items:
             type: string
@@ -1562,8 +1564,16 @@ components:
             - "null"
         name:
           type: string
+        not_archived:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         previous_home:
           type: string
+        removed:
+          type: boolean
         unsent:
           items:
             type: string
