@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -66,16 +67,27 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only, mode st
 	r.DryRun = dryRun
 	r.Only = only
 	r.Mode = mode
-	if err := confirmMerge(ctx, a, svc, r); err != nil {
-		return err
-	}
-	stop := a.out.syncProgress(ctx, svc, "folder add", r.Name)
-	res, err := api.OpFolderAdd.Call(ctx, svc, r)
-	stop()
+	res, err := confirmAndAdd(ctx, a, svc, "folder add", r)
 	if err != nil {
 		return err
 	}
 	return printAdded(a, res)
+}
+
+// confirmAndAdd adds a folder, and asks first if that is a merge. Unless the output is JSON, the
+// result omits a plan that the user has just seen.
+func confirmAndAdd(ctx context.Context, a *app, svc api.Service, label string, r api.FolderAddRequest) (api.FolderAddResult, error) {
+	asked, err := confirmMerge(ctx, a, svc, r)
+	if err != nil {
+		return api.FolderAddResult{}, err
+	}
+	stop := a.out.syncProgress(ctx, svc, label, r.Name)
+	res, err := api.OpFolderAdd.Call(ctx, svc, r)
+	stop()
+	if asked && !a.out.json {
+		res.Plan = nil
+	}
+	return res, err
 }
 
 func printAdded(a *app, res api.FolderAddResult) error {
@@ -192,52 +204,78 @@ func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 		return err
 	}
 	if !verbose {
-		return nil
+		return printOverwritten(w, p, mode)
 	}
 	for _, r := range rows {
-		if r.paths.Count == 0 || r.status == "identical" {
+		if r.status == "identical" {
 			continue
 		}
-		if _, err := fmt.Fprintf(w, "\n%s:\n", r.status); err != nil {
+		if err := printSample(w, r.status, r.paths, len(r.paths.Sample)); err != nil {
 			return err
-		}
-		for _, f := range r.paths.Sample {
-			if _, err := fmt.Fprintf(w, "  %s\n", printable(f.Path)); err != nil {
-				return err
-			}
-		}
-		if more := r.paths.Count - len(r.paths.Sample); more > 0 {
-			if _, err := fmt.Fprintf(w, "  and %s more\n", count(uint64(more))); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
 }
 
-// confirmMerge asks before r merges a non-empty directory into an existing folder.
-func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) error {
-	if r.DryRun || !a.prompt.shouldAsk() || !hasUserFiles(string(r.Path)) {
+// printOverwritten names the first few local files that a plan deletes or replaces.
+func printOverwritten(w io.Writer, p api.FolderPlan, mode string) error {
+	const limit = 5
+	if mode == "send" {
 		return nil
+	}
+	if err := printSample(w, "to delete here", p.DeletedRemotely, limit); err != nil {
+		return err
+	}
+	if err := printSample(w, "to update here", p.Outdated, limit); err != nil {
+		return err
+	}
+	if p.Prefer != "cluster" {
+		return nil
+	}
+	return printSample(w, "to replace with the cluster's version", p.Different, limit)
+}
+
+// printSample lists up to limit paths under a heading. It prints nothing if there are none.
+func printSample(w io.Writer, heading string, paths api.PlanPaths, limit int) error {
+	if paths.Count == 0 {
+		return nil
+	}
+	var sb strings.Builder
+	fmt.Fprintf(&sb, "\n%s:\n", heading)
+	shown := paths.Sample[:min(limit, len(paths.Sample))]
+	for _, f := range shown {
+		fmt.Fprintf(&sb, "  %s\n", printable(f.Path))
+	}
+	if more := paths.Count - len(shown); more > 0 {
+		fmt.Fprintf(&sb, "  and %s more\n", count(uint64(more)))
+	}
+	_, err := io.WriteString(w, sb.String())
+	return err
+}
+
+// confirmMerge asks before r merges a non-empty directory into an existing folder.
+func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddRequest) (asked bool, err error) {
+	if r.DryRun || !a.prompt.shouldAsk() || !hasUserFiles(string(r.Path)) {
+		return false, nil
 	}
 	r.DryRun = true
 	bar := a.out.progress("comparing files")
 	res, err := api.OpFolderAdd.Call(ctx, svc, r)
 	bar.stop()
 	if err != nil {
-		return err
+		return false, err
 	}
 	if res.Plan == nil {
-		return nil
+		return false, nil
 	}
 	if res.Plan.NeedsPreference {
-		return nil // the daemon refuses the merge and explains why
+		return false, nil // the daemon refuses the merge and explains why
 	}
 	fmt.Fprintf(a.out.stderr, "the cluster already has a folder %s, and %s is not empty\n", res.Name, printable(res.Path))
 	if err := printPlan(a.out.stderr, *res.Plan, res.Mode, false); err != nil {
-		return err
+		return false, err
 	}
-	return a.prompt.confirm(ctx, "Merge them?", errors.New("the directory was not added; to sync it as a separate folder, choose another name with --name"))
+	return true, a.prompt.confirm(ctx, "Merge them?", errors.New("the directory was not added; to sync it as a separate folder, choose another name with --name"))
 }
 
 // hasUserFiles reports whether dir contains anything but Lockstep's own directory.

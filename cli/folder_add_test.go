@@ -62,6 +62,14 @@ FILES  STATUS     ACTION
 9,200  identical  none
     1  outdated   update
   150  different  use the cluster's version; save yours in history
+
+to update here:
+  o\nld
+
+to replace with the cluster's version:
+  x
+  y
+  and 148 more
 saved your version of 150 files in history; to recover, run:
   lockstep rollback docs:replaced-on-b-1@7
 `

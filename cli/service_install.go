@@ -70,6 +70,9 @@ func withNodeService(a *app, run func(context.Context, *app, *nodeService) error
 			return badUsage("--user cannot be combined with --system")
 		}
 		s, err := findService(cmd.Context(), a.env, o)
+		if errors.Is(err, errNoServiceManager) && cmd.Name() == "uninstall" {
+			return printNoService(cmd.Context(), a)
+		}
 		if err != nil {
 			return err
 		}
@@ -77,6 +80,8 @@ func withNodeService(a *app, run func(context.Context, *app, *nodeService) error
 	}
 	return cmd
 }
+
+var errNoServiceManager = errors.New("no supported service manager (systemd or launchd) is running; use `lockstep up --detach`, or have your own supervisor run `lockstep daemon`")
 
 // serviceManager describes a supported service manager.
 type serviceManager struct {
@@ -114,7 +119,7 @@ func findService(ctx context.Context, env *environment, o serviceOptions) (*node
 	}
 	m, ok := serviceManagers[service.Platform()]
 	if !ok {
-		return nil, errors.New("no supported service manager (systemd or launchd) is running; use `lockstep up --detach`, or have your own supervisor run `lockstep daemon`")
+		return nil, errNoServiceManager
 	}
 	s := &nodeService{manager: m.name, name: "lockstep", home: home, file: m.systemFile}
 	content, err := os.ReadFile(s.file)
@@ -335,6 +340,19 @@ func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
 		a.out.notice(notice)
 	}
 	return printService(a.out, s, serviceNotInstalled, a.daemon.responds(ctx, s.home))
+}
+
+// printNoService is the result of uninstalling on a machine that has no service manager.
+func printNoService(ctx context.Context, a *app) error {
+	home, err := a.env.home()
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printService(a.out, &nodeService{home: home}, serviceNotInstalled, a.daemon.responds(ctx, home))
+	}
+	_, err = fmt.Fprintln(a.out.stdout, "no service is installed: neither systemd nor launchd is running")
+	return err
 }
 
 // serviceState is the value of "state" in the JSON output.

@@ -232,11 +232,13 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		indent := strings.Repeat(" ", len(f.Name)+2)
 		if st.Cluster.Halted && f.Files == 0 { // A stopped node has not counted its files.
 			fmt.Fprintf(w, "%sat %s\n", indent, printable(f.Path))
+		} else if f.Only != "" {
+			fmt.Fprintf(w, "%s%s, %s in the whole folder; this machine's part is at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
 		} else {
 			fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
 		}
 		if f.Only != "" {
-			fmt.Fprintf(w, "%sthis machine syncs only=%s\n", indent, printable(f.Only))
+			writeLeftOut(w, indent, f)
 		}
 		if f.Replication != nil {
 			wrapPhrase(w, indent, len(indent), f.Replication.Summary)
@@ -274,7 +276,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		printPaths(w, f.LocalOnly)
 	}
 	if f.Skipped > 0 {
-		fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n", f.Name, plural(uint64(f.Skipped), "path", "paths"))
+		writeSkipped(w, f)
 	}
 	if f.UnprotectedBytes > 0 {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this machine's files and has not been copied into history or to another machine yet", f.Name, size(f.UnprotectedBytes)))

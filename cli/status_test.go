@@ -45,11 +45,21 @@ func TestStatusListsUnsyncedChanges(t *testing.T) {
 	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) {
 		return api.Status{Cluster: api.ClusterStatus{HasQuorum: true}, Folders: []api.FolderStatus{
 			{Name: "in", State: api.StateIdle, Mode: "receive", LocalOnly: []api.BlockedPath{{Path: "a", Reason: "changed locally"}}},
-			{Name: "out", State: api.StateIdle, Mode: "send", Skipped: 3},
+			{Name: "out", State: api.StateIdle, Mode: "send", Skipped: 3, FirstSkipped: "cat.jpg"},
+			{Name: "freed", State: api.StateIdle, Only: "*,!/videos,!/a/b"},
+			{Name: "some", State: api.StateIdle, Only: "*,!/videos,/videos/new"},
 			{Name: "held", State: api.StateIdle, Held: []api.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
 		}}, nil
 	})
 	out := w.run(t, 0, "status")
+	for _, want := range []string{
+		"  cat.jpg\n  and 2 more\n", "`lockstep folder set out mode=both`", "in the whole folder",
+		"not on this machine: videos, a/b\n", "`lockstep folder keep freed:PATH`", "only=*,!/videos,/videos/new\n",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in:\n%s", want, out)
+		}
+	}
 	for _, want := range []string{"local-only changes in in ", "  a: changed locally", "out is send-only and has skipped remote changes to 3 paths", "held in held since ", ": 60 of 100", "`lockstep folder allow held`"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in:\n%s", want, out)

@@ -388,11 +388,7 @@ func ensureFolder(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 			return res, false, fmt.Errorf("up: create the folder's directory: %w", err)
 		}
 	}
-	if err := confirmMerge(ctx, a, svc, r); err != nil {
-		return res, false, err
-	}
-	defer a.out.syncProgress(ctx, svc, "adding folder", r.Name)()
-	res, err = api.OpFolderAdd.Call(ctx, svc, r)
+	res, err = confirmAndAdd(ctx, a, svc, "adding folder", r)
 	return res, false, err
 }
 

@@ -187,6 +187,8 @@ type FolderStatus struct {
 	LocalOnly []BlockedPath `json:"local_only"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
 	Skipped int `json:"skipped"`
+	// FirstSkipped is the path of one of them, for display.
+	FirstSkipped string `json:"first_skipped,omitempty"`
 	// Transactions lists the paths of the open transactions for display. Each counts as a local change.
 	Transactions []string `json:"transactions,omitempty"`
 	// AwaitingClose lists for display up to 100 of the pending paths that wait for a database to be closed.

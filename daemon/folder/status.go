@@ -197,6 +197,8 @@ type Info struct {
 	// Left counts the remote changes that Kept and Held are in the way of. Skipped counts those that
 	// a send-only node does not apply.
 	Left, Skipped int
+	// FirstSkipped is one of the paths that Skipped counts, or "".
+	FirstSkipped id.Path
 	// StillSynced counts the paths that ForgetIgnored would untrack. It lags behind changes.
 	StillSynced int
 	// IgnoredHere counts the paths of the head that this node's own ignore rules leave out. It lags too.
@@ -219,6 +221,7 @@ func (e *Engine) Info() (Info, error) {
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
 		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced, IgnoredHere: s.ignoredHere,
+		FirstSkipped: s.pulls.FirstSkipped,
 	}
 	if info.Held = e.deletes.Held(); info.Held != nil {
 		info.LocalChanges += info.Held.Deletes

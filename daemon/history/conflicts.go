@@ -128,9 +128,9 @@ func (s *ConflictService) describe(folder string, c meta.Conflict) api.Conflict 
 	out := api.Conflict{
 		ID: fmt.Sprintf("%s#%d", folder, c.Number), Folder: folder,
 		BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser),
-		WinnerNode: s.members.Name(c.WinnerNode), LoserNode: s.members.Name(c.LoserNode),
+		WinnerNode: s.members.NameInHistory(c.WinnerNode), LoserNode: s.members.NameInHistory(c.LoserNode),
 		Kind: c.Kind.String(), State: c.State.String(), Time: c.Time,
-		ResolvedBy: s.members.Name(c.ResolvedBy), Resolution: c.Resolution,
+		ResolvedBy: s.members.NameInHistory(c.ResolvedBy), Resolution: c.Resolution,
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(c.Path))
 	if !c.Hidden {
@@ -188,7 +188,7 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 		return nil, err
 	}
 	out := &api.ConflictSide{
-		Revision: uint64(y.Revision), Time: c.Time, Node: s.members.Name(c.Node), Kind: y.Entry.Kind.String(),
+		Revision: uint64(y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node), Kind: y.Entry.Kind.String(),
 		Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(y.Path))
@@ -260,7 +260,7 @@ func (s *ConflictService) findOpen(r api.ConflictRequest) (meta.Folder, meta.Con
 	}
 	switch x.State {
 	case meta.ConflictResolved:
-		return f, x, nil, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
+		return f, x, nil, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.NameInHistory(x.ResolvedBy), x.ResolvedAt, x.Resolution).
 			WithDetail(r.ID())
 	case meta.ConflictAutomatic:
 		return f, x, nil, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically", r.ID()).
@@ -345,7 +345,7 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 		}
 		if r.Strict || commit.Node != s.self {
 			text, _ := api.EncodePath(string(p))
-			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
+			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.NameInHistory(commit.Node), at.Revision).
 				WithDetail(r.ID())
 		}
 		c = head

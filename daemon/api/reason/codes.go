@@ -89,7 +89,8 @@ const (
 
 // The number of copies of a folder's history.
 const (
-	Replicated        Code = "replicated"         // Nodes
+	Replicated        Code = "replicated" // Nodes
+	SavingHistory     Code = "saving_history"
 	UnderReplicated   Code = "under_replicated"   // Revision, Count, Total
 	TooFewKeepers     Code = "too_few_keepers"    // Folder, Count
 	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total

@@ -183,6 +183,7 @@ const (
 	LeaveCutOff        Code = "leave_cut_off"
 	LeaveUnsent        Code = "leave_unsent"
 	NodeHasOnlyCopy    Code = "node_has_only_copy"
+	LeaveLastMachine   Code = "leave_last_machine"
 	NodeHasOnlyHistory Code = "node_has_only_history" // Nodes
 	StillVoter         Code = "still_voter"
 	StillCommitting    Code = "still_committing"

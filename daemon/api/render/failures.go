@@ -206,8 +206,12 @@ var clusterFailures = table{
 	reason.LeaveCutOff:        {hint: "try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them"},
 	reason.LeaveUnsent:        {hint: "see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here"},
 	reason.NodeHasOnlyCopy: {
-		hint: "wait until `lockstep status` shows another machine in sync, and run `lockstep folder keep PATH` there if it has freed a directory; " +
-			"or use --force to remove it anyway; its files are not deleted",
+		hint: "another machine must be online and have the whole folder, which `lockstep status` shows; " +
+			"there, run `lockstep folder keep PATH` if it has freed a directory, or `lockstep folder set FOLDER mode=both` if it is send-only; " +
+			"or use --force, which deletes no files and leaves the history on the machines that store it",
+	},
+	reason.LeaveLastMachine: {
+		hint: "add another machine with `lockstep invite` first, or use --force to end the cluster; your files stay where they are",
 	},
 	reason.NodeHasOnlyHistory: {hint: "try again while {nodes:plain} and the other keepers are online (a keeper needs history=full, or history=auto without only=), or use --force to remove it anyway and lose those versions"},
 	reason.StillVoter:         {hint: "try again in a few seconds; `lockstep node ls` shows the voters"},

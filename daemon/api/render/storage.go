@@ -25,6 +25,7 @@ var storageMessages = table{
 		text: "history is stored on {nodes}",
 		one:  "history is stored only on {nodes}",
 	},
+	reason.SavingHistory:   {text: "saving history…"},
 	reason.UnderReplicated: {text: "history from revision {revision} on has {count} of {total} confirmed copies"},
 	reason.TooFewKeepers: {
 		text: "too few machines can store it",

@@ -182,6 +182,9 @@ func (s *Service) checkFiles(ctx context.Context, action string, r api.NodeRemov
 	if len(names) == 0 || r.Force || r.DryRun {
 		return names, nil
 	}
+	if len(s.opts.Members.Nodes()) == 0 {
+		return nil, reason.Errorf(reason.LeaveLastMachine, "%s: %s is the last machine, so it has the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
+	}
 	return nil, reason.Errorf(reason.NodeHasOnlyCopy, "%s: %s may have the only up-to-date copy of %s", action, rec.Name, strings.Join(names, ", "))
 }
 

@@ -43,6 +43,8 @@ type Status struct {
 	Bytes  int64
 	// Blocked has the entries that need the user. Waiting has a sample of those that wait for others.
 	Blocked, Waiting []Pending
+	// FirstSkipped is the path that sorts first in the class Skipped, or "".
+	FirstSkipped id.Path
 	// NewIgnoreFiles has the paths of ignore files that have never been installed.
 	NewIgnoreFiles map[id.Path]bool
 	// LeavesOut is true once the head has had an entry at a path that the node does not sync.
@@ -72,6 +74,10 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 	for _, it := range q.stuck {
 		p := q.explain(it, obstacle)
 		s.Counts[p.Class]++
+		isFirst := s.FirstSkipped == "" || p.Path < s.FirstSkipped
+		if p.Class == Skipped && isFirst {
+			s.FirstSkipped = p.Path
+		}
 		if p.Class <= NoSpace {
 			s.Applied = min(s.Applied, int64(it.since)-1)
 		} else {

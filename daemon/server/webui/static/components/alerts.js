@@ -14,6 +14,8 @@ const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) =>
 
 const isRewrite = (alert) => alert.cause.code === "files_rewritten";
 
+const isNews = (alert) => alert.cause.code === "machine_left" && !alert.urgent;
+
 function Alert({ alert, status }) {
   const { folder, revision } = alert.cause;
   const inCheckpoints = alert.hint.includes("lockstep checkpoints");
@@ -24,18 +26,22 @@ function Alert({ alert, status }) {
     ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open timeline</a>`}
     ${inCheckpoints && html`<a class="button" href="#/checkpoints">Open checkpoints</a>`}
     <${Button} action=${() => dismiss([alert])}>Dismiss alert<//>`;
-  const tone = alert.cause.code === "machine_left" ? "info" : "warn";
+  const tone = isNews(alert) ? "info" : "warn";
   return html`<${Notice} tone=${alert.urgent ? "bad" : tone} actions=${actions}>
     <strong><${Sentence} text=${alert.message} /></strong>
     ${alert.hint && html`<p><${Sentence} text=${alert.hint} /></p>`}
   <//>`;
 }
 
-/** Alerts lists all alerts, or those about the folder named only. Urgent ones come first, then the newest. */
-export function Alerts({ status, only }) {
+/**
+ * Alerts lists the alerts that may need action or, with news, those that only inform. It can be limited to the folder named
+ * only. Urgent ones come first, then the newest.
+ */
+export function Alerts({ status, only, news = false }) {
   const [expanded, setExpanded] = useState(false);
   const alerts = (status.alerts ?? [])
     .filter(({ cause }) => !only || cause.folder === only)
+    .filter((alert) => isNews(alert) === news)
     .sort((a, b) => b.urgent - a.urgent || b.id - a.id);
   const first = alerts.filter((alert, i) => i < SHOWN || isRewrite(alert));
   const shown = expanded ? alerts : first;

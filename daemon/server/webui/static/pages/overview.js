@@ -30,6 +30,7 @@ export function Overview({ status }) {
       <${Problems} status=${status} />
       <${StillSynced} status=${status} />
       ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
+      <${Alerts} status=${status} news />
     <//>
     ${folders.length === 0 && unsubscribed.length > 0 && html`<${Notice}>Your other machines have the folders below. Choose Sync here for each one that you want on this machine.<//>`}
     <${Card} title="Folders">
