@@ -36,7 +36,7 @@ with "lockstep log" and use "lockstep rollback".`,
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the changes without making them")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting several files")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting files")
 	return cmd
 }
 
@@ -119,16 +119,20 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 	return nil
 }
 
-// confirmUndo asks first if r would delete several paths, as undoing a folder's first revision does.
+// confirmUndo asks first if r would delete anything, as undoing the creation of a file does.
 // It returns the request to send.
 func confirmUndo(ctx context.Context, a *app, svc api.Service, r api.UndoRequest) (api.UndoRequest, error) {
 	dryRun := r
 	dryRun.DryRun = true
+	dryRun.SaveFirst = true
 	preview, err := callUndo(ctx, svc, dryRun)
-	if err != nil || preview.Counts["delete"] < 2 {
-		return r, nil //nolint:nilerr // The preview lacks the latest edits. The undo reports any error that remains.
+	if err != nil || preview.Counts["delete"] == 0 {
+		return r, nil //nolint:nilerr // The undo reports any error that remains.
 	}
 	writeChanges(a.prompt.stderr, preview.List, maxListedChanges)
+	if preview.Counts["delete"] > 0 {
+		fmt.Fprintln(a.prompt.stderr, "there is no earlier version of what this change created, so undoing it deletes that; it stays in history")
+	}
 	r.IfUnchangedSince = preview.Previous
 	question := fmt.Sprintf("Undo revision %s on every machine (%s)?", api.FormatRevision(preview.Undone), summarizeChanges(preview.Counts, 0))
 	return r, a.prompt.confirm(ctx, question, errors.New("undo: nothing was changed"))

@@ -6,6 +6,8 @@ type UndoRequest struct {
 	// Rev is the revision whose changes within Target are taken back. Nil means Target's last change.
 	Rev    *Rev `json:"rev,omitempty"`
 	DryRun bool `json:"dry_run,omitempty"`
+	// SaveFirst makes a dry run save local edits first, as the undo itself does.
+	SaveFirst bool `json:"save_first,omitempty"`
 	// IfUnchangedSince, if not zero, is the Previous of a dry run. The undo fails if a path within
 	// Target has changed since.
 	IfUnchangedSince uint64 `json:"if_unchanged_since,omitempty"`

@@ -50,6 +50,10 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 		if offline, err = s.prepareUndo(ctx, f, e); err != nil {
 			return res, nil, err
 		}
+	} else if r.SaveFirst {
+		if _, err := s.prepareUndo(ctx, f, e); err != nil {
+			return res, nil, err
+		}
 	}
 	var rev api.Rev
 	if r.Rev != nil {

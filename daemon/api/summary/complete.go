@@ -105,9 +105,29 @@ func completePaths(paths []api.BlockedPath) {
 }
 
 func completeReplication(r *api.Replication) {
-	if r != nil {
+	switch {
+	case r == nil:
+	case isSavingFirstCopy(r):
+		setText(&r.Summary, reason.New(reason.SavingHistory))
+	default:
 		setText(&r.Summary, r.Reasons...)
 	}
+}
+
+// isSavingFirstCopy reports whether the first copy of the latest history is on its way, and no
+// keeper has a problem. Whether there are enough keepers is said once that copy exists.
+func isSavingFirstCopy(r *api.Replication) bool {
+	copying := false
+	for _, cause := range r.Reasons {
+		switch cause.Code {
+		case reason.KeepersCopying:
+			copying = true
+		case reason.UnderReplicated, reason.TooFewKeepers:
+		default:
+			return false
+		}
+	}
+	return copying && r.CompleteCopies == 0
 }
 
 // setText stores the text of reasons in dst. If there are none, dst keeps its free text.

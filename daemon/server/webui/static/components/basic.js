@@ -20,7 +20,7 @@ export function ActionBadge({ action, edited, names = actionNames }) {
 /** Sentence shows a message from the daemon, in which commands are enclosed in backquotes. */
 export function Sentence({ text }) {
   if (!text) return null;
-  const parts = `${capitalize(text).replace(/\.$/, "")}. `.split("`");
+  const parts = `${capitalize(text).replace(/\.$/, "")}. `.replace(/…\. $/, "… ").split("`");
   return parts.map((part, i) => (i % 2 ? html`<code>${part}</code>` : part));
 }
 
