@@ -106,6 +106,9 @@ func TestUpPrintsJoinPlan(t *testing.T) {
 	want := `joined folder docs at /w/d
 FILES  STATUS     ACTION
     1  different  use the cluster's version; save yours in history
+
+to replace with the cluster's version:
+  x
 saved your version of 1 file in history; to recover, run:
   lockstep rollback docs:replaced-on-b-1@7
 `
