@@ -96,6 +96,9 @@ func checkPreview(preview api.LeaveResult, force bool) error {
 	case force:
 		return nil
 	case len(preview.FilesAtRisk) > 0:
+		if preview.Last {
+			return reason.Errorf(reason.LeaveLastMachine, "leave: %s is the last machine, so it has the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
+		}
 		return reason.Errorf(reason.NodeHasOnlyCopy, "leave: %s may have the only up-to-date copy of %s", preview.Name, strings.Join(preview.FilesAtRisk, ", "))
 	case len(preview.HistoryAtRisk) > 0:
 		// A dry run does not ask the others to take over, and waits only briefly.

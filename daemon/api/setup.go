@@ -47,4 +47,6 @@ type LeaveResult struct {
 	// PreviousHome is a home directory with the machine's history. It is omitted in a dry run.
 	PreviousHome string `json:"previous_home,omitempty"`
 	DryRun       bool   `json:"dry_run"`
+	// Last is true if the cluster has no other machine.
+	Last bool `json:"last,omitempty"`
 }

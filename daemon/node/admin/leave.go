@@ -47,6 +47,7 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 	const action = "leave"
 	self := meta.NodeRecord{ID: s.opts.Members.Self(), Name: res.Name}
 	alone := len(s.opts.Members.Nodes()) == 0
+	res.Last = alone
 	res.CutOff = !alone && !s.reachesOthers(ctx)
 	if res.CutOff && !r.Force {
 		return reason.Errorf(reason.LeaveCutOff, "%s: too few of the other machines are online", action)
