@@ -136,6 +136,12 @@ func runFolderKeep(ctx context.Context, a *app, path string) error {
 		return printJSON(a.out.stdout, res)
 	}
 	what := inFolder(res.Folder, res.Path)
+	if res.Ignored > 0 {
+		fmt.Fprintf(a.out.stdout, "the rules in .lockstep/ignore still leave out %s of %s\n", plural(uint64(res.Ignored), "file", "files"), what)
+		if res.Files == 0 {
+			return nil
+		}
+	}
 	if res.Files == 0 {
 		_, err = fmt.Fprintf(a.out.stdout, "%s syncs on this machine, and no files were left out\n", what)
 		return err

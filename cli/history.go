@@ -275,7 +275,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "list the changes without making them")
 	cmd.Flags().Uint64Var(&r.IfUnchangedSince, "if-unchanged-since", 0, "fail if PATH has changed after revision number `N`")
 	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "use `TEXT` as the commit message")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before rolling back a directory")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before rolling back a directory or ignore rules")
 	return cmd
 }
 
@@ -322,6 +322,7 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 		return explainInterruptedRollback(err, r)
 	}
 	a.out.notice(res.Notice)
+	writeWarning(a.out.stderr, res.Warning)
 	if a.out.json {
 		if res.Revision > 0 && !res.OnDisk {
 			res.OnDisk = followRevision(ctx, a, svc, "rollback", res.Folder, res.Revision) == ""

@@ -36,7 +36,7 @@ with "lockstep log" and use "lockstep rollback".`,
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the changes without making them")
-	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting files")
+	cmd.Flags().BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before deleting files or changing ignore rules")
 	return cmd
 }
 
@@ -98,6 +98,7 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 		return err
 	}
 	a.out.notice(report.Notice)
+	writeWarning(a.out.stderr, report.Warning)
 	stillApplying := report.Revision > 0 && !report.OnDisk
 	if a.out.json {
 		if stillApplying {
@@ -119,20 +120,22 @@ func runUndo(ctx context.Context, a *app, arg string, dryRun bool) error {
 	return nil
 }
 
-// confirmUndo asks first if r would delete anything, as undoing the creation of a file does.
-// It returns the request to send.
+// confirmUndo asks first if r would delete anything, as undoing the creation of a file does,
+// or change ignore rules. It returns the request to send.
 func confirmUndo(ctx context.Context, a *app, svc api.Service, r api.UndoRequest) (api.UndoRequest, error) {
 	dryRun := r
 	dryRun.DryRun = true
 	dryRun.SaveFirst = true
 	preview, err := callUndo(ctx, svc, dryRun)
-	if err != nil || preview.Counts["delete"] == 0 {
+	isHarmless := preview.Counts["delete"] == 0 && preview.Warning == ""
+	if err != nil || isHarmless {
 		return r, nil //nolint:nilerr // The undo reports any error that remains.
 	}
 	writeChanges(a.prompt.stderr, preview.List, maxListedChanges)
 	if preview.Counts["delete"] > 0 {
 		fmt.Fprintln(a.prompt.stderr, "there is no earlier version of what this change created, so undoing it deletes that; it stays in history")
 	}
+	writeWarning(a.prompt.stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
 	question := fmt.Sprintf("Undo revision %s on every machine (%s)?", api.FormatRevision(preview.Undone), summarizeChanges(preview.Counts, 0))
 	return r, a.prompt.confirm(ctx, question, errors.New("undo: nothing was changed"))
@@ -205,8 +208,15 @@ func writeChanges(w io.Writer, list []api.RollbackChange, limit int) {
 	fmt.Fprint(w, sb.String())
 }
 
+// writeWarning prints the Warning of an undo or a rollback, if there is one.
+func writeWarning(w io.Writer, warning string) {
+	if warning != "" {
+		fmt.Fprintln(w, "warning:", printable(warning))
+	}
+}
+
 // confirmRollback shows what rolling back a directory would do, and asks. It does not ask about a
-// single file. It returns the request to send, which does no more than the user has seen.
+// single file, unless that has ignore rules. It returns the request to send, which does no more than the user has seen.
 func confirmRollback(ctx context.Context, a *app, svc api.Service, r api.RollbackRequest) (api.RollbackRequest, error) {
 	dryRun := r
 	dryRun.DryRun = true
@@ -221,10 +231,11 @@ func confirmRollback(ctx context.Context, a *app, svc api.Service, r api.Rollbac
 	inDirectory := func(c api.RollbackChange) bool {
 		return preview.Path == "" || strings.HasPrefix(c.Path, preview.Path+"/")
 	}
-	if !slices.ContainsFunc(list, inDirectory) {
+	if !slices.ContainsFunc(list, inDirectory) && preview.Warning == "" {
 		return r, nil
 	}
 	writeChanges(a.prompt.stderr, list, maxListedChanges)
+	writeWarning(a.prompt.stderr, preview.Warning)
 	r.IfUnchangedSince = preview.Previous
 	if r.Rev.Kind == api.RevHead { // The head may move while the user reads.
 		r.Rev = api.Rev{Kind: api.RevNumber, Number: preview.Target, Text: api.FormatRevision(preview.Target)}

@@ -15,6 +15,10 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		{"rollback docs:d@3", "y", "Roll back to revision 3"},
 		{"rollback docs:d@3 --yes", "", ""},
 		{"rollback docs:d/a@3", "", ""},
+		{"rollback docs:.lockstepignore@3", "n", "warning: secrets"},
+		{"rollback docs:.lockstepignore@3 --yes", "", "warning: secrets"},
+		{"undo docs:.lockstepignore", "n", "warning: secrets"},
+		{"undo docs:.lockstepignore --yes", "", "warning: secrets"},
 		{"node rm laptop", "n", "would remove machine laptop"},
 		{"node rm laptop", "y", "Remove laptop?"},
 		{"node rm laptop --yes", "", ""},
@@ -26,6 +30,9 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		done := false
 		api.OpRollback.Handle(w.fake, func(_ context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 			res := api.RollbackResult{Folder: "docs", Path: string(r.Target.Rel), Target: 3, Previous: 7}
+			if r.Target.Rel == ".lockstepignore" {
+				res.Warning = "secrets"
+			}
 			if r.DryRun {
 				return res, emit(api.RollbackChange{Action: "modify", Path: "d/a"})
 			}
@@ -37,6 +44,9 @@ func TestQuestionsBeforeLargeChanges(t *testing.T) {
 		})
 		api.OpUndo.Handle(w.fake, func(_ context.Context, r api.UndoRequest, _ func(api.RollbackChange) error) (api.UndoResult, error) {
 			done = !r.DryRun
+			if r.Target.Rel == ".lockstepignore" {
+				return api.UndoResult{Undone: 7, Changes: 1, Warning: "secrets"}, nil
+			}
 			return api.UndoResult{Undone: 7, Changes: 2, Counts: map[string]uint64{"delete": 2}}, nil
 		})
 		api.OpNodeRemove.Handle(w.fake, func(_ context.Context, r api.NodeRemoveRequest) (api.NodeRemoveResult, error) {

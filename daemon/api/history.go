@@ -322,4 +322,7 @@ type RollbackResult struct {
 	// Notice is set if a different revision was used than the one requested, for example
 	// because that one was pruned, or if a concurrent change was also rolled back.
 	Notice string `json:"notice,omitempty"`
+	// Warning is set if an ignore file is changed or deleted, so that ignored files may be sent.
+	// Clients should ask before they repeat such a dry run for real.
+	Warning string `json:"warning,omitempty"`
 }

@@ -63,6 +63,8 @@ type FolderKeepResult struct {
 	// Files and Bytes measure what was excluded until now.
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
+	// Ignored counts the files that do not come back, because this machine's own ignore rules match them.
+	Ignored int `json:"ignored,omitempty"`
 }
 
 // SelectionRequest asks how much of a directory this machine syncs.
@@ -100,7 +102,16 @@ type ExcludedRequest struct {
 	Paths  []RawPath `json:"paths"`
 }
 
-// ExcludedResult says for each path of the request whether the "only" setting excludes it.
+// ExcludedResult says for each path of the request whether the "only" setting or a local ignore rule excludes it.
 type ExcludedResult struct {
 	Excluded []bool `json:"excluded"`
+}
+
+// Stranded describes the files that are not ignored, but are in places that this machine does not sync.
+type Stranded struct {
+	// Files is a lower bound, because the search is limited.
+	Files int `json:"files"`
+	// Path is the freed or excluded path that has the first of them.
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
 }

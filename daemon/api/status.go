@@ -200,6 +200,8 @@ type FolderStatus struct {
 	StillSynced int `json:"still_synced,omitempty"`
 	// IgnoredHere counts the paths that other nodes sync, but that this node's own ignore rules leave out.
 	IgnoredHere int `json:"ignored_here,omitempty"`
+	// Stranded is set if there are files on disk that only the "only" setting keeps from syncing.
+	Stranded *Stranded `json:"stranded,omitempty"`
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
 	// until the resulting full scan completes.
 	EventsLost time.Time `json:"events_lost,omitzero"`

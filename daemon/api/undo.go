@@ -30,10 +30,11 @@ type UndoResult struct {
 	Counts  map[string]uint64 `json:"counts"`
 	Skipped uint64            `json:"skipped"`
 	DryRun  bool              `json:"dry_run"`
-	// OnDisk, Local and Notice are as in RollbackResult.
-	OnDisk bool   `json:"on_disk"`
-	Local  bool   `json:"local,omitempty"`
-	Notice string `json:"notice,omitempty"`
+	// OnDisk, Local, Notice and Warning are as in RollbackResult.
+	OnDisk  bool   `json:"on_disk"`
+	Local   bool   `json:"local,omitempty"`
+	Notice  string `json:"notice,omitempty"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // ActionSkip is the RollbackChange.Action of a path that an undo leaves alone.

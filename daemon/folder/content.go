@@ -35,14 +35,18 @@ func (e *Engine) Thin() bool { return e.opts.Thin }
 // most match nothing in the head, and a keeper stores the history of all paths in any case.
 func (e *Engine) Whole() bool { return e.opts.Only == nil }
 
-// Selection returns the paths that this node syncs.
-func (e *Engine) Selection() *ignore.Only { return e.opts.Only }
+// Only returns the "only" setting.
+func (e *Engine) Only() *ignore.Only { return e.opts.Only }
+
+// Selection returns the paths that this node syncs: those of Only that no local ignore rule matches.
+func (e *Engine) Selection() *ignore.Only { return e.selection.Load() }
 
 // PlanRemoval finds the files that can be taken off this node. It changes nothing.
 func (e *Engine) PlanRemoval(ctx context.Context, o vacate.Options) (*vacate.Plan, error) {
 	if e.opts.ReadOnly {
 		return nil, fmt.Errorf("%s is a read-only directory, so no files can be removed from it", e.ws.Root)
 	}
+	o.Unignored = e.Selection().WithoutPatterns()
 	return vacate.NewPlan(ctx, e.ws, o)
 }
 

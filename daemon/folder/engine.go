@@ -164,6 +164,7 @@ type Engine struct {
 
 	transactions *Transactions
 	stillSynced  *stillSynced
+	stranded     strandedSearch
 	// selection is Options.Only without what the local ignore rules match, once start has read them.
 	selection atomic.Pointer[ignore.Only]
 
@@ -197,6 +198,7 @@ func New(o Options) *Engine {
 	e.selection.Store(o.Only)
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
 	e.stillSynced = newStillSynced()
+	e.stranded.requests = make(chan chan struct{})
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.includes, ReceiveOnly: e.policy.ReceiveOnly,
@@ -281,6 +283,9 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 		func(ctx context.Context) error { return e.transactions.run(ctx, open) },
 		func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) },
 		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.runGenerations, e.runStillSynced,
+	}
+	if e.opts.Only != nil {
+		components = append(components, e.runStranded)
 	}
 	if e.opts.Mode == ModeBoth {
 		merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}

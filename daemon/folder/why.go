@@ -206,6 +206,8 @@ func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Rea
 	switch {
 	case err != nil:
 		return "", nil, err
+	case !tracked && e.isStranded(f, p, st.Kind):
+		return Ignored, &reason.Reason{Code: reason.PathStranded, Path: string(p), Detail: "only=" + e.opts.Only.String()}, nil
 	case !tracked && committed && !e.includes(p, head.Kind == entry.Dir):
 		return Ignored, e.excluded(p, head.Kind == entry.Dir), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:

@@ -105,8 +105,9 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	after := s.machine.View()
 	defer after.Close()
 	// Count paths, as the dry run does, rather than entries.
-	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(_, _ meta.Version) error {
+	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(was, now meta.Version) error {
 		res.Changes++
+		warnIfRulesChange(&res.Warning, was.Path, was.Entry, now.Entry)
 		return nil
 	})
 	if err != nil {
@@ -140,6 +141,7 @@ func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.
 	err := changes(func(x folder.Edit) error {
 		if e.Includes(x) {
 			edits = append(edits, x)
+			warnIfRulesChange(&res.Warning, x.Path, x.Old, x.New)
 		}
 		return ctx.Err()
 	})
@@ -252,6 +254,7 @@ func previewRollback(ctx context.Context, changes editList, res *api.RollbackRes
 	return changes(func(x folder.Edit) error {
 		path, prev, cur := x.Path, x.Old, x.New
 		res.Changes++
+		warnIfRulesChange(&res.Warning, path, prev, cur)
 		c := api.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
 		if cur.Kind == entry.Absent {
 			c.Kind = prev.Kind.String()

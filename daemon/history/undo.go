@@ -83,6 +83,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 
 	plan := planUndo(selector.tree, changes)
 	list := plan.describe()
+	res.Warning = plan.warning()
 	if err := plan.tree.Err(); err != nil {
 		return res, nil, err
 	}

@@ -115,6 +115,10 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 			return st, err
 		}
 		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
+		if found := e.Stranded(); found.Files > 0 { // Not in folderStatus, which also runs unasked.
+			fst.Stranded = &api.Stranded{Files: found.Files}
+			fst.Stranded.Path, fst.Stranded.PathB64 = api.EncodePath(string(found.Path))
+		}
 		st.Folders = append(st.Folders, fst)
 	}
 	slices.SortFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })

@@ -239,6 +239,14 @@ func (o *Only) Ignoring(local *Rules) *Only {
 	return &narrower
 }
 
+// WithoutPatterns returns the selection that leaves out only what was passed to Ignoring.
+func (o *Only) WithoutPatterns() *Only {
+	if o == nil || len(o.ignored) == 0 {
+		return nil
+	}
+	return &Only{ignored: o.ignored}
+}
+
 // leavesOut reports whether r ignores p or an ancestor. A rule file goes with its directory, because
 // a node needs all shared rules.
 func (r *Rules) leavesOut(p id.Path, dir bool) bool {

@@ -45,7 +45,7 @@ func (o *Only) With(p id.Path) (*Only, error) {
 		return nil, err
 	}
 	rest := o.outside(literal)
-	if !rest.includesAllOf(p) {
+	if !rest.IncludesAllOf(p) {
 		rest = rest.followedBy(literal)
 	}
 	return rest.parsed()
@@ -103,8 +103,9 @@ func (o *Only) parsed() (*Only, error) {
 	return ParseOnly(strings.Join(patterns, ","))
 }
 
-// includesAllOf reports whether p and all below it are selected. It may return false negatives.
-func (o *Only) includesAllOf(p id.Path) bool {
+// IncludesAllOf reports whether the patterns of o, which must not be nil, select p and all below it.
+// It may return false negatives.
+func (o *Only) IncludesAllOf(p id.Path) bool {
 	last := o.lastMatch(p)
 	excludesPart := func(r Rule) bool { return r.negated && r.mayMatchBelow(p) }
 	return o.isInclude(last) && !slices.ContainsFunc(o.rules[last+1:], excludesPart)

@@ -50,6 +50,7 @@ const (
 	SpaceNeeded          Code = "space_needed"
 	StillSynced          Code = "still_synced"   // Folder, Count
 	IgnoredHere          Code = "ignored_here"   // Count
+	FilesStranded        Code = "files_stranded" // Folder, Path, Count
 	Unwatched            Code = "unwatched"      // Count
 	Rescanning           Code = "rescanning"     // Time
 	Rescanned            Code = "rescanned"      // Time
@@ -212,7 +213,8 @@ const (
 	IgnoreFileInvalid   Code = "ignore_file_invalid" // Path, Detail
 	IgnoredLocally      Code = "ignored_locally"
 	OnlyIgnoredContents Code = "only_ignored_contents"
-	Excluded            Code = "excluded" // Detail
+	Excluded            Code = "excluded"      // Detail
+	PathStranded        Code = "path_stranded" // Folder, Path, Detail
 )
 
 // The state of one path, as reported by "why".
@@ -426,8 +428,9 @@ const (
 // Notices in the results of commands.
 const (
 	CheckpointsExist   Code = "checkpoints_exist"
-	RollbackHeld       Code = "rollback_held" // Folder
-	ClockAhead         Code = "clock_ahead"   // Count (days), Seconds (until the clock is trusted), Time (the last trusted one)
+	IgnoreFileReverted Code = "ignore_file_reverted" // Path
+	RollbackHeld       Code = "rollback_held"        // Folder
+	ClockAhead         Code = "clock_ahead"          // Count (days), Seconds (until the clock is trusted), Time (the last trusted one)
 	SavedBeforeJoining Code = "saved_before_joining"
 	RecoverRequested   Code = "recover_requested"
 )

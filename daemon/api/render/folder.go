@@ -92,6 +92,11 @@ var folderMessages = table{
 		text: "{count} paths of the folder are not synced on this machine, because .lockstep/ignore matches them",
 		one:  "1 path of the folder is not synced on this machine, because .lockstep/ignore matches it",
 	},
+	reason.FilesStranded: {
+		text: "{count} files on this machine do not sync, because they are in freed or excluded places such as {path}",
+		one:  "1 file on this machine does not sync, because {path} is freed or excluded",
+		hint: "to sync that again, run `lockstep folder keep {folder}:{path}`",
+	},
 	reason.Unwatched: {
 		text: "{count} directories cannot be watched and are scanned periodically",
 		one:  "1 directory cannot be watched and is scanned periodically",

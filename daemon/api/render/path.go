@@ -99,6 +99,10 @@ var pathMessages = table{
 	reason.IgnoredLocally:      {text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it"},
 	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
 	reason.Excluded:            {text: "it is excluded on this machine by {detail}"},
+	reason.PathStranded: {
+		text: "it is excluded on this machine by {detail}, so what is saved there does not sync",
+		hint: "to sync it, run `lockstep folder keep {folder}:{path}`",
+	},
 
 	reason.PathInSync:      {text: "in sync"},
 	reason.PathCurrent:     {text: "in sync at revision {revision}, committed by {nodes}"},

@@ -4,8 +4,9 @@ import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
 // requestMessages describes refused requests and the notices in results.
 var requestMessages = table{
-	reason.CheckpointsExist: {text: "this machine may still have them: see `lockstep checkpoints`"},
-	reason.RollbackHeld:     {text: "deletions are held for approval; run `lockstep folder allow {folder}` to sync them"},
+	reason.CheckpointsExist:   {text: "this machine may still have them: see `lockstep checkpoints`"},
+	reason.IgnoreFileReverted: {text: "this changes or deletes the ignore file {path}, so every machine will send the files that are no longer ignored, including any secrets"},
+	reason.RollbackHeld:       {text: "deletions are held for approval; run `lockstep folder allow {folder}` to sync them"},
 	reason.ClockAhead: {
 		text: "the system clock is {count:plain} days ahead of the last trusted time and no other member is online to confirm it; " +
 			"for the next {seconds} of uptime, revision ages are computed as of {time:day}; correct the clock if it is wrong",

@@ -165,6 +165,9 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	if slices.ContainsFunc(f.Blocked, func(b api.BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
+	if s := f.Stranded; s != nil {
+		out.add(reason.Reason{Code: reason.FilesStranded, Folder: f.Name, Path: s.Path, Count: s.Files})
+	}
 	out.addCount(reason.StillSynced, f.Name, f.StillSynced)
 	out.addCount(reason.IgnoredHere, f.Name, f.IgnoredHere)
 	out.addCount(reason.Unwatched, f.Name, f.Unwatched)

@@ -104,7 +104,7 @@ func (j *Job) resolveFailures() error {
 
 // resolveNotEmpty handles a directory that could not be removed although it has no rows left in it.
 func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
-	if p.opts.HasOnlyIgnored(f, t.Path) && !removeCaches(f, t.Path) {
+	if p.opts.HasOnlyIgnored(f, t.Path) && !workspace.RemoveCaches(f, t.Path) {
 		if install := t.partner; install != nil {
 			install.Result = failure(materialize.Blocked, reason.IgnoredFilesInWay)
 			install.partner = nil
@@ -133,22 +133,6 @@ func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 		t.fail(materialize.Result{State: materialize.Blocked, Reason: &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: cause}})
 		return
 	}
-}
-
-// removeCaches empties a directory that has nothing but file managers' caches, so that the next
-// attempt can remove it. It reports whether it did.
-func removeCaches(f vfs.FS, dir id.Path) bool {
-	names, err := f.ReadDir(dir)
-	if slices.ContainsFunc(names, func(name string) bool { return !ignore.IsCache(name) }) {
-		return false
-	}
-	emptied := err == nil
-	for _, name := range names {
-		if f.Unlink(dir.Join(name)) != nil {
-			emptied = false
-		}
-	}
-	return emptied
 }
 
 // obstacle returns what is in t's way, if it is something that a scan would not resolve.

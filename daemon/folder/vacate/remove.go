@@ -51,6 +51,7 @@ func (p *Plan) Remove(ctx context.Context) (Report, error) {
 func remove(f vfs.FS, it item) error {
 	switch it.stat.Kind {
 	case vfs.Dir:
+		workspace.RemoveCaches(f, it.path)
 		return withWritableParent(f, it.path, func() error { return f.Rmdir(it.path) })
 	case vfs.File:
 		return removeFile(f, it)

@@ -63,6 +63,8 @@ type Options struct {
 	Path id.Path
 	// Only is the selection that excludes Path. What it includes is left alone.
 	Only *ignore.Only
+	// Unignored leaves out what this node's own ignore rules match. That stays, whatever the head has.
+	Unignored *ignore.Only
 	// Held has the hashes of the contents that other machines hold.
 	Held map[id.Digest]bool
 }
@@ -168,6 +170,11 @@ func (p *planner) visit(ctx context.Context, path id.Path) error {
 		return p.visitChildren(ctx, path)
 	case st.Kind == vfs.Absent || stillSyncs:
 		return nil
+	case st.Kind == vfs.File && p.goesWithDirectory(path):
+		return nil
+	case !p.Unignored.Includes(path, st.Kind == vfs.Dir):
+		p.stay(path, NotSynced)
+		return nil
 	}
 	committed, _, err := p.view.At(p.plan.ws.ID, path, p.head)
 	if err != nil {
@@ -188,6 +195,12 @@ func (p *planner) visit(ctx context.Context, path id.Path) error {
 		p.stay(path, Changed)
 	}
 	return nil
+}
+
+// goesWithDirectory reports whether a file is a file manager's cache in a directory that is being freed.
+func (p *planner) goesWithDirectory(file id.Path) bool {
+	dir := file.Dir()
+	return ignore.IsCache(file.Base()) && dir.Within(p.Path) && !p.Only.Includes(dir, true)
 }
 
 func (p *planner) pointsTo(link id.Path, want string) bool {

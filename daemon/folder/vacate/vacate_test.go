@@ -79,3 +79,26 @@ func TestLeavesLateEdits(t *testing.T) {
 		remove(t, f, p, "d/ d/a=late d/b=later", "d/a changed", "d/b changed")
 	})
 }
+
+func TestCachesGoWithTheirDirectory(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		given(f, "write d/gone/a=1 d/stays/b=2")
+		f.Edit("write d/gone/.DS_Store=x d/gone/Thumbs.db=x d/stays/Thumbs.db=x")
+		remove(t, f, plan(t, f, "1"), "d/ d/stays/ d/stays/Thumbs.db=x d/stays/b=2", "d/stays/b changed")
+	})
+}
+
+func TestFindStranded(t *testing.T) {
+	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+		f.Edit("write .lockstepignore=x a=1 d/a=1 d/e/.lockstepignore=y d/e/.DS_Store=1 d/e/x=1 d/e/y/z=1 d/e/sub/work=1 d/e/work=1")
+		only, err := ignore.ParseOnly("*,!/d/e")
+		f.Must(err)
+		disk, err := f.Workspace.Open()
+		f.Must(err)
+		defer disk.Close()
+		want := vacate.Stranded{Files: 2, Path: "d/e"}
+		if got := vacate.FindStranded(t.Context(), disk, only, nil); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}

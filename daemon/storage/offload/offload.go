@@ -116,14 +116,23 @@ func (s *Service) Keep(ctx context.Context, r api.FolderKeepRequest) (res api.Fo
 	if err != nil {
 		return res, err
 	}
-	if err := s.checkExists(t); err != nil {
-		return res, err
+	if !t.engine.IsStranded(t.path) { // What was created in an excluded place is not in the head.
+		if err := s.checkExists(t); err != nil {
+			return res, err
+		}
 	}
 	before, err := s.opts.Folders.Measure(ctx, t.folder.ID, t.engine.Selection(), t.path)
 	if err != nil {
 		return res, err
 	}
-	res = api.FolderKeepResult{Folder: t.folder.Name, Files: before.Files - before.FilesHere, Bytes: before.Bytes - before.BytesHere}
+	after, err := s.opts.Folders.Measure(ctx, t.folder.ID, t.engine.Selection().WithoutPatterns(), t.path)
+	if err != nil {
+		return res, err
+	}
+	res = api.FolderKeepResult{
+		Folder: t.folder.Name, Files: max(0, after.FilesHere-before.FilesHere), Bytes: max(0, after.BytesHere-before.BytesHere),
+		Ignored: after.Files - after.FilesHere,
+	}
 	res.Path, res.PathB64 = api.EncodePath(string(t.path))
 	res.Only, err = s.opts.Folders.Include(ctx, t.folder.ID, t.path)
 	if err != nil {
@@ -178,7 +187,7 @@ func (s *Service) Free(ctx context.Context, r api.FolderFreeRequest) (res api.Fo
 
 // plan commits local changes, and checks that the target can be freed.
 func (s *Service) plan(ctx context.Context, t target) (*freeing, error) {
-	only, err := t.engine.Selection().Without(t.path)
+	only, err := t.engine.Only().Without(t.path)
 	if err != nil {
 		return nil, t.explain(err)
 	}

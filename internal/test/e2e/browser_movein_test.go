@@ -34,5 +34,6 @@ func TestBrowserIgnoredHere(t *testing.T) {
 	lockstep(t, u.ctx, u.desktop, 0, "folder", "resume", folderName)
 	u.click(folderName)
 	u.see("match 1 path of this folder")
+	u.see("Not on this machine")
 	u.audit("ignored-here")
 }

@@ -2,7 +2,10 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 func TestBrowserUndoOlderChange(t *testing.T) {
@@ -33,4 +36,31 @@ func TestBrowserUndoOlderChange(t *testing.T) {
 
 	u.click("Undo", "Undo this change")
 	u.expect("plan.md", "good")
+}
+
+func TestBrowserUndoOfIgnoreRulesWarns(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	before := u.save(u.desktop, "plan.md", "plan")
+	created := u.save(u.desktop, ignore.Name, "*.log\n")
+	extended := u.save(u.desktop, ignore.Name, "*.log\n.env\n")
+	u.click(folderName, "Timeline", fmt.Sprint("Undo revision ", extended))
+	u.see("no longer ignored")
+	u.audit("undo-ignore-rules")
+
+	for _, c := range []struct {
+		command string
+		warns   bool
+	}{
+		{fmt.Sprintf("undo %s@%d --dry-run", folderName, before), false},
+		{fmt.Sprintf("rollback %s@%d --dry-run", folderName, created), true},
+		{fmt.Sprintf("rollback %s@%d", folderName, before), true},
+		{"undo " + folderName, false}, // It brings the rules back.
+		{"undo " + folderName, true},
+	} {
+		stderr := lockstep(t, u.ctx, u.desktop, 0, strings.Fields(c.command)...).Stderr
+		if strings.Contains(stderr, "no longer ignored") != c.warns {
+			t.Errorf("%s printed %q, want a warning: %t", c.command, stderr, c.warns)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 const videoSize = 1 << 20
@@ -200,4 +201,23 @@ func TestFreeAgainAfterCrash(t *testing.T) {
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	checkOnDisk(t, b, false, "videos")
 	checkOnDisk(t, a, true, "videos/film", "videos/2026/clip")
+}
+
+func TestFreeLeavesLocallyIgnoredFiles(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	b := startWithVideos(t, ctx, 2).Nodes[1]
+	videos := folderName + ":videos"
+	lockstep(t, ctx, b, 0, "folder", "pause", folderName)
+	writeFile(t, b, ignore.LocalFile, []byte("clip\n"))
+	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
+	lockstep(t, ctx, b, 0, "wait", "--all", "--copies", "2")
+	lockstep(t, ctx, b, 0, "folder", "free", videos, "--yes")
+	checkOnDisk(t, b, true, "note", "videos/2026/clip")
+	checkOnDisk(t, b, false, "videos/film")
+	res := decode[api.FolderKeepResult](t, lockstep(t, ctx, b, 0, "folder", "keep", videos, "--json").Stdout)
+	if res.Files != 1 || res.Ignored != 1 || res.Only != "*" {
+		t.Errorf("got %+v, want one file back and one ignored", res)
+	}
 }

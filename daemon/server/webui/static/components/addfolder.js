@@ -125,7 +125,8 @@ export function AddFolderDialog({ name = "" }) {
     const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
     const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
     const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
-    notify(`Added ${result.name}${translated(result.stignore)}${saved}${next}`);
+    const unmatched = result.unmatched ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings` : "";
+    notify(`Added ${result.name}${unmatched}${translated(result.stignore)}${saved}${next}`);
   }
 
   const existing = useStore(live).status?.unsubscribed ?? [];
@@ -155,6 +156,13 @@ export function AddFolderDialog({ name = "" }) {
       value=${request.mode ?? "both"}
       onValue=${edit("mode")}
       help="A read-only directory, such as a camera's card, needs Send only."
+    />
+    <${Field}
+      label="Paths to sync"
+      placeholder="Everything"
+      value=${request.only ?? ""}
+      onValue=${edit("only")}
+      help="To sync only part of the folder here, list it, as in /letters,/photos/2026. To leave out a directory, write *,!/videos."
     />`;
   return html`<${Dialog} title="Add a folder" submit=${merge ? "Merge" : "Add"} action=${add}>
     ${merge ? html`<${MergePlan} ...${merge} />` : form}

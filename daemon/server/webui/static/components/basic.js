@@ -65,6 +65,9 @@ export function Notice({ tone = "info", role, actions, children }) {
   </div>`;
 }
 
+/** Warning shows a warning from the daemon, if there is one. */
+export const Warning = ({ text }) => (text ? html`<${Notice} tone="warn" role="alert"><${Sentence} text=${text} /><//>` : null);
+
 export function ErrorNotice({ error, retry }) {
   if (!error) return null;
   const actions = retry && html`<button type="button" onClick=${retry}>Try again</button>`;

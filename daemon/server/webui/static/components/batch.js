@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, target } from "../lib/path.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
-import { Loaded, Notice } from "./basic.js";
+import { Loaded, Notice, Warning } from "./basic.js";
 import { plannedChange } from "./undo.js";
 
 const MAX_SHOWN = 200;
@@ -27,7 +27,7 @@ async function plan(operation, requestFor, paths, signal) {
       const { result, items } = await call(operation, { ...requestFor(path), dry_run: true }, signal);
       const added = items.filter((change) => !changes.has(pathOf(change)));
       if (items.length === 0) problems.push(`${display(path)}: ${result.occupied ? "another file is in its place" : "nothing would change"}`);
-      if (added.length > 0 && result.changes > 0) steps.push({ path, previous: result.previous, unlisted: Math.max(0, result.changes - items.length) });
+      if (added.length > 0 && result.changes > 0) steps.push({ path, previous: result.previous, warning: result.warning, unlisted: Math.max(0, result.changes - items.length) });
       for (const change of added) changes.set(pathOf(change), change);
     } catch (error) {
       signal.throwIfAborted();
@@ -41,6 +41,7 @@ function describe({ steps, changes, problems }) {
   const shown = changes.slice(0, MAX_SHOWN);
   const hidden = steps.reduce((sum, step) => sum + step.unlisted, changes.length - shown.length);
   return html`${steps.length > 0 && html`<p>This changes the files on every machine. Each item gets its own revision, which you can undo in the timeline.</p>`}
+    <${Warning} text=${steps.find((step) => step.warning)?.warning} />
     ${
       shown.length > 0 &&
       html`<ul class="changes scroll" tabindex="0" aria-label="Changes">

@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
-import { ActionBadge, Loaded, Notice, Sentence } from "./basic.js";
+import { ActionBadge, Loaded, Notice, Sentence, Warning } from "./basic.js";
 
 const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attributes", delete: "Delete" };
 
@@ -22,17 +22,26 @@ function Preview({ result, items }) {
     </ul>`;
 }
 
-// report announces a result and offers to undo it. If the files have changed again by then, the
-// undo is refused, and the user gets a preview instead.
-function report(text, folder, path, result) {
-  async function undo() {
-    try {
-      await call("rollback", { target: target(folder, path), rev: revision(result.previous), if_unchanged_since: result.revision });
-      notify("The change was undone");
-    } catch {
-      openDialog(RollbackDialog, { folder, path, to: result.previous });
-    }
+/**
+ * takeBack rolls back to the state before result. If the files have changed again, or if there is a
+ * warning, the user gets a preview instead.
+ */
+export async function takeBack(folder, path, result) {
+  const request = { target: target(folder, path), rev: revision(result.previous) };
+  const ask = () => openDialog(RollbackDialog, { folder, path, to: result.previous });
+  try {
+    const preview = await call("rollback", { ...request, dry_run: true });
+    if (preview.result.warning) return ask();
+    await call("rollback", { ...request, if_unchanged_since: result.revision });
+    notify("The change was undone");
+  } catch {
+    ask();
   }
+}
+
+// report announces a result and offers to undo it.
+function report(text, folder, path, result) {
+  const undo = () => takeBack(folder, path, result);
   const caveats = [
     result.notice,
     result.local && "the change is queued for the other machines",
@@ -69,6 +78,7 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
             <${Sentence} text=${plan.result.notice} />This changes ${count(plan.result.changes, "item")} on every
             machine. You can undo it.
           </p>
+          <${Warning} text=${plan.result.warning} />
           <${Preview} ...${plan} />`;
   return html`<${Dialog}
     title="${verb} ${name} to ${revisionName(to)}?"

@@ -11,7 +11,8 @@ const nameOf = (folder, path) => (path ? display(baseName(path)) : folder);
 
 async function keep(folder, path) {
   const result = await call("folder/keep", { target: target(folder, path) });
-  notify(`Bringing back ${count(result.files, "file")} (${bytes(result.bytes)})`);
+  const ignored = result.ignored ? `. The rules in .lockstep/ignore still leave out ${count(result.ignored, "file")}` : "";
+  notify(`Bringing back ${count(result.files, "file")} (${bytes(result.bytes)})${ignored}`);
 }
 
 function Stayed({ result }) {
@@ -127,12 +128,30 @@ export function SelectionTree({ folder }) {
 
 /** useExcluded returns the set of those paths that this machine does not sync. */
 export function useExcluded(folder, paths) {
+  const isPartial = folder.only || folder.ignored_here;
   async function load(signal) {
-    if (!folder.only) return new Set();
+    if (!isPartial) return new Set();
     const { excluded } = await call("folder/excluded", { folder: folder.name, paths: paths.map((path) => target(folder.name, path).rel) }, signal);
     return new Set(paths.filter((_, i) => excluded[i]));
   }
-  return useLoad(load, folder.only ? [folder.only, paths] : "").data ?? new Set();
+  return useLoad(load, isPartial ? [folder.only, folder.ignored_here, paths] : "").data ?? new Set();
+}
+
+/** Stranded warns of files in places that this machine does not sync, in all folders or the one named only. */
+export function Stranded({ status, only }) {
+  return status.folders.map(({ name, stranded }) => {
+    if (!stranded) return null;
+    if (only && name !== only) return null;
+    const path = pathOf(stranded);
+    const actions = html`<${Button} action=${() => keep(name, path)}>Keep on this machine<//>`;
+    return html`<${Notice} key=${name} tone="warn" actions=${actions}>
+      <strong>${!only && `${name}: `}${count(stranded.files, "file")} on this machine ${stranded.files === 1 ? "does" : "do"} not sync</strong>
+      <p>
+        What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other machines. Move it, or
+        sync that place again here or with <code>lockstep folder keep</code>.
+      </p>
+    <//>`;
+  });
 }
 
 export const NotHere = () => html`<${Badge} label="Not on this machine" />`;

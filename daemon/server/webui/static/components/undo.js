@@ -5,7 +5,8 @@ import { useLoad } from "../lib/hooks.js";
 import { display, pathOf, target } from "../lib/path.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
-import { ActionBadge, Loaded } from "./basic.js";
+import { ActionBadge, Loaded, Warning } from "./basic.js";
+import { takeBack } from "./restore.js";
 
 const MAX_SHOWN = 200;
 const actions = { create: "Restore", modify: "Revert", rename: "Rename", attributes: "Attributes", delete: "Delete", skip: "Leave" };
@@ -38,6 +39,7 @@ function describe({ result, items }) {
   const shown = items.slice(0, MAX_SHOWN);
   const hidden = result.changes + result.skipped - shown.length;
   return html`<p>${summary(result)}</p>
+    <${Warning} text=${result.warning} />
     ${
       shown.length > 0 &&
       html`<ul class="changes scroll" tabindex="0" aria-label="Changes">
@@ -57,12 +59,7 @@ function report(folder, result) {
     !result.on_disk && "the files on this machine may not be updated yet",
   ];
   // Edits of the disk can take several revisions, so they are taken back together.
-  const undo = result.local
-    ? async () => {
-        await call("rollback", { target: target(folder), rev: revision(result.previous), if_unchanged_since: result.revision });
-        notify("The change was undone");
-      }
-    : () => openDialog(UndoDialog, { folder, rev: result.revision });
+  const undo = result.local ? () => takeBack(folder, "", result) : () => openDialog(UndoDialog, { folder, rev: result.revision });
   notify(parts.filter(Boolean).join("; "), { undo });
 }
 

@@ -3,6 +3,7 @@ import { Alerts } from "../components/alerts.js";
 import { Banners } from "../components/banners.js";
 import { Badge, PageHeader } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
+import { Stranded } from "../components/selection.js";
 import { IgnoredHere, StillSynced } from "../components/stillsynced.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
@@ -38,6 +39,7 @@ export function Folder({ status, folder, tab, path, query }) {
     <${Banners}>
       <${Alerts} status=${status} only=${folder.name} />
       <${Problems} status=${status} only=${folder.name} />
+      <${Stranded} status=${status} only=${folder.name} />
       <${StillSynced} status=${status} only=${folder.name} />
     <//>
     <${IgnoredHere} status=${status} name=${folder.name} />

@@ -6,6 +6,7 @@ import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../compo
 import { ThroughputChart } from "../components/charts.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
+import { Stranded } from "../components/selection.js";
 import { StillSynced } from "../components/stillsynced.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
@@ -28,6 +29,7 @@ export function Overview({ status }) {
     <${Banners}>
       <${Alerts} status=${status} />
       <${Problems} status=${status} />
+      <${Stranded} status=${status} />
       <${StillSynced} status=${status} />
       ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
       <${Alerts} status=${status} news />
