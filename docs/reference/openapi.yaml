@@ -992,6 +992,9 @@ components:
           type: integer
         folder:
           type: string
+        ignored:
+          format: int64
+          type: integer
         only:
           type: string
         path:
@@ -1372,6 +1375,8 @@ components:
         still_synced:
           format: int64
           type: integer
+        stranded:
+          $ref: "#/components/schemas/Stranded"
         summary:
           type: string
         symlinks:
@@ -2811,6 +2816,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        warning:
+          type: string
       type: object
     SavedFiles:
       additionalProperties: false
@@ -3173,6 +3180,17 @@ components:
         reason:
           type: string
       type: object
+    Stranded:
+      additionalProperties: false
+      properties:
+        files:
+          format: int64
+          type: integer
+        path:
+          type: string
+        path_b64:
+          type: string
+      type: object
     Tag:
       additionalProperties: false
       properties:
@@ -3381,6 +3399,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        warning:
+          type: string
       type: object
     VerifyProblem:
       additionalProperties: false
