@@ -65,6 +65,9 @@ func chainHash(previous id.Digest, c Commit) id.Digest {
 	b = appendUint64(b, c.Changes+c.DirTimes)
 	b = append(b, c.Effects[:]...)
 	b = append(b, c.Records[:]...)
+	if !c.Carrier.IsZero() {
+		b = append(b, c.Carrier[:]...)
+	}
 	return id.Sum(b)
 }
 

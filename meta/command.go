@@ -48,6 +48,15 @@ type CommitCmd struct {
 	// Undoes, if not zero, is the revision that the changes take back. Origin must be OriginTransaction.
 	// The commit then has OriginUndo, and reopens conflicts as RollbackCmd.Reopen does.
 	Undoes id.Revision
+	// Portable lets any member propose the commit. The state machine records its ID for good, unless it
+	// refuses it, and a repeat is Unchanged. It must not be set on a transaction.
+	Portable bool
+	// Author and Signature are zero in the author's own queue. Signed sets them when the commit is
+	// handed to a peer, and every carrier keeps them.
+	Author    id.Node
+	Signature []byte
+	// AuthorName should be set before Signed. It names conflict copies if the author has been removed.
+	AuthorName string
 }
 
 // Edits returns the changes of cmd that are already in its author's synced tree. If there are any and

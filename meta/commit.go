@@ -40,6 +40,8 @@ type commit struct {
 	folder Folder
 	state  rowState
 	head   id.Revision
+	// authorName appears in the names of conflict copies. If it is empty, the author is a member.
+	authorName string
 	// base is the folder before the commit. It also collects read errors, which override the result.
 	base *history.Tree
 	// tree is base plus the versions that have been spilled to the store.
@@ -143,12 +145,15 @@ func (cmd CommitCmd) applyUndo(c *commit) error {
 
 // merge applies a node's changes under the conflict rules.
 func (c *commit) merge(changes []entry.Change) error {
-	author, _, err := reader{c.t}.node(c.header.Node)
-	if err != nil {
-		return err
+	if c.authorName == "" {
+		author, _, err := reader{c.t}.node(c.header.Node)
+		if err != nil {
+			return err
+		}
+		c.authorName = author.Name
 	}
 	result, err := rules.Apply(c.tree, rules.Commit{
-		Changes: changes, Author: author.Name, Revision: c.header.Revision,
+		Changes: changes, Author: c.authorName, Revision: c.header.Revision,
 		Forget: c.header.Origin == OriginForget, HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
 	})
 	if err != nil {

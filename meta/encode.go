@@ -133,7 +133,11 @@ func toWireCommit(c CommitCmd) *wireCommit {
 	for i := range c.Changes {
 		changes = history.AppendChange(changes, &c.Changes[i])
 	}
-	return &wireCommit{putFixed(c.Folder), uint8(c.Origin), bytesOrNil(c.Message), changes, uint64(c.Acked), uint64(c.Undoes)}
+	return &wireCommit{
+		Folder: putFixed(c.Folder), Origin: uint8(c.Origin), Message: bytesOrNil(c.Message), Changes: changes,
+		Acked: uint64(c.Acked), Undoes: uint64(c.Undoes),
+		Portable: c.Portable, Author: putFixed(c.Author), Signature: c.Signature, AuthorName: c.AuthorName,
+	}
 }
 
 func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
@@ -144,6 +148,12 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	}
 	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]entry.Change, n)}
 	c.Undoes = id.Revision(w.Undoes)
+	c.Portable = w.Portable
+	c.Signature = bytesOrNil(string(w.Signature))
+	c.AuthorName = w.AuthorName
+	if c.Author, err = getFixed[id.Node](w.Author); err != nil {
+		return c, err
+	}
 	for i := range c.Changes {
 		c.Changes[i] = history.ReadChange(r)
 	}

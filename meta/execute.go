@@ -26,7 +26,8 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 		if err := t.trimOutcomes(e.env, lane, c.Acked); err != nil {
 			return Outcome{}, err
 		}
-		return t.runCommit(e, Commit{Folder: c.Folder, Origin: c.Origin, Message: c.Message}, c.apply)
+		result, err := t.commitCmd(e, c)
+		return result.Outcome, err
 	case RollbackCmd:
 		return t.runCommit(e, Commit{Folder: c.Folder, Origin: OriginRollback, Message: c.Message, Target: c.Target}, c.apply)
 	case ResolveCmd:

@@ -31,6 +31,8 @@ const (
 	keyFormerIDs = 'w' // node -> rowFormerIDs
 	keyLost      = 'L' // node -> wireNode of a member removed by a recovery
 	keyRemoval   = 'g' // node -> rowRemoval
+	keyCommitID  = 'I' // folder CommitID -> nothing
+	keyLate      = 'R' // folder revision -> nothing (the index of revisions by removed authors)
 )
 
 // isRecord reports whether writing key should wake WatchRecords watchers.
@@ -50,6 +52,12 @@ func folderKey(kind byte, f id.Folder) []byte {
 
 func commitKey(f id.Folder, r id.Revision) []byte {
 	return appendUint64(folderKey(keyCommit, f), uint64(r))
+}
+
+func commitIDKey(f id.Folder, c CommitID) []byte { return append(folderKey(keyCommitID, f), c[:]...) }
+
+func lateKey(f id.Folder, r id.Revision) []byte {
+	return appendUint64(folderKey(keyLate, f), uint64(r))
 }
 
 func timeKey(f id.Folder, level byte, r id.Revision) []byte {

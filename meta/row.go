@@ -65,6 +65,8 @@ type rowCommit struct {
 	Records  []byte `codec:"x,omitempty"`
 	DirTimes uint64 `codec:"d,omitempty"`
 	Saved    int64  `codec:"v,omitempty"`
+	Carrier  []byte `codec:"w,omitempty"`
+	ID       []byte `codec:"i,omitempty"`
 }
 
 type rowConflict struct {
@@ -149,7 +151,8 @@ func unpackRow(b []byte, v any) error {
 
 func (c Commit) row() *rowCommit {
 	return &rowCommit{nanos(c.Time), putFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), bytesOrNil(c.Message),
-		uint64(c.Target), c.Changes, putFixed(c.Effects), putFixed(c.Hash), putFixed(c.Records), c.DirTimes, nanos(c.Saved)}
+		uint64(c.Target), c.Changes, putFixed(c.Effects), putFixed(c.Hash), putFixed(c.Records), c.DirTimes, nanos(c.Saved),
+		putFixed(c.Carrier), putFixed(c.ID)}
 }
 
 func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
@@ -159,12 +162,14 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 	}
 	c := Commit{Folder: f, Revision: r, Time: fromNanos(w.Time), Sequence: id.Sequence(w.Sequence), Origin: Origin(w.Origin),
 		Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes, DirTimes: w.DirTimes, Saved: fromNanos(w.Saved)}
-	var e1, e2, e3, e4 error
+	var e1, e2, e3, e4, e5, e6 error
 	c.Node, e1 = getFixed[id.Node](w.Node)
 	c.Effects, e2 = getFixed[id.Digest](w.Effects)
 	c.Records, e3 = getFixed[id.Digest](w.Records)
 	c.Hash, e4 = getFixed[id.Digest](w.Hash)
-	return c, errors.Join(e1, e2, e3, e4)
+	c.Carrier, e5 = getFixed[id.Node](w.Carrier)
+	c.ID, e6 = getFixed[CommitID](w.ID)
+	return c, errors.Join(e1, e2, e3, e4, e5, e6)
 }
 
 func (c Conflict) row() *rowConflict {

@@ -68,7 +68,11 @@ type Commit struct {
 	Time     time.Time // from the leader's clock; may go backwards between revisions
 	Saved    time.Time // from the author's clock, or zero; hashed only as part of the versions; see SavedAt
 	Node     id.Node   // the author
-	Sequence id.Sequence
+	// Carrier is the member that proposed the commit, or zero if that is the author.
+	Carrier id.Node
+	// ID is that of the command, if it was Portable. It is not hashed.
+	ID       CommitID
+	Sequence id.Sequence // in the lane of the Proposer
 	Origin   Origin
 	Message  string
 	// Target is the revision that a rollback restored, or that an undo took back.

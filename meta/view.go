@@ -54,6 +54,7 @@ func (v *View) Close() error {
 	for _, t := range v.trees {
 		_ = t.Close() // Its user has checked Err.
 	}
+	v.trees = nil
 	err := v.snap.Close()
 	v.release()
 	return err

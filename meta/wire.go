@@ -31,6 +31,11 @@ type wireCommit struct {
 	Changes []byte `codec:"c"` // see history.AppendChange
 	Acked   uint64 `codec:"a,omitempty"`
 	Undoes  uint64 `codec:"u,omitempty"`
+
+	Portable   bool   `codec:"p,omitempty"`
+	Author     []byte `codec:"w,omitempty"`
+	Signature  []byte `codec:"s,omitempty"`
+	AuthorName string `codec:"n,omitempty"`
 }
 
 type wireRollback struct {
@@ -125,7 +130,7 @@ type wireEmpty struct{}
 
 // fixed is the set of array types that are encoded as byte strings.
 type fixed interface {
-	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session | entry.ID
+	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session | entry.ID | CommitID
 }
 
 // putFixed returns a as a slice. It returns nil for the zero value so that omitempty applies.
