@@ -56,6 +56,9 @@ func (in *Introducer) Run(ctx context.Context) error {
 	asked := make(map[id.Node]uint64) // each peer's applied index when it last sent a list
 	searching := true
 	for {
+		if in.Members.hasProvisional() { // a proof may have been accepted since the last look
+			searching = true
+		}
 		switch leader := in.Quorum.Leader(); {
 		case leader.IsZero():
 			searching = true

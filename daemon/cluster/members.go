@@ -37,11 +37,18 @@ type Members struct {
 	introduced map[id.Node]introduction
 }
 
-// introduction records that a member claimed another node to be a member at a log index.
-type introduction struct {
+// claim records that a node said that another was a member at a log index.
+type claim struct {
 	by    id.Node
 	index uint64
 }
+
+// introduction is the reason for trusting a provisional member: a claim about it, then one about the
+// node that made that claim, and so on up to a claim by a member. It is never empty.
+type introduction []claim
+
+// sponsor returns the member on whose word the introduction was accepted.
+func (in introduction) sponsor() id.Node { return in[len(in)-1].by }
 
 // maxIntroduced limits the provisional members per introducing member.
 const maxIntroduced = 64
@@ -95,8 +102,20 @@ func (t Trusted) Nodes() []id.Node {
 func (m *Members) IsMember(n id.Node) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	return m.isConfirmed(n) || m.introduced[n] != nil
+}
+
+// isConfirmed reports whether n is a member, and not just provisionally. The caller must hold m.mu.
+func (m *Members) isConfirmed(n id.Node) bool {
 	_, ok := m.nodes[n]
-	return ok || m.introduced[n] != introduction{}
+	return ok
+}
+
+// hasProvisional reports whether there are provisional members.
+func (m *Members) hasProvisional() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return len(m.introduced) > 0
 }
 
 // SelfRemoved reports whether this node has applied its own removal. See also Quorum.Removed.
@@ -205,10 +224,7 @@ func (m *Members) Refresh() error {
 	m.nodes = next
 	m.names = names
 	m.index = index
-	lapsed := m.dropIntroduced(func(in introduction) bool {
-		_, trusted := next[in.by]
-		return !trusted || in.index <= index
-	})
+	lapsed := m.dropIntroduced(m.hasLapsed)
 	m.mu.Unlock()
 	for _, n := range append(lapsed, removed...) {
 		m.Disconnect(n)
@@ -231,9 +247,8 @@ func (m *Members) Refresh() error {
 // when the log reaches the list's index or removes by. The log alone removes members.
 func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node, err error) {
 	m.mu.Lock()
-	v := m.machine.View() // taken under the lock, so that it is no older than the last Refresh
-	former, err := v.FormerNodes()
-	if err := errors.Join(err, v.Close()); err != nil {
+	former, err := m.formerNodes()
+	if err != nil {
 		m.mu.Unlock()
 		return nil, err
 	}
@@ -241,18 +256,13 @@ func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node,
 		m.mu.Unlock()
 		return nil, nil
 	}
-	room := maxIntroduced
-	for _, in := range m.introduced {
-		if in.by == by {
-			room--
-		}
-	}
+	room := m.roomFor(by)
 	for n := range list.Nodes {
 		_, member := m.nodes[n]
 		_, introduced := m.introduced[n]
 		known := member || introduced || former[n] || n == m.self
 		if !known && !n.IsZero() && len(added) < room {
-			m.introduced[n] = introduction{by, list.Index}
+			m.introduced[n] = introduction{{by: by, index: list.Index}}
 			added = append(added, n)
 		}
 	}
@@ -261,6 +271,39 @@ func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node,
 		m.OnChange()
 	}
 	return added, nil
+}
+
+// formerNodes returns the nodes that are known to have been removed or replaced. The caller must
+// hold m.mu, so that the answer is no older than the last Refresh.
+func (m *Members) formerNodes() (map[id.Node]bool, error) {
+	v := m.machine.View()
+	former, err := v.FormerNodes()
+	return former, errors.Join(err, v.Close())
+}
+
+// roomFor returns how many more nodes a member may introduce. The caller must hold m.mu.
+func (m *Members) roomFor(sponsor id.Node) int {
+	room := maxIntroduced
+	for _, in := range m.introduced {
+		if in.sponsor() == sponsor {
+			room--
+		}
+	}
+	return room
+}
+
+// hasLapsed reports whether the log has overtaken a claim that in depends on, or has removed the
+// member that it leads to. The caller must hold m.mu.
+func (m *Members) hasLapsed(in introduction) bool {
+	for _, c := range in {
+		if c.index <= m.index {
+			return true
+		}
+		if m.isConfirmed(c.by) {
+			return false
+		}
+	}
+	return true
 }
 
 // EndIntroductions drops the provisional members that the log has not confirmed. Call it when this

@@ -42,7 +42,13 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
 		return err
 	}
-	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Addresses: n.addresses, Log: n.log})
+	proofs := cluster.NewProofs(cluster.ProofsOptions{
+		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Local: n.local, Log: n.log,
+		HasLeader: func() bool { return !n.quorum.Leader().IsZero() }, // the transport runs only once n.quorum is set
+	})
+	n.transport = transport.New(transport.Options{
+		Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
+	})
 	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
 	n.discovery, err = discovery.New(discovery.Options{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listener.Addr().(*net.TCPAddr).AddrPort(),

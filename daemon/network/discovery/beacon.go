@@ -107,6 +107,7 @@ type directory struct {
 	book     *addrbook.Book
 	aead     cipher.AEAD
 	limiter  *rate.Limiter
+	meet     func(address string) // see transport.Transport.Meet
 
 	mu        sync.Mutex // guards sightings
 	sightings map[id.Node][]sighting
@@ -122,8 +123,12 @@ func newDirectory(o Options) (*directory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create discovery cipher: %w", err)
 	}
+	meet := func(string) {}
+	if o.Transport != nil {
+		meet = o.Transport.Meet
+	}
 	return &directory{
-		identity: o.Identity, members: o.Members, book: o.Book, aead: aead,
+		meet: meet, identity: o.Identity, members: o.Members, book: o.Book, aead: aead,
 		limiter: rate.NewLimiter(maxVerifications, maxVerifications), sightings: make(map[id.Node][]sighting),
 	}, nil
 }
@@ -145,11 +150,15 @@ func (d *directory) accept(text string, now time.Time) (netip.Addr, bool) {
 	}
 	members := d.members()
 	i := slices.IndexFunc(members, func(n id.Node) bool { return bytes.HasPrefix(n[:], b.Claim.Node[:]) })
+	ip := netip.AddrFrom16(b.Claim.IP).Unmap()
 	if i < 0 {
+		// The sender knows the cluster's ID, and may have joined while this node was off.
+		if self := d.identity.ID(); b.Claim.Node != [8]byte(self[:]) {
+			d.meet(netip.AddrPortFrom(ip, b.Claim.Port).String())
+		}
 		return netip.Addr{}, false
 	}
 	node := members[i]
-	ip := netip.AddrFrom16(b.Claim.IP).Unmap()
 
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -246,3 +246,18 @@ func FuzzPacket(f *testing.F) {
 		}
 	})
 }
+
+// A machine that joined while this one was off is asked for its proof, but is not believed.
+func TestUnknownSenderIsMet(t *testing.T) {
+	d, newcomer, foreign := newNode(t, id.Cluster{1}), newNode(t, id.Cluster{1}), newNode(t, id.Cluster{2})
+	var met []string
+	d.meet = func(address string) { met = append(met, address) }
+	for i, sender := range []*directory{d, newcomer, foreign} {
+		if _, ok := d.accept(sender.issue(address(i), time.Now()), time.Now()); ok {
+			t.Errorf("beacon %d was accepted", i)
+		}
+	}
+	if !slices.Equal(met, []string{address(1).String()}) {
+		t.Errorf("met %q", met)
+	}
+}

@@ -71,6 +71,9 @@ func (t *Transport) serveTCP(raw net.Conn) error {
 	if c.node == t.Self() && c.run != t.identity.run { // see FindOriginal
 		t.noteCopy(c, id.Node{})
 	}
+	if proto == ProtoMeet {
+		return t.serveMeeting(c)
+	}
 	if proto == ProtoJoin {
 		t.joins.add(c)
 		c.onClose(func() { t.joins.remove(c) })
@@ -105,7 +108,7 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 
 // admit returns an error unless node may use proto.
 func (t *Transport) admit(node id.Node, proto Proto) error {
-	if proto == ProtoJoin {
+	if proto == ProtoJoin || proto == ProtoMeet {
 		return nil
 	}
 	if node == t.Self() || !t.members.IsMember(node) {

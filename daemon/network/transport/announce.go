@@ -25,6 +25,8 @@ const (
 type announcement struct {
 	Addresses []string  `json:"addresses"`
 	Neighbors []id.Node `json:"neighbors,omitempty"`
+	// Statements is the result of Proofs.Issue for the peer. It is left out unless it has changed.
+	Statements []byte `json:"statements,omitempty"`
 }
 
 func decodeAnnouncement(line []byte) (a announcement, err error) {
@@ -39,7 +41,7 @@ func (t *Transport) sendAnnouncements(s *session) error {
 		return err
 	}
 	defer c.Close()
-	var sent []byte
+	var sent, sentStatements []byte
 	for s.ctx.Err() == nil {
 		linksChanged := t.links.watch()
 		addressesChanged := t.book.Changed()
@@ -51,11 +53,17 @@ func (t *Transport) sendAnnouncements(s *session) error {
 		if err != nil {
 			return err
 		}
-		if !bytes.Equal(line, sent) {
-			if _, err := c.Write(append(line, '\n')); err != nil {
+		statements := t.proofs.Issue(s.node)
+		newStatements := !bytes.Equal(statements, sentStatements)
+		if newStatements || !bytes.Equal(line, sent) {
+			if newStatements {
+				a.Statements = statements
+			}
+			if err := json.NewEncoder(c).Encode(a); err != nil {
 				return err
 			}
 			sent = line
+			sentStatements = statements
 			_ = ctxutil.Sleep(s.ctx, announceGap)
 		}
 		select {
@@ -81,6 +89,9 @@ func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
 		}
 		t.links.setNeighbors(s, a.Neighbors)
 		t.recordAnnounced(s.node, a.Addresses)
+		if len(a.Statements) > 0 && t.proofs.Collect(a.Statements) {
+			t.links.update(func() {}) // the other peers get the new statements
+		}
 		_ = ctxutil.Sleep(s.ctx, announceGap)
 	}
 	return errors.Join(lines.Err(), c.Close())

@@ -48,7 +48,12 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
-	return &Conn{Conn: tc, raw: raw, node: want, run: runOf(tc.ConnectionState())}, nil
+	node, _, err := peerOf(tc.ConnectionState())
+	if err != nil {
+		_ = raw.Close()
+		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
+	}
+	return &Conn{Conn: tc, raw: raw, node: node, run: runOf(tc.ConnectionState())}, nil
 }
 
 // carrier is the kind of connection that carries an exchange with a member.
@@ -81,7 +86,7 @@ func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidat
 	return c, nil
 }
 
-// dialSession implements dialFunc. Of the routes that connect, only the first offers a session.
+// dialSession connects to node over one route. Of the routes that connect, only the first offers a session.
 func (t *Transport) dialSession(ctx context.Context, node id.Node, route candidate) (err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {

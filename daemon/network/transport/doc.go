@@ -25,8 +25,14 @@
 // The certificate also states the node's rules version, as the organizational unit "rules N". If the
 // two differ, both sides close the connection right after the handshake; see [RulesError].
 //
-// ALPN selects the [Proto]. Only the join protocol is open to non-members, and it is never
-// relayed. Membership is checked during the handshake and again on every read.
+// ALPN selects the [Proto]. Only the join and meet protocols are open to non-members, and they are
+// never relayed. Membership is checked during the handshake and again on every read.
+//
+// # Meeting
+//
+// A node that is refused, or finds an unknown node at a member's address, dials again with
+// [ProtoMeet]. The client and then the server send a proof of membership: a big-endian 16-bit size,
+// and at most [MaxProof] bytes. If one is accepted, an ordinary session follows. See [Proofs].
 //
 // # Copies
 //
@@ -41,7 +47,7 @@
 // Every stream and every member connection starts with one byte that gives its purpose:
 //
 //	1  session    yamux follows; the receiver accepts by sending its first frame
-//	2  announce   lines of JSON {addresses, neighbors}, sent when they change
+//	2  announce   lines of JSON {addresses, neighbors, statements}, sent when they change
 //	3  raft       the protocol of hashicorp/raft
 //	4  peer       the protocol of package peers
 //	5  relay      a 32-byte node ID, then bytes to forward to that node

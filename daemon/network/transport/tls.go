@@ -19,6 +19,7 @@ type Proto string
 const (
 	ProtoMember Proto = "lockstep-member/2"
 	ProtoJoin   Proto = "lockstep-join/2"
+	ProtoMeet   Proto = "lockstep-meet/1"
 )
 
 var (
@@ -78,7 +79,7 @@ func baseConfig(i *Identity) *tls.Config {
 // client gets an alert before any of its application data is parsed.
 func serverConfig(i *Identity, admit func(id.Node, Proto) error) *tls.Config {
 	c := baseConfig(i)
-	c.NextProtos = []string{string(ProtoMember), string(ProtoJoin)}
+	c.NextProtos = []string{string(ProtoMember), string(ProtoJoin), string(ProtoMeet)}
 	c.ClientAuth = tls.RequireAnyClientCert
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		node, proto, err := peerOf(cs)
@@ -90,7 +91,8 @@ func serverConfig(i *Identity, admit func(id.Node, Proto) error) *tls.Config {
 	return c
 }
 
-// clientConfig returns a configuration that accepts only the key want.
+// clientConfig returns a configuration that accepts only the key want. For ProtoMeet, a zero want
+// stands for any key.
 func clientConfig(i *Identity, want id.Node, proto Proto) *tls.Config {
 	c := baseConfig(i)
 	c.NextProtos = []string{string(proto)}
@@ -102,7 +104,8 @@ func clientConfig(i *Identity, want id.Node, proto Proto) *tls.Config {
 		if err != nil {
 			return err
 		}
-		if node != want {
+		anyKey := proto == ProtoMeet && want.IsZero()
+		if node != want && !anyKey {
 			return &WrongKeyError{Want: want, Got: node}
 		}
 		if got != proto {
@@ -126,7 +129,7 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 		return id.Node{}, "", fmt.Errorf("%w: zero key", ErrBadPeer)
 	}
 	p := Proto(cs.NegotiatedProtocol)
-	if p != ProtoMember && p != ProtoJoin {
+	if p != ProtoMember && p != ProtoJoin && p != ProtoMeet {
 		return id.Node{}, "", fmt.Errorf("%w: no protocol was negotiated", ErrBadPeer)
 	}
 	return id.Node(key), p, nil

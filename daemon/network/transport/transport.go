@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -40,6 +41,8 @@ type Options struct {
 	// Listener becomes the transport's property. Run closes it.
 	Listener net.Listener
 	Members  Members
+	// Proofs lets members that have never met accept each other. It may be nil.
+	Proofs Proofs
 	// Addresses provides the addresses to dial and those to announce for this node. The transport
 	// adds the ones that it learns. The default is an empty book.
 	Addresses *addrbook.Book
@@ -55,6 +58,7 @@ type Transport struct {
 	identity *Identity
 	listener net.Listener
 	members  Members
+	proofs   Proofs
 	book     *addrbook.Book
 	log      *slog.Logger
 	server   *tls.Config
@@ -64,6 +68,9 @@ type Transport struct {
 	handshakes, joins connLimiter
 	circuits          circuitLimiter
 	sent, received    atomic.Uint64
+
+	meetings  *rate.Limiter // see Meet
+	strangers chan string   // addresses from Meet
 
 	raftListener, peerListener, joinListener *queueListener
 
@@ -79,6 +86,9 @@ func New(o Options) *Transport {
 		identity:     o.Identity,
 		listener:     o.Listener,
 		members:      o.Members,
+		proofs:       o.Proofs,
+		meetings:     rate.NewLimiter(meetRate, meetBurst),
+		strangers:    make(chan string, meetBurst),
 		book:         cmp.Or(o.Addresses, addrbook.New()),
 		log:          cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
 		timeout:      cmp.Or(o.HandshakeTimeout, handshakeTimeout),
@@ -87,6 +97,9 @@ func New(o Options) *Transport {
 		raftListener: newQueueListener(self),
 		peerListener: newQueueListener(self),
 		joinListener: newQueueListener(self),
+	}
+	if t.proofs == nil {
+		t.proofs = noProofs{}
 	}
 	t.server = serverConfig(o.Identity, t.admit)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
@@ -102,7 +115,8 @@ func New(o Options) *Transport {
 // called only once.
 func (t *Transport) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = t.listener.Close() })()
-	t.workers.Go(func() { t.links.run(t.dialSession) })
+	t.workers.Go(func() { t.links.run(t.dialOrMeet) })
+	t.workers.Go(t.meetStrangers)
 	err := t.accept(ctx)
 
 	t.cancel(net.ErrClosed)

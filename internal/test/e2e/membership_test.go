@@ -193,8 +193,8 @@ func TestPromoteDemoteAndTransfer(t *testing.T) {
 	waitSynced(t, ctx, c, leader)
 }
 
-// A node that was offline while its only peer was replaced refuses the replacement, which it
-// does not know. The replacement must not conclude that it has been removed.
+// A node that was offline while its only peer was replaced refuses the replacement, until that
+// has proven its membership. The replacement must not conclude that it has been removed.
 func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
@@ -228,15 +228,37 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	}
 }
 
-// A node without a leader must not conclude that it was removed when its only online peer has never
-// heard of it.
-func TestRefusalWithoutLeaderIsNotRemoval(t *testing.T) {
+// c joined while b was off. They sync with each other although a, which admitted c, is gone.
+func TestMembersThatHaveNeverMetSync(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 2*time.Minute)
 	all := startCluster(t, ctx, 2)
 	a, b := all.Nodes[0], all.Nodes[1]
 	must(t, b.Stop(ctx))
+	c, err := all.Add(ctx, "c")
+	must(t, err)
+	lockstep(t, ctx, c, 0, "folder", "add", c.Tree, "--name", folderName)
+	writeFile(t, c, "before", []byte("1"))
+	lockstep(t, ctx, c, 0, "wait", folderName, "--all")
+	must(t, a.Stop(ctx))
+	must(t, b.Start(ctx))
+	must(t, harness.WaitTree(ctx, snapshot(t, c), b))
+	writeFile(t, b, "after", []byte("2"))
+	must(t, harness.WaitTree(ctx, snapshot(t, b), c))
+}
+
+// A node without a leader must not conclude that it was removed when its only online peer has never
+// heard of it. That peer has none of the log, so it accepts no proof of membership.
+func TestRefusalWithoutLeaderIsNotRemoval(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	all := startCluster(t, ctx, 1)
+	a := all.Nodes[0]
+	b, err := all.NewNode("b")
+	must(t, err)
+	must(t, b.Init(ctx, "join", strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)))
 	c, err := all.Add(ctx, "c")
 	must(t, err)
 	waitRoles(t, ctx, c, map[string]string{"a": "voter", "b": "learner", "c": "learner"})

@@ -1,0 +1,186 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// proofNote is the key of this node's encoded proof in the local store.
+const proofNote = "proof"
+
+var (
+	errHasLeader = errors.New("this machine gets the members from its leader")
+	errNoChain   = errors.New("no current statement leads to a member that this machine knows")
+	errNoRoom    = errors.New("its signer has introduced too many machines")
+)
+
+// ProofsOptions holds the dependencies of Proofs. All are required.
+type ProofsOptions struct {
+	Cluster   id.Cluster
+	Identity  *transport.Identity
+	Members   *Members
+	Local     *local.DB
+	HasLeader func() bool
+	Log       *slog.Logger
+}
+
+// Proofs lets members that have never met accept each other. Connected members sign statements about
+// each other, and pass on those that they hold. A node's proof is the statements that lead to it.
+// Proofs implements transport.Proofs, and is safe for concurrent use.
+type Proofs struct {
+	opts ProofsOptions
+
+	mu     sync.Mutex  // guards the fields below
+	own    []statement // see leadingTo
+	issued map[id.Node]statement
+}
+
+// NewProofs returns Proofs with the statements that earlier runs have collected.
+func NewProofs(opts ProofsOptions) *Proofs {
+	p := &Proofs{opts: opts, issued: make(map[id.Node]statement)}
+	if err := p.load(); err != nil {
+		opts.Log.Warn("ignoring the saved proof of membership; other members will renew it", "error", err)
+	}
+	return p
+}
+
+func (p *Proofs) load() error {
+	var data []byte
+	if _, err := p.opts.Local.ReadNote(proofNote, &data); err != nil {
+		return err
+	}
+	saved, err := decodeProof(p.opts.Cluster, data)
+	p.own = leadingTo(p.opts.Identity.ID(), saved) // none, if the key has been replaced
+	return err
+}
+
+func (p *Proofs) save() error {
+	data, err := json.Marshal(encodeProof(p.own))
+	if err != nil {
+		return err
+	}
+	return p.opts.Local.SetNote(proofNote, data, true)
+}
+
+// Own implements transport.Proofs.
+func (p *Proofs) Own() []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return encodeProof(p.own)
+}
+
+// Issue implements transport.Proofs. It vouches only for members that the log has admitted.
+func (p *Proofs) Issue(member id.Node) []byte {
+	index, confirmed := p.opts.Members.confirmedAt(member)
+	if !confirmed {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s, signed := p.issued[member]
+	if !signed {
+		s = signStatement(p.opts.Identity, p.opts.Cluster, member, index)
+		p.issued[member] = s
+	}
+	proof := append([]statement{s}, p.own...)
+	return encodeProof(proof[:min(len(proof), maxStatements)])
+}
+
+// Collect implements transport.Proofs.
+func (p *Proofs) Collect(issued []byte) bool {
+	received, err := decodeProof(p.opts.Cluster, issued)
+	if err != nil {
+		p.opts.Log.Debug("ignoring a member's statements", "error", err)
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// If there are too many, those of former members go first.
+	var current, former []statement
+	for _, s := range slices.Concat(p.own, received) {
+		if p.opts.Members.IsMember(s.Signer) {
+			current = append(current, s)
+		} else {
+			former = append(former, s)
+		}
+	}
+	next := leadingTo(p.opts.Identity.ID(), append(current, former...))
+	next = next[:min(len(next), maxStatements)]
+	if slices.Equal(next, p.own) {
+		return false
+	}
+	p.own = next
+	if err := p.save(); err != nil {
+		p.opts.Log.Warn("cannot save the proof of membership", "error", err)
+	}
+	return true
+}
+
+// Wanted implements transport.Proofs. A node that has a leader learns of new members from the log.
+func (p *Proofs) Wanted() bool { return !p.opts.HasLeader() }
+
+// Accept implements transport.Proofs.
+func (p *Proofs) Accept(stranger id.Node, proof []byte) error {
+	if !p.Wanted() {
+		return errHasLeader
+	}
+	statements, err := decodeProof(p.opts.Cluster, proof)
+	if err != nil {
+		return err
+	}
+	signer, err := p.opts.Members.introduceProven(stranger, statements)
+	if err != nil {
+		return err
+	}
+	p.opts.Members.OnChange()
+	p.opts.Log.Info("accepting a new member until the log confirms it", "node", stranger, "introduced_by", p.opts.Members.Name(signer))
+	return nil
+}
+
+// confirmedAt reports whether the log has admitted n, and returns an index at which n is a member.
+func (m *Members) confirmedAt(n id.Node) (index uint64, confirmed bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.index, m.index != 0 && m.isConfirmed(n)
+}
+
+// introduceProven makes n a provisional member if verified statements lead to it from a member, and
+// returns that member. It ignores statements that are not newer than this node's view, and those by
+// or about a node that is known to have been removed or replaced. The caller must call OnChange.
+func (m *Members) introduceProven(n id.Node, statements []statement) (signer id.Node, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// Without any of the log, this node cannot tell who was removed before it joined.
+	if m.index == 0 || !m.isConfirmed(m.self) || m.isConfirmed(n) {
+		return id.Node{}, errNoChain
+	}
+	statements = slices.DeleteFunc(statements, func(s statement) bool { return s.Index <= m.index || s.Signer == m.self })
+	if shortestChain(n, statements, m.isConfirmed) == nil {
+		return id.Node{}, errNoChain // before strangers can make this node read its store
+	}
+	former, err := m.formerNodes()
+	if err != nil {
+		return id.Node{}, err
+	}
+	statements = slices.DeleteFunc(statements, func(s statement) bool { return former[s.Signer] || former[s.Subject] })
+	chain := shortestChain(n, statements, m.isConfirmed)
+	if chain == nil {
+		return id.Node{}, errNoChain
+	}
+	var in introduction
+	for _, s := range chain {
+		in = append(in, claim{by: s.Signer, index: s.Index})
+	}
+	if m.roomFor(in.sponsor()) <= 0 {
+		return id.Node{}, errNoRoom
+	}
+	m.introduced[n] = in
+	return in.sponsor(), nil
+}
