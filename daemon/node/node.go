@@ -92,6 +92,7 @@ type node struct {
 	proposer   *propose.Proposer
 	quorum     *cluster.Quorum
 	admission  *cluster.Admission
+	follower   *cluster.LogFollower
 	standings  *cluster.Standings
 	introducer *cluster.Introducer
 	// previousAddresses are this node's own addresses at the end of its last run.
@@ -266,6 +267,7 @@ func (n *node) runCluster(ctx context.Context) error {
 	startAll(ctx, g,
 		n.proposer.Run,
 		n.detector.Run,
+		n.follower.Run,
 		n.admission.Run,
 		n.standings.Run,
 		n.keepers.Run,

@@ -167,6 +167,7 @@ func (n *node) wireCluster() error {
 	n.introducer = &cluster.Introducer{
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Peers: n.peers, Addresses: n.addresses, Log: n.log,
 	}
+	n.follower = cluster.NewLogFollower(cluster.LogFollowerOptions{Members: n.members, Raft: n.raft, Peers: n.peers, Lineage: n.detector, Log: n.log})
 	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Admission: n.admission, Members: n.members, Quorum: n.quorum, Machine: n.machine,
 		Local: n.local, Peers: n.peers, Proposer: n.proposer, Addresses: n.addresses, Log: n.log, Changed: func() { n.changes.Notify() },
@@ -310,7 +311,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
-		Folders: n.folders, Detector: n.detector, Remotes: n.remotes, Purger: n.purger,
+		Folders: n.folders, Detector: n.detector, Follower: n.follower, Remotes: n.remotes, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
 	}
 }

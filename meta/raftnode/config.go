@@ -67,23 +67,26 @@ func (n *Node) config() *raft.Config {
 // timeout. The library has no call for this, but shortening the timeout makes it check for a
 // leader immediately.
 func (n *Node) campaignIfSoleVoter() {
-	rc := n.raft.ReloadableConfig()
-	voters := 0
-	self := false
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-			self = self || s.ID == serverID(n.self)
-		}
-	}
-	if voters != 1 || !self {
+	if !n.isSoleVoter() {
 		return
 	}
+	rc := n.raft.ReloadableConfig()
 	rc.HeartbeatTimeout = n.timings.Heartbeat
 	rc.ElectionTimeout = n.timings.Heartbeat
 	if err := n.raft.ReloadConfig(rc); err != nil {
 		n.log.Error("failed to start the initial election", "error", err)
 	}
+}
+
+// isSoleVoter reports whether this node is the only voter in its latest configuration.
+func (n *Node) isSoleVoter() bool {
+	c := n.raft.GetConfiguration().Configuration()
+	for _, s := range c.Servers {
+		if s.Suffrage == raft.Voter && s.ID != serverID(n.self) {
+			return false
+		}
+	}
+	return isVoter(c, serverID(n.self))
 }
 
 func serverID(n id.Node) raft.ServerID { return raft.ServerID(n.String()) }

@@ -37,6 +37,11 @@
 // checkRequest rejects requests that would cause a panic. The interceptor also rewrites some
 // requests to avoid liveness problems in the library; see skipCompacted and asVoter.
 //
+// # Catching up
+//
+// Without a leader, [Node.CatchUp] gets committed entries or a snapshot from another member's
+// [Node.ServeLog], and hands them to the library in requests that name no leader.
+//
 // # Upgrades
 //
 // When [meta.RulesVersion] changes, the node takes a snapshot and compacts the older entries, so that

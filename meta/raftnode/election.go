@@ -67,7 +67,7 @@ func (n *Node) rescueLoop(ctx context.Context) error {
 				continue // an election would only be disruptive
 			}
 			n.log.Info("starting an election because there is no leader and this node's demotion may be uncommitted")
-			if err := n.trans.inject(ctx, n.timeoutNow()); err != nil && ctx.Err() == nil {
+			if _, err := n.trans.call(ctx, n.timeoutNow(), nil); err != nil && ctx.Err() == nil {
 				n.log.Warn("failed to start an election", "error", err)
 			}
 		}

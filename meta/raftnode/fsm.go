@@ -37,6 +37,8 @@ type fsm struct {
 	// applied is called after each batch with the index of the last entry that is not an empty
 	// command, or 0.
 	applied func(wanted uint64)
+	// dropSuperseded is called with the index and term of each snapshot that Raft has restored.
+	dropSuperseded func(index, term uint64) error
 
 	// seen is the last index that Raft has delivered or restored since startup.
 	seen uint64
@@ -171,7 +173,14 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 	if !ok {
 		return errForeign
 	}
-	return f.restore(o.snap)
+	if err := f.restore(o.snap); err != nil {
+		return err
+	}
+	if err := f.dropSuperseded(o.snap.m.Index, o.snap.m.Term); err != nil {
+		f.stop(err)
+		return err
+	}
+	return nil
 }
 
 // restore installs a verified snapshot.

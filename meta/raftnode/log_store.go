@@ -200,6 +200,24 @@ func (s *logStore) IsMonotonic() bool {
 	return err == nil && last <= s.restored()
 }
 
+// dropSuperseded deletes the entries up to the index of a restored snapshot if the last of them is from
+// another term. Raft would keep them if the log is longer, and they would pass for committed. The later
+// entries must stay until others replace them, because Raft remembers where the log ends.
+func (s *logStore) dropSuperseded(index, term uint64) error {
+	var l raft.Log
+	if s.inner.GetLog(index, &l) != nil || l.Term == term {
+		return nil
+	}
+	first, err := s.inner.FirstIndex()
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.clearCache()
+	s.mu.Unlock()
+	return s.write(func() error { return s.inner.DeleteRange(first, index) })
+}
+
 // write runs op with a timeout. After an error or timeout, all later writes fail. Without the
 // timeout, a leader with a hung disk would keep sending heartbeats and prevent an election
 // forever.

@@ -269,7 +269,7 @@ func newNode(o Options) (*Node, error) {
 	n.logs.onBroken = n.fail
 	n.fsm = &fsm{
 		m: n.m, store: o.Store, fs: n.opts.FS, scratch: n.snaps.dir, log: n.log,
-		fail: n.fail, applied: n.onApplied,
+		fail: n.fail, applied: n.onApplied, dropSuperseded: n.logs.dropSuperseded,
 	}
 	n.logs.durable = n.fsm.durable.Load
 	n.logs.restored = n.fsm.restored.Load

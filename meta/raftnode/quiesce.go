@@ -45,7 +45,14 @@ type quietTransport struct {
 }
 
 // SetHeartbeatHandler implements raft.Transport.
-func (t *quietTransport) SetHeartbeatHandler(handler func(raft.RPC)) {
+func (t *quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	handler := func(rpc raft.RPC) {
+		// Like the library, leave the request unanswered if the node has stopped.
+		_ = t.node.trans.withoutHeartbeats(func() error {
+			handle(rpc)
+			return nil
+		})
+	}
 	t.heartbeat.Store(&handler)
 	t.Transport.SetHeartbeatHandler(handler)
 }

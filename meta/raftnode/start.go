@@ -60,6 +60,7 @@ func (n *Node) bootstrap() error {
 //     restored now, or the entries in between would be skipped.
 //   - If the log ends before the newest snapshot, the node crashed before deleting the log. It
 //     is deleted now, or Raft would append after a gap.
+//   - The same goes for entries that the newest snapshot has superseded.
 //   - If the store is ahead of the log and snapshots, the result is ErrStateBehind.
 //   - If the log starts after the store or newest snapshot ends, the result is ErrLogGap.
 func (n *Node) reconcileState() error {
@@ -78,6 +79,11 @@ func (n *Node) reconcileState() error {
 		}
 		if err := n.fsm.restore(snap); err != nil {
 			return err
+		}
+	}
+	if metas, err := n.snaps.List(); err == nil && len(metas) > 0 {
+		if err := n.logs.dropSuperseded(metas[0].Index, metas[0].Term); err != nil {
+			return fmt.Errorf("remove superseded log entries: %w", err)
 		}
 	}
 	first, err := n.disk.FirstIndex()

@@ -46,13 +46,18 @@ type interceptor struct {
 	filter         func(command any) (any, error) // see Node.filterRequest
 	alreadyApplied func(*raft.InstallSnapshotRequest) bool
 	out            chan raft.RPC
+	requests       chan struct{} // semaphore; see exclusively
+	heartbeats     chan struct{} // semaphore; see withoutHeartbeats
 	stop           chan struct{}
 	once           sync.Once
 	done           sync.WaitGroup
 }
 
 func newInterceptor(t Transport, filter func(command any) (any, error), alreadyApplied func(*raft.InstallSnapshotRequest) bool) *interceptor {
-	i := &interceptor{Transport: t, filter: filter, alreadyApplied: alreadyApplied, out: make(chan raft.RPC), stop: make(chan struct{})}
+	i := &interceptor{
+		Transport: t, filter: filter, alreadyApplied: alreadyApplied, out: make(chan raft.RPC),
+		requests: make(chan struct{}, 1), heartbeats: make(chan struct{}, 1), stop: make(chan struct{}),
+	}
 	i.done.Go(i.forward)
 	return i
 }
@@ -62,18 +67,55 @@ func (i *interceptor) forward() {
 	for {
 		select {
 		case rpc := <-in:
-			command, err := i.filter(rpc.Command)
-			if err != nil {
-				i.respond(rpc, raft.RPCResponse{Error: err})
-				continue
-			}
-			rpc.Command = command
-			if !i.deliver(rpc) {
+			if i.exclusively(context.Background(), func() error { return i.handle(rpc) }) != nil {
 				return
 			}
 		case <-i.stop:
 			return
 		}
+	}
+}
+
+// handle filters and delivers a request. It returns ErrStopped once the transport is closed.
+func (i *interceptor) handle(rpc raft.RPC) error {
+	command, err := i.filter(rpc.Command)
+	if err != nil {
+		i.respond(rpc, raft.RPCResponse{Error: err})
+		return nil
+	}
+	rpc.Command = command
+	if !i.deliver(rpc) {
+		return ErrStopped
+	}
+	return nil
+}
+
+// exclusively calls fn while no snapshot is being installed and no request from a peer is passed to Raft,
+// apart from heartbeats.
+func (i *interceptor) exclusively(ctx context.Context, fn func() error) error {
+	return i.holding(ctx, i.requests, fn)
+}
+
+// withoutHeartbeats calls fn while Raft's heartbeat handler is not running.
+func (i *interceptor) withoutHeartbeats(fn func() error) error {
+	return i.holding(context.Background(), i.heartbeats, fn)
+}
+
+// holding calls fn with a semaphore held, unless the transport is closed.
+func (i *interceptor) holding(ctx context.Context, semaphore chan struct{}, fn func() error) error {
+	select {
+	case semaphore <- struct{}{}:
+	case <-i.stop:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	defer func() { <-semaphore }()
+	select {
+	case <-i.stop: // the previous holder may have left its request unfinished
+		return ErrStopped
+	default:
+		return fn()
 	}
 }
 
@@ -135,26 +177,27 @@ func (i *interceptor) Close() error {
 	return err
 }
 
-// inject delivers a request to the local Raft instance as if a peer had sent it.
-func (i *interceptor) inject(ctx context.Context, command any) error {
+// call delivers a request to the local Raft instance as if a peer had sent it, and returns the
+// response. data is nil except for a snapshot.
+func (i *interceptor) call(ctx context.Context, command any, data io.Reader) (any, error) {
 	response := make(chan raft.RPCResponse, 1)
 	select {
-	case i.out <- raft.RPC{Command: command, RespChan: response}:
+	case i.out <- raft.RPC{Command: command, Reader: data, RespChan: response}:
 	case <-i.stop:
-		return ErrStopped
+		return nil, ErrStopped
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 	select {
 	case r := <-response:
 		if r.Error != nil {
-			return fmt.Errorf("local raft request: %w", r.Error)
+			return nil, fmt.Errorf("local raft request: %w", r.Error)
 		}
-		return nil
+		return r.Response, nil
 	case <-i.stop:
-		return ErrStopped
+		return nil, ErrStopped
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 }
 
@@ -165,7 +208,7 @@ func (n *Node) filterRequest(command any) (any, error) {
 		return nil, err
 	}
 	if req, ok := command.(*raft.AppendEntriesRequest); ok {
-		return skipCompacted(req, n.logs, n.snaps), nil
+		return skipCompacted(limitCommit(req), n.logs, n.snaps), nil
 	}
 	r := n.started.Load()
 	if r == nil {
@@ -188,6 +231,15 @@ func (n *Node) alreadyApplied(req *raft.InstallSnapshotRequest) bool {
 // errNotVoter rejects a leadership transfer to a learner. The library would let the learner
 // become leader and stay so.
 var errNotVoter = errors.New("this node is not a voter")
+
+// limitCommit returns req with a commit index no greater than its last entry, as in the Raft paper.
+// The library would commit whatever follows in the receiver's log, which may be stale. req is not
+// modified.
+func limitCommit(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	out := *req
+	out.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
+	return &out
+}
 
 // skipCompacted returns req without the entries that this node has already compacted into a
 // snapshot. That is safe because they are committed and so identical on every later leader. req

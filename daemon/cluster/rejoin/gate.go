@@ -75,26 +75,33 @@ func (g *gate) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, fmt.Errorf("dial Raft peer: %w", err)
 	}
-	if ok, _ := g.detector.allowed(node); !ok {
-		if err := g.checkOutbound(node); err != nil {
-			return nil, err
-		}
+	if err := g.detector.Check(g.ctx, node); err != nil {
+		return nil, err
 	}
 	return g.StreamLayer.Dial(address, timeout)
 }
 
-// checkOutbound is like waitInbound but fails at once if the member is unreachable, since Raft
-// redials.
-func (g *gate) checkOutbound(node id.Node) error {
-	ctx, cancel := context.WithTimeout(g.ctx, gateTimeout)
+// Allowed reports whether Raft may talk to a member, according to the heartbeats so far.
+func (d *Detector) Allowed(node id.Node) bool {
+	ok, _ := d.allowed(node)
+	return ok
+}
+
+// Check returns an error unless Raft may talk to a member. It exchanges heartbeats if it has to, and
+// fails at once if the member is unreachable.
+func (d *Detector) Check(ctx context.Context, node id.Node) error {
+	if d.Allowed(node) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, gateTimeout)
 	defer cancel()
 	select {
-	case <-g.detector.started:
+	case <-d.started:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	err := g.detector.opts.Peers.Refresh(ctx, node)
-	if ok, _ := g.detector.allowed(node); ok {
+	err := d.opts.Peers.Refresh(ctx, node)
+	if d.Allowed(node) {
 		return nil
 	}
 	if err == nil {

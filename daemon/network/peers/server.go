@@ -47,6 +47,7 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+proposePath, p.servePropose)
 	mux.HandleFunc("POST "+heartbeatPath, p.serveHeartbeat)
 	mux.HandleFunc("POST "+membersPath, p.serveMembers)
+	mux.HandleFunc("POST "+logPath, p.serveLog)
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)
 	mux.HandleFunc("POST "+catchUpPath, p.serveCatchUp)

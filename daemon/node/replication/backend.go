@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -33,6 +34,7 @@ type Backend struct {
 	Share    *fetch.Share
 	Folders  *manager.Manager
 	Detector *rejoin.Detector
+	Follower *cluster.LogFollower
 	Remotes  *remote.Service
 	Purger   *purge.Service
 
@@ -81,6 +83,7 @@ func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, 
 // Heartbeat processes a peer's heartbeat and returns the reply.
 func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Detector.Observe(from, h)
+	b.Follower.Heard()
 	b.Remotes.ObserveSupersession(h.Supersession)
 	b.Purger.ObserveErasure(from, h)
 	out := b.State(from)
@@ -102,6 +105,11 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Supersession: b.Remotes.Supersession(),
 		Lineage:      b.Detector.Report(to),
 	}
+}
+
+// ServeLog implements peers.LogServer.
+func (b *Backend) ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error {
+	return b.Follower.ServeLog(ctx, from, request, w)
 }
 
 // ReadRemotes implements peers.RemoteReader.

@@ -1,0 +1,101 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+const (
+	logPath = "/v1/log"
+	// logTimeout limits each wait for data. A peer verifies a whole snapshot before it sends any.
+	logTimeout = 2 * time.Minute
+)
+
+// LogServer is an optional interface of a Backend that serves Peers.FetchLog.
+type LogServer interface {
+	// ServeLog answers a member's request with raftnode.Node.ServeLog, or refuses it.
+	ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error
+}
+
+// FetchLog passes the request of a raftnode.LogSource to a peer. It returns ErrStatus if the peer refuses.
+// The caller must close the response.
+func (p *Peers) FetchLog(ctx context.Context, node id.Node, request []byte) (io.ReadCloser, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	watchdog := time.AfterFunc(logTimeout, func() { cancel(errStalled) })
+	defer watchdog.Stop()
+	resp, err := p.post(ctx, p.streams, node, logPath, bytes.NewReader(request))
+	if err != nil {
+		defer cancel(nil)
+		return nil, cause(ctx, err)
+	}
+	body := &logResponse{body: resp.Body, watchdog: watchdog, cancel: cancel}
+	if resp.StatusCode != http.StatusOK {
+		defer body.Close()
+		return nil, statusError(resp)
+	}
+	return body, nil
+}
+
+// logResponse is a response body whose reads time out.
+type logResponse struct {
+	body     io.ReadCloser
+	watchdog *time.Timer
+	cancel   context.CancelCauseFunc
+}
+
+// Read implements io.Reader.
+func (r *logResponse) Read(b []byte) (int, error) {
+	r.watchdog.Reset(logTimeout)
+	defer r.watchdog.Stop()
+	return r.body.Read(b)
+}
+
+// Close implements io.Closer.
+func (r *logResponse) Close() error {
+	defer r.cancel(nil)
+	return r.body.Close()
+}
+
+func (p *Peers) serveLog(w http.ResponseWriter, r *http.Request) {
+	request, ok := readBody(w, r, int64(raftnode.LogRequestLen))
+	if !ok {
+		return
+	}
+	server, ok := p.backend.(LogServer)
+	if !ok {
+		http.NotFound(w, r)
+		return
+	}
+	out := &logWriter{w: w, isMember: func() bool { return p.transport.IsMember(caller(r)) }}
+	err := server.ServeLog(r.Context(), caller(r), request, out)
+	if err == nil {
+		return
+	}
+	if out.started {
+		panic(http.ErrAbortHandler)
+	}
+	http.Error(w, err.Error(), http.StatusConflict)
+}
+
+// logWriter writes a response for as long as its reader makes progress and remains a member.
+type logWriter struct {
+	w        http.ResponseWriter
+	isMember func() bool
+	started  bool
+}
+
+// Write implements io.Writer.
+func (l *logWriter) Write(b []byte) (int, error) {
+	l.started = true
+	if !l.isMember() {
+		return 0, http.ErrAbortHandler
+	}
+	_ = http.NewResponseController(l.w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	return l.w.Write(b)
+}
