@@ -9,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
-	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -18,42 +17,33 @@ import (
 // introduceInterval is how often a node without a leader looks for members that it does not know.
 const introduceInterval = time.Second
 
-// Introducer finds the members that joined while this node was offline. The node would otherwise
-// refuse them, and would never get the log if one of them is the leader. All fields are required.
+// Introducer accepts the members that an invite has named to a node that reaches none that it knows. It
+// also ends all introductions once the node has caught up with a leader. All fields are required.
 type Introducer struct {
 	Home      home.Dir
 	Members   *Members
 	Machine   *meta.Machine
 	Quorum    *Quorum
-	Peers     *peers.Peers
 	Addresses *addrbook.Book
 	Log       *slog.Logger
+}
+
+// MemberList is one node's view of the membership.
+type MemberList struct {
+	// Index is the Raft log index that the list reflects.
+	Index uint64 `json:"index"`
+	// Nodes maps each member to its known addresses.
+	Nodes map[id.Node][]string `json:"nodes"`
 }
 
 // SaveIntroduction durably passes the members in r to the Introducer of the node in h, which may
 // be running.
 func SaveIntroduction(h home.Dir, r join.Response) error {
-	return home.WriteJSON(h.Path(home.IntroductionFile), peers.MemberList{Index: r.Index, Nodes: r.Addresses})
-}
-
-// ListMembers implements peers.MemberLister. It lists only the members in the applied log.
-func (in *Introducer) ListMembers() (list peers.MemberList, err error) {
-	v := in.Machine.View()
-	defer v.Close()
-	if list.Index, err = v.AppliedIndex(); err != nil {
-		return list, err
-	}
-	records, err := v.Nodes()
-	list.Nodes = make(map[id.Node][]string)
-	for _, r := range records {
-		list.Nodes[r.ID] = in.Addresses.Lookup(r.ID)
-	}
-	return list, err
+	return home.WriteJSON(h.Path(home.IntroductionFile), MemberList{Index: r.Index, Nodes: r.Addresses})
 }
 
 // Run introduces members whenever no leader is known, until ctx is done.
 func (in *Introducer) Run(ctx context.Context) error {
-	asked := make(map[id.Node]uint64) // each peer's applied index when it last sent a list
 	searching := true
 	for {
 		if in.Members.hasProvisional() { // a proof may have been accepted since the last look
@@ -62,12 +52,11 @@ func (in *Introducer) Run(ctx context.Context) error {
 		switch leader := in.Quorum.Leader(); {
 		case leader.IsZero():
 			searching = true
-			if err := in.search(ctx, asked); err != nil {
+			if err := in.introduceSaved(); err != nil {
 				return err
 			}
 		case searching && in.Machine.AppliedIndex() >= in.Quorum.AppliedIndex(leader):
 			searching = false
-			clear(asked)
 			_ = os.Remove(in.Home.Path(home.IntroductionFile)) // an outdated list is ignored anyway
 			if err := in.Members.EndIntroductions(); err != nil {
 				return err
@@ -79,40 +68,18 @@ func (in *Introducer) Run(ctx context.Context) error {
 	}
 }
 
-// search introduces the members named by the user's invite and by peers that are further ahead.
-func (in *Introducer) search(ctx context.Context, asked map[id.Node]uint64) error {
-	var saved peers.MemberList
-	if err := home.ReadJSON(in.Home.Path(home.IntroductionFile), &saved); err != nil {
+// introduceSaved introduces the members that SaveIntroduction has stored.
+func (in *Introducer) introduceSaved() error {
+	var list MemberList
+	if err := home.ReadJSON(in.Home.Path(home.IntroductionFile), &list); err != nil {
 		in.Log.Debug("cannot read the members from the last invite", "error", err)
 	}
-	if err := in.introduce(in.Members.Self(), saved); err != nil {
-		return err
-	}
-	for _, r := range in.Members.Records() {
-		applied := in.Quorum.AppliedIndex(r.ID)
-		if applied <= max(asked[r.ID], in.Machine.AppliedIndex()) || !in.Peers.Online(r.ID) {
-			continue
-		}
-		list, err := in.Peers.ListMembers(ctx, r.ID)
-		if err != nil {
-			in.Log.Debug("cannot get a peer's member list", "node", r.Name, "error", err)
-			continue
-		}
-		asked[r.ID] = applied
-		if err := in.introduce(r.ID, list); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (in *Introducer) introduce(by id.Node, list peers.MemberList) error {
 	if list.Index <= in.Machine.AppliedIndex() {
 		return nil
 	}
-	added, err := in.Members.Introduce(by, list)
+	added, err := in.Members.Introduce(in.Members.Self(), list)
 	for _, n := range added {
-		in.Log.Info("accepting a new member until the log confirms it", "node", n, "introduced_by", in.Members.Name(by))
+		in.Log.Info("accepting a new member until the log confirms it", "node", n)
 		if err := in.Addresses.Seed(n, list.Nodes[n]...); err != nil {
 			in.Log.Warn("cannot save a member's address", "node", n, "error", err)
 		}

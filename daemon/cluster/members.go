@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -245,7 +244,7 @@ func (m *Members) Refresh() error {
 //
 // Provisional members can connect, but they are not saved and cannot introduce others. They lapse
 // when the log reaches the list's index or removes by. The log alone removes members.
-func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node, err error) {
+func (m *Members) Introduce(by id.Node, list MemberList) (added []id.Node, err error) {
 	m.mu.Lock()
 	former, err := m.formerNodes()
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -167,7 +166,7 @@ func TestIntroductions(t *testing.T) {
 		commit(meta.NodeCmd{Op: meta.NodeAdmit, Invite: id.Digest(n), Record: meta.NodeRecord{ID: n, Name: "n"}})
 	}
 	introduce := func(by id.Node, index uint64) {
-		list := peers.MemberList{Index: index, Nodes: map[id.Node][]string{by: nil, removed: nil, replaced: nil, newcomer: nil, fake: nil}}
+		list := MemberList{Index: index, Nodes: map[id.Node][]string{by: nil, removed: nil, replaced: nil, newcomer: nil, fake: nil}}
 		if _, err := ms.Introduce(by, list); err != nil {
 			t.Fatal(err)
 		}

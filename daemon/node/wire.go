@@ -165,7 +165,7 @@ func (n *node) wireCluster() error {
 		Answers: n.transport.Answers,
 	})
 	n.introducer = &cluster.Introducer{
-		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Peers: n.peers, Addresses: n.addresses, Log: n.log,
+		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Addresses: n.addresses, Log: n.log,
 	}
 	n.follower = cluster.NewLogFollower(cluster.LogFollowerOptions{Members: n.members, Raft: n.raft, Peers: n.peers, Lineage: n.detector, Log: n.log})
 	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
@@ -312,7 +312,7 @@ func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector, Follower: n.follower, Remotes: n.remotes, Purger: n.purger,
-		Keeper: n.keepers, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
+		Keeper: n.keepers, HistoryReader: n.leases, Uptime: n.uptime,
 	}
 }
 

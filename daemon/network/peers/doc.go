@@ -53,6 +53,9 @@
 //
 // /v1/heartbeat carries a [Heartbeat] as JSON in each direction.
 //
+// /v1/log fetches committed Raft entries or a snapshot. Package raftnode defines
+// both the request and the response.
+//
 // /v1/reads asks whether the peer is reading history pruned up to a log index.
 // Unsure is 1 if the peer has not applied that index yet. Revision 0 is a backup.
 //

@@ -48,7 +48,7 @@ func FuzzExchanges(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := New(Options{Transport: carrier, Backend: fullBackend{new(fakeBackend)}, Members: m})
 		ctx := context.WithValue(t.Context(), nodeKey{}, other)
-		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveHas, p.serveReads, p.serveCatchUp} {
+		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveHas, p.serveReads, p.serveCatchUp, p.serveLog} {
 			serve(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/?folder="+id.Folder{7}.String(), bytes.NewReader(b)))
 		}
 		p.streams = new(http.Transport)
@@ -60,7 +60,10 @@ func FuzzExchanges(f *testing.F) {
 			t.Errorf("reading = %v for a response of %d bytes", reads, len(b))
 		}
 		_ = p.CatchUp(ctx, other, id.Folder{7}, 1)
-		_, _ = p.ListMembers(ctx, other)
+		if log, err := p.FetchLog(ctx, other, nil); err == nil {
+			_, _ = io.Copy(io.Discard, log)
+			log.Close()
+		}
 		_, _ = p.sendState(ctx, other)
 		_, _, _ = p.proposeTo(ctx, other, id.Folder{7}, nil)
 	})

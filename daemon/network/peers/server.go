@@ -46,7 +46,6 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+objectsPath, p.serveObjects)
 	mux.HandleFunc("POST "+proposePath, p.servePropose)
 	mux.HandleFunc("POST "+heartbeatPath, p.serveHeartbeat)
-	mux.HandleFunc("POST "+membersPath, p.serveMembers)
 	mux.HandleFunc("POST "+logPath, p.serveLog)
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)

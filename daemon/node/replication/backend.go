@@ -38,10 +38,9 @@ type Backend struct {
 	Remotes  *remote.Service
 	Purger   *purge.Service
 
-	// Requests about keepers, leases and members go to the components that own that state.
+	// Requests about keepers and leases go to the components that own that state.
 	peers.Keeper
 	peers.HistoryReader
-	peers.MemberLister
 }
 
 var (
