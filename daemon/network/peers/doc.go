@@ -15,6 +15,10 @@
 // peers that fail or send corrupt data. Nodes that pull the same large change
 // form a swarm and get most chunks from each other.
 //
+// A pull has the [Priority] of its context; see [WithPriority]. Requests wait for
+// their turn at the caller, which keeps about a second of data outstanding at each
+// peer. A node also delays its background uploads while it serves other pulls.
+//
 // Bandwidth limits apply only to objects. Objects that are stored uncompressed
 // are compressed in transit if the link is slow enough for that to save time.
 //
@@ -40,7 +44,9 @@
 // Kind is 1 for a chunk and 2 for a manifest node. State is 0 (missing), 1 (raw),
 // 2 (zstd) or 3 (unreadable); only 1 and 2 carry data. The query flag "soon" also
 // allows 4 (still being pulled) and 5 (an extra keep-alive frame with index 0).
-// The parameter "rate" is the caller's download rate in bytes per second.
+// The parameter "rate" is the caller's download rate in bytes per second. The flag
+// "background" marks that priority, and "entry" is the ID of the file that the
+// first object belongs to, in hex, for the peer's status.
 //
 // /v1/has takes the same request and returns one byte per object, 1 if present.
 //

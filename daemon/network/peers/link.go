@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -27,11 +25,11 @@ const (
 // self-synchronizing. The membership must not be queried with that lock held.
 type link struct {
 	node         id.Node
-	bulk, small  *semaphore.Weighted // limit the concurrent object requests of each kind of pull
-	inFlight     atomic.Int32        // object requests that are running or queued
-	rate         atomic.Int64        // recent bytes per second of one request; 0 if unknown
-	laggingUntil atomic.Int64        // Unix ns until which the peer gets no swarm share
-	in           rateMeter           // combined rate of all requests
+	line         line         // orders the object requests
+	inFlight     atomic.Int32 // object requests that are running or queued
+	rate         atomic.Int64 // recent bytes per second of one request; 0 if unknown
+	laggingUntil atomic.Int64 // Unix ns until which the peer gets no swarm share
+	in           rateMeter    // combined rate of all requests
 
 	seen    time.Time // arrival time of the latest heartbeat
 	last    Heartbeat
@@ -49,7 +47,7 @@ type link struct {
 }
 
 func newLink(node id.Node) *link {
-	l := &link{node: node, bulk: semaphore.NewWeighted(streamsPerMember), small: semaphore.NewWeighted(streamsPerMember)}
+	l := &link{node: node}
 	l.healthy.Store(true)
 	return l
 }

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// streamsPerMember limits the concurrent object requests to one peer, each of which uses a
+	// streamsPerMember limits the concurrent object requests of one priority to one peer. Each uses a
 	// connection. Four TLS streams saturate two cores.
 	streamsPerMember = 4
 	// memoryInFlight limits the bytes that all pulls together have received but not yet
@@ -117,6 +117,7 @@ type Peers struct {
 	remoteSlots   *semaphore.Weighted // limits requests for objects in buckets
 	up, down      *throttle           // nil if unlimited
 	compressor    compressor
+	flows         flows
 
 	run uint64        // Heartbeat.Run
 	seq atomic.Uint64 // the last Heartbeat.Seq

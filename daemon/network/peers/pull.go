@@ -76,6 +76,7 @@ func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, re
 		members:    p.candidates(folder, prefer),
 		results:    make(chan *request),
 		small:      size <= smallPull,
+		rank:       rankOf(ctx, size),
 		started:    time.Now(),
 		swarmState: swarmState{owner: make([]int8, len(want)), retryAt: make([]time.Time, len(want)), polls: make([]uint8, len(want))},
 	}
@@ -112,6 +113,7 @@ type pull struct {
 	peers  *Peers
 	folder id.Folder
 	want   []Want
+	rank   rank
 	small  bool // see smallPull
 	remote bool // see remoteQuery
 	got    func(int, Object) error

@@ -92,7 +92,7 @@ func TestPull(t *testing.T) {
 	b.backend.zstd = map[id.Digest]bool{id.Sum(text): true, chunks.Sum(chunks.Node, node): true}
 	b.backend.objects[id.Sum(text)] = enc.EncodeAll(text, nil)
 	b.backend.objects[chunks.Sum(chunks.Node, node)] = enc.EncodeAll(node, nil)
-	want = append(want, Want{chunks.Chunk, id.Sum(text), len(text)}, Want{Kind: chunks.Node, ID: chunks.Sum(chunks.Node, node)})
+	want = append(want, Want{Kind: chunks.Chunk, ID: id.Sum(text), Len: len(text)}, Want{Kind: chunks.Node, ID: chunks.Sum(chunks.Node, node)})
 	mustPull(t, a, nil, want)
 
 	in, out := a.Traffic(id.Folder{1}), b.Traffic(id.Folder{1})
@@ -118,7 +118,7 @@ func TestPullMissing(t *testing.T) {
 	var none []int
 	for i := 180; i < 200; i++ {
 		none = append(none, i)
-		want = append(want, Want{chunks.Chunk, id.Sum(objects[i]), 500})
+		want = append(want, Want{Kind: chunks.Chunk, ID: id.Sum(objects[i]), Len: 500})
 	}
 	for _, prefer := range [][]id.Node{nil, {b.id()}, {c.id()}, {b.id(), c.id()}, {id.Node{9}}} {
 		g := gather(t, want)
@@ -152,7 +152,7 @@ func TestPullNobodyOnline(t *testing.T) {
 	m := &members{}
 	a := start(t, m)
 	m.set(id.Node{7}, "127.0.0.1:1")
-	missing, err := a.Pull(t.Context(), id.Folder{}, nil, []Want{{chunks.Chunk, id.Digest{1}, 1}}, nil)
+	missing, err := a.Pull(t.Context(), id.Folder{}, nil, []Want{{Kind: chunks.Chunk, ID: id.Digest{1}, Len: 1}}, nil)
 	if err != nil || !slices.Equal(missing, []int{0}) {
 		t.Errorf("missing %v, err %v", missing, err)
 	}
@@ -275,7 +275,7 @@ func TestPullCanceled(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-asked; cancel() }()
-	_, err := a.Pull(ctx, id.Folder{}, nil, []Want{{chunks.Chunk, id.Digest{1}, 1}}, nil)
+	_, err := a.Pull(ctx, id.Folder{}, nil, []Want{{Kind: chunks.Chunk, ID: id.Digest{1}, Len: 1}}, nil)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("err %v", err)
 	}

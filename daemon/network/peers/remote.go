@@ -160,6 +160,3 @@ func (a *objectResponse) sendRemote(want []Want) error {
 	}
 	return a.out.Flush()
 }
-
-// WaitUpload blocks until n more bytes may be sent under Options.LimitUp, or ctx is done.
-func (p *Peers) WaitUpload(ctx context.Context, n int) error { return p.up.wait(ctx, n) }

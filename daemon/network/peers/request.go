@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 var (
@@ -21,27 +23,27 @@ var (
 
 // send performs one request of a pull. It sets all result fields of f except err.
 func (l *pull) send(ctx context.Context, f *request, to *link) error {
+	leave, err := l.awaitTurn(ctx, to)
+	if err != nil {
+		return err
+	}
+	defer leave()
 	if down := l.peers.down; down != nil && !l.remote {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
 		}
 		defer down.turns.Release(1)
 	}
-	client, slots := l.peers.bulk, to.bulk
+	client := l.peers.bulk
 	if l.small {
-		client, slots = l.peers.streams, to.small
+		client = l.peers.streams
 	}
-	if l.remote { // a slow bucket must not delay other pulls
-		slots = l.peers.remoteSlots
-	}
-	if err := slots.Acquire(ctx, 1); err != nil {
-		return context.Cause(ctx)
-	}
-	defer slots.Release(1)
 	want := make([]Want, len(f.index))
 	for k, i := range f.index {
 		want[k] = l.want[i]
 	}
+	end := l.peers.flows.begin(Transfer{Flow{Folder: l.folder, Node: to.node, Background: l.rank.priority == Background}, want[0].Entry})
+	defer end(0)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The watchdog runs only while waiting for the peer, not for memory or the got callback.
@@ -57,7 +59,7 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	now := time.Now().UnixNano()
 	f.sentAt.Store(now)
 	f.waiting.Store(now)
-	resp, err := l.peers.post(ctx, client, to.node, objectsPath+l.query(to), bytes.NewReader(body))
+	resp, err := l.peers.post(ctx, client, to.node, objectsPath+l.query(to, want[0].Entry), bytes.NewReader(body))
 	f.waiting.Store(0)
 	if err != nil {
 		return cause(ctx, err)
@@ -76,11 +78,29 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	return nil
 }
 
-// query returns the URL query for an object request.
-func (l *pull) query(to *link) string {
+// awaitTurn waits until a request may be sent. Unless it fails, the caller must call leave afterwards.
+func (l *pull) awaitTurn(ctx context.Context, to *link) (leave func(), err error) {
+	if !l.remote {
+		return to.line.enter(ctx, l.rank, l.small)
+	}
+	// A slow bucket must not delay other pulls.
+	if err := l.peers.remoteSlots.Acquire(ctx, 1); err != nil {
+		return nil, context.Cause(ctx)
+	}
+	return func() { l.peers.remoteSlots.Release(1) }, nil
+}
+
+// query returns the URL query for an object request that begins with a part of file e.
+func (l *pull) query(to *link, e entry.ID) string {
 	q := "?folder=" + l.folder.String() + "&" + soonQuery
 	if l.remote {
 		q += "&" + remoteQuery
+	}
+	if l.rank.priority == Background {
+		q += "&" + backgroundQuery
+	}
+	if e != entry.Root {
+		q += "&" + entryQuery + "=" + e.String()
 	}
 	if rate := to.in.advertised(l.peers.down); rate > 0 {
 		q += "&" + rateQuery + "=" + strconv.FormatInt(rate, 10)

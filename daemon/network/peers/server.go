@@ -256,14 +256,20 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 	c.received.Add(uint64(len(data)) + requestOverhead)
 	c.sent.Add(requestOverhead)
 
+	q := r.URL.Query()
+	flow := Flow{Folder: folder, Node: caller(r), Sending: true, Background: q.Has(backgroundQuery)}
+	if flow.Background && p.flows.yield(r.Context()) != nil {
+		panic(http.ErrAbortHandler)
+	}
 	out := writers.Get().(*bufio.Writer)
 	defer func() { out.Reset(nil); writers.Put(out) }()
-	q := r.URL.Query()
 	rate, _ := strconv.ParseInt(q.Get(rateQuery), 10, 64) // 0 means unknown
 	objects := p.backend.Objects()
 	defer objects.Close() // read-only
 	a := &objectResponse{p: p, objects: objects, ctx: r.Context(), out: out, c: c, soon: q.Has(soonQuery), rate: rate, body: pacedWriter{w, p.up, r.Context()}}
 	out.Reset(a.body)
+	end := p.flows.begin(Transfer{flow, parseEntry(q.Get(entryQuery))})
+	defer func() { end(a.duration()) }()
 	if q.Has(remoteQuery) {
 		if a.sendRemote(want) != nil {
 			panic(http.ErrAbortHandler)
@@ -294,6 +300,15 @@ type objectResponse struct {
 	soon    bool  // the peer supports frameSoon and frameWait
 	rate    int64 // the peer's download rate in bytes per second; 0 if unknown
 	body    pacedWriter
+	sent    int64 // bytes of payload
+}
+
+// duration estimates how long the peer needs to receive what has been sent. It is 0 if that is unknown.
+func (a *objectResponse) duration() time.Duration {
+	if a.rate <= 0 {
+		return 0
+	}
+	return time.Duration(a.sent) * time.Second / time.Duration(a.rate)
 }
 
 // next sends one object. Under an upload limit, responses take turns so that each active one
@@ -364,6 +379,7 @@ func (a *objectResponse) write(f frame, data []byte) error {
 	if _, err := out.Write(data); err != nil {
 		return err
 	}
+	a.sent += int64(len(data))
 	c.sent.Add(uint64(frameHeaderLen + len(data)))
 	if data != nil {
 		c.objectsOut.Add(1)

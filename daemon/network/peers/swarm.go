@@ -20,7 +20,7 @@ import (
 const (
 	// unassigned is the owner of a chunk that may be requested from any peer.
 	unassigned = -1
-	// minSwarmBytes is the smallest pull for which swarming saves time.
+	// minSwarmBytes is the smallest pull for which swarming saves time on a fast link.
 	minSwarmBytes = 4 << 20
 	// swarmStreams limits a pull's concurrent requests to one swarm peer. Most of them are
 	// polls.
@@ -64,6 +64,7 @@ func rendezvousScore(n id.Node, d id.Digest) uint64 {
 // large enough and there is a seed.
 func (l *pull) assign() {
 	var size, seeds, swarmPeers int
+	slowSeeds := true // each is known to need a second or more for the pull
 	for _, w := range l.want {
 		size += w.Len
 	}
@@ -77,9 +78,14 @@ func (l *pull) assign() {
 			swarmPeers++
 		default:
 			seeds++
+			if rate := c.link.in.rate.Load(); rate == 0 || rate > int64(size) {
+				slowSeeds = false
+			}
 		}
 	}
-	if size < minSwarmBytes || seeds == 0 || swarmPeers == 0 {
+	isSlowImport := slowSeeds && !l.small && l.rank.priority == Ordinary // Its pulls are kept short.
+	isLarge := size >= minSwarmBytes || isSlowImport
+	if !isLarge || seeds == 0 || swarmPeers == 0 {
 		return
 	}
 	now := time.Now().UnixNano()
@@ -247,12 +253,15 @@ func (l *pull) reclaim(now time.Time) {
 	}
 }
 
-// batch returns the size in bytes of a request to this peer. It is about one second of
-// transfer, so that little is ever outstanding at a slow peer.
+// batch returns the size in bytes of a request to this peer. The running requests together are about
+// one second of transfer, so that the line is soon free for a pull with a higher priority.
 func (l *link) batch() int {
 	rate := l.rate.Load()
 	if rate == 0 {
-		return batchBytes / 4
+		return batchBytes / 16
+	}
+	if total := l.in.rate.Load(); total > 0 { // A request that ran alone was faster than those to come.
+		rate = min(rate, total/streamsPerMember)
 	}
 	return int(min(max(rate, batchBytes/64), batchBytes))
 }

@@ -132,7 +132,7 @@ func TestSwarmWithEmptySeed(t *testing.T) {
 	a, b := readers[0], readers[1]
 	want := b.backend.put(objects[:250]...)
 	for _, o := range objects[250:] {
-		want = append(want, Want{chunks.Chunk, id.Sum(o), len(o)})
+		want = append(want, Want{Kind: chunks.Chunk, ID: id.Sum(o), Len: len(o)})
 	}
 	have := b.backend.objects
 	b.backend.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -48,6 +49,8 @@ type Want struct {
 	ID   id.Digest
 	// Len is the object's length in bytes, 0 if it is not known.
 	Len int
+	// Entry is the file that needs the object, or zero. It only serves to describe a Transfer.
+	Entry entry.ID
 }
 
 // maxLen returns an upper bound on the object's length.
