@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -24,6 +25,14 @@ type job struct {
 	files   *pull.Job
 	results []materialize.Result
 	err     error // halts the folder
+}
+
+// priority returns the priority of the job's downloads.
+func (j *job) priority() peers.Priority {
+	if j.Lane.IsEdit() {
+		return peers.Urgent
+	}
+	return peers.Ordinary
 }
 
 // startJobs plans remote changes and starts to download them.
@@ -71,7 +80,7 @@ func (l *loop) startStaging(ctx context.Context, j *job, logIndex uint64) {
 	l.workers.Go(func() {
 		j.err = l.ws.Room()
 		if j.err == nil {
-			j.files = l.puller.Stage(ctx, j.Ops, logIndex)
+			j.files = l.puller.Stage(peers.WithPriority(ctx, j.priority(), j.Bytes), j.Ops, logIndex)
 		}
 		l.stagingDone <- j
 	})
@@ -81,7 +90,8 @@ func (l *loop) startStaging(ctx context.Context, j *job, logIndex uint64) {
 func (l *loop) cancelDeleted(t trees) {
 	for j, cancel := range l.staging {
 		last := j.Ops[len(j.Ops)-1]
-		isLargeDownload := j.Lane == schedule.Bulk && last.New.Exists()
+		hasLargeFiles := j.Lane == schedule.Recent || j.Lane == schedule.Bulk
+		isLargeDownload := hasLargeFiles && last.New.Exists()
 		if isLargeDownload && !t.remote.Head(last.ID()).IsLive() {
 			cancel()
 		}
@@ -96,6 +106,8 @@ func (l *loop) finishStaging(j *job) error {
 	if j.err != nil {
 		return j.err
 	}
+	bytes, took := j.files.Downloaded()
+	l.pulls.Downloaded(j.Job, bytes, took)
 	l.staged = append(l.staged, j)
 	return nil
 }

@@ -32,6 +32,8 @@ type Job struct {
 	items    []*task // one per item of staged
 	staged   *materialize.Staged
 	bytes    atomic.Int64
+	// firstFill is when the first download began, and lastFill when the last one ended.
+	firstFill, lastFill atomic.Pointer[time.Time]
 	// packs is true if small files are packed as they are downloaded.
 	packs bool
 }
@@ -358,7 +360,8 @@ func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []e
 		t, path := r.Tag.(*task), r.Stage
 		t.source = p.opts.Share.Source(func() (chunks.LocationFile, error) { return p.ws.OpenFile(path) })
 		requests[i] = fetch.Request{
-			File: workspace.FileOf(t.New.Content), To: r.Handle, Resume: r.Resume, Source: t.source, Meter: p.files.Begin(t.Path, t.New.Size),
+			Entry: t.New.ID, File: workspace.FileOf(t.New.Content), To: r.Handle, Resume: r.Resume, Source: t.source,
+			Meter: p.files.Begin(t.Path, t.New.Size),
 		}
 		if j.packs && t.New.Size < largeFile && !r.Resume {
 			if packer == nil {
@@ -368,7 +371,9 @@ func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []e
 		}
 	}
 	filler := fetch.Filler{Folder: p.ws.ID, Store: p.ws.Chunks, Peers: p.opts.Peers, Prefer: p.opts.Prefer, Share: p.opts.Share, Progress: j.count}
+	j.firstFill.CompareAndSwap(nil, new(time.Now()))
 	errs := filler.Fill(ctx, requests)
+	j.lastFill.Store(new(time.Now()))
 	packed := packer != nil && packer.Close(ctx) == nil // Otherwise the files become the locations of their chunks.
 	for i, err := range errs {
 		files[i].Tag.(*task).packed = packed && err == nil && requests[i].Packer != nil
@@ -380,6 +385,15 @@ func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []e
 		}
 	}
 	return errs
+}
+
+// Downloaded returns how many bytes of content Stage has written, and how long it took to get them.
+func (j *Job) Downloaded() (bytes int64, took time.Duration) {
+	last := j.lastFill.Load()
+	if last == nil {
+		return 0, 0
+	}
+	return j.bytes.Load(), last.Sub(*j.firstFill.Load())
 }
 
 func (j *Job) count(bytes int64) {

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -60,6 +61,8 @@ var _ objectPuller = (*peers.Peers)(nil)
 type Request struct {
 	File chunks.File
 	To   File
+	// Entry, if not zero, identifies the file in the status of both ends of a pull.
+	Entry entry.ID
 	// Resume means that To may already contain some of the chunks, which are verified and
 	// reused. Otherwise To must be empty.
 	Resume bool
@@ -219,7 +222,7 @@ func (r *fill) fillFile(ctx context.Context, g *errgroup.Group, i int) error {
 
 // pull adds a chunk to the window and flushes the window if it is full.
 func (r *fill) pull(ctx context.Context, g *errgroup.Group, i int, p chunks.Piece) {
-	r.win.add(i, p)
+	r.win.add(i, r.reqs[i].Entry, p)
 	if m := r.reqs[i].Meter; m != nil {
 		m.Want(p.Len)
 	}
@@ -238,7 +241,7 @@ func (r *fill) progress(i, n int, pulled bool) {
 	}
 }
 
-func (w *window) add(req int, p chunks.Piece) {
+func (w *window) add(req int, e entry.ID, p chunks.Piece) {
 	if w.index == nil {
 		w.index = make(map[id.Digest]int)
 	}
@@ -246,7 +249,7 @@ func (w *window) add(req int, p chunks.Piece) {
 	if !ok {
 		k = len(w.want)
 		w.index[p.ID] = k
-		w.want = append(w.want, Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len})
+		w.want = append(w.want, Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len, Entry: e})
 		w.dest = append(w.dest, nil)
 		w.bytes += p.Len
 	}
@@ -426,7 +429,7 @@ func pullPieces(ctx context.Context, p Puller, folder id.Folder, prefer []id.Nod
 	var w window
 	for _, piece := range pieces {
 		if !piece.Local {
-			w.add(0, piece)
+			w.add(0, entry.ID{}, piece)
 		}
 	}
 	if len(w.want) == 0 {

@@ -82,7 +82,7 @@ func (q *Queue) needsRefill() bool {
 	if q.backlog.count == 0 {
 		return false
 	}
-	idle := q.jobs[Normal] == 0 && len(q.lanes[Normal]) < jobEntries
+	idle := len(q.jobs[Normal]) == 0 && len(q.lanes[Normal]) < jobEntries
 	return len(q.items) < maxItems || idle
 }
 

@@ -191,10 +191,15 @@ func (c *comparer) assignLanes() {
 			q.backlog.push(c.since, d)
 		}
 	}
+	sizable := 0
 	for _, it := range c.added {
-		// A bulk file is only planned there, and then moves to its own lane.
-		sizeFits := it.bytes <= expressBytes || it.bytes >= bulkBytes
-		if isExpress && sizeFits {
+		if it.bytes > sizableBytes {
+			sizable++
+		}
+	}
+	for _, it := range c.added {
+		isImported := it.bytes > sizableBytes && sizable > maxSizable
+		if isExpress && !isImported {
 			it.lane = Express
 			c.express++
 		}

@@ -1,6 +1,6 @@
 // Package schedule tracks the entries that differ from the head, and decides which to plan next.
 //
-// Small recent commits have a lane of their own, as do large files, so neither a first sync nor a
+// Recent edits have lanes of their own, as do large files, so neither a first sync nor a
 // long download delays an edit. An entry that cannot proceed waits for another entry or for a retry.
 // Only the next few jobs are tracked in detail. The rest of a large change waits in a compact backlog.
 package schedule
@@ -21,35 +21,19 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Lane is a class of jobs with its own limit on concurrency.
-type Lane uint8
-
-// Lanes, in order of priority.
-const (
-	Express Lane = iota
-	Normal
-	Bulk
-)
-
-var maxJobs = [...]int{Express: 2, Normal: 2, Bulk: 2}
-
 const (
 	// A job has about this many entries or bytes at most.
 	jobEntries, jobBytes = 2000, 128 << 20
 	// jobPathBytes limits the total length of its paths, which are copied several times.
 	jobPathBytes = 512 << 10
-	// bulkBytes is the download size from which a file goes to the Bulk lane.
-	bulkBytes = 8 << 20
-	// expressEntries is the most entries that can arrive together and use the Express lane.
-	expressEntries = 64
-	// expressBytes is the size of the largest download in the Express lane.
-	expressBytes = 1 << 20
 )
 
 // Job is a list of operations that are staged and committed together.
 type Job struct {
 	Lane Lane
 	Ops  []reconcile.Op
+	// Bytes is the size of the content that it needs.
+	Bytes int64
 }
 
 type phase uint8
@@ -108,7 +92,8 @@ type Queue struct {
 
 	backlog    backlog
 	lanes      [Bulk + 1][]*item
-	jobs       [Bulk + 1]int
+	jobs       [Bulk + 1][]int64 // the Job.Bytes of those that are running
+	sizer      jobSizer
 	dependents map[entry.ID]map[*item]bool
 	stages     map[stage]map[*item]bool
 	retryAt    time.Time
@@ -225,8 +210,9 @@ func (q *Queue) remove(e entry.ID) {
 // must record the plan, and run and finish the jobs.
 func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, ok bool) {
 	q.refill(s)
+	q.orderRecent()
 	for lane := range Bulk + 1 {
-		if q.jobs[lane] >= maxJobs[lane] {
+		if !q.hasRoom(lane) {
 			continue
 		}
 		if ids := q.take(lane); len(ids) > 0 {
@@ -252,9 +238,9 @@ func (q *Queue) take(lane Lane) (ids []entry.ID) {
 	var size int64
 	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < jobEntries && pathBytes < jobPathBytes; {
 		it := q.lanes[lane][0]
-		if it.bytes < bulkBytes || lane == Bulk {
+		if it.bytes < bulkBytes || lane != Normal {
 			size += it.bytes
-			if size > jobBytes && len(ids) > 0 {
+			if len(ids) > 0 && it.bytes > 0 && q.isComplete(lane, size) {
 				break
 			}
 		}
@@ -305,18 +291,20 @@ func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.Rem
 	for _, ops := range [][]reconcile.Op{plan.Moves, plan.Ops} {
 		job := Job{Lane: lane, Ops: ops[:0]}
 		for _, op := range ops {
-			if it := get(op.ID()); op.Kind == reconcile.Install && it.bytes >= bulkBytes && lane != Bulk {
-				it.lane = Bulk
+			it := get(op.ID())
+			if other := q.downloadLane(it, lane); op.Kind == reconcile.Install && other != lane {
+				it.lane = other
 				q.setPhase(it, queued, reconcile.Wait{})
 			} else {
 				it.setPath(op.Path)
 				job.Ops = append(job.Ops, op)
+				job.Bytes += it.bytes
 				q.setPhase(it, running, reconcile.Wait{})
 			}
 		}
 		if len(job.Ops) > 0 {
 			jobs = append(jobs, job)
-			q.jobs[lane]++
+			q.jobs[lane] = append(q.jobs[lane], job.Bytes)
 		}
 	}
 	for _, e := range ids {
@@ -352,7 +340,8 @@ func (q *Queue) nextBackoff(state materialize.State, last time.Duration) time.Du
 
 // Finish takes the results of a job, which are parallel to its operations.
 func (q *Queue) Finish(job Job, results []materialize.Result) {
-	q.jobs[job.Lane]--
+	at := slices.Index(q.jobs[job.Lane], job.Bytes)
+	q.jobs[job.Lane] = slices.Delete(q.jobs[job.Lane], at, at+1)
 	for i, op := range job.Ops {
 		it, result := q.items[op.ID()], results[i]
 		changed := it.changedSince != 0
@@ -401,7 +390,7 @@ func (q *Queue) Deadline() time.Time {
 
 // Retry resumes the failed entries that are due, and those that failed in one of the given ways.
 func (q *Queue) Retry(states ...materialize.State) {
-	if q.retryAt.IsZero() && q.jobs == [Bulk + 1]int{} {
+	if q.retryAt.IsZero() && q.isIdle() {
 		return
 	}
 	now := time.Now()
