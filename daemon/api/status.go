@@ -218,10 +218,24 @@ type FolderStatus struct {
 	// names the members that supplied the data.
 	ReceiveRate int64    `json:"receive_rate"`
 	Sources     []string `json:"sources"`
+	// Transfers lists the files that are using the network. Short transfers are left out.
+	Transfers []Transfer `json:"transfers,omitempty"`
 	// Replication is nil while the node is halted.
 	Replication *Replication `json:"replication,omitempty"`
 	// Reasons describes the state. See summary.Folder.
 	Reasons []*reason.Reason `json:"reasons"`
+}
+
+// Transfer is a file that is being sent or received.
+type Transfer struct {
+	Path string `json:"path"` // for display
+	// Node is the name of the member or bucket at the other end.
+	Node    string `json:"node"`
+	Sending bool   `json:"sending"`
+	// History is true if a version is being copied in the background, and not to a folder's directory.
+	History bool `json:"history"`
+	// Deleted is true if the file is no longer in the folder.
+	Deleted bool `json:"deleted"`
 }
 
 // BlockedPath is a path that cannot be synced on this node, with the reason.

@@ -114,6 +114,9 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if fst.UnstoredVersions, err = r.Unstored(v, f, copies); err != nil {
 			return st, err
 		}
+		if fst.Transfers, err = r.Cluster.transfers(v, f, copies); err != nil {
+			return st, err
+		}
 		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
 		if found := e.Stranded(); found.Files > 0 { // Not in folderStatus, which also runs unasked.
 			fst.Stranded = &api.Stranded{Files: found.Files}

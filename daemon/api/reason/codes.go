@@ -36,6 +36,13 @@ const (
 	TimeLeft  Code = "time_left"  // Seconds, Rate
 	NoSources Code = "no_sources" // Nodes that are offline
 	Sources   Code = "sources"    // Nodes
+
+	// These name a file that is using the network. They have Path, Nodes, and perhaps FileDeleted as Since.
+	FetchingFile    Code = "fetching_file"
+	FetchingHistory Code = "fetching_history"
+	SendingFile     Code = "sending_file"
+	SendingHistory  Code = "sending_history"
+	FileDeleted     Code = "file_deleted"
 )
 
 // Conditions that a folder's summary reports in addition to its activity.

@@ -39,7 +39,7 @@ type Reason struct {
 	Detail string `json:"detail,omitempty"`
 	// Cause is the underlying reason.
 	Cause *Reason `json:"cause,omitempty"`
-	// Since is what has happened since the action that an alert reports. Its advice replaces that for the action.
+	// Since is what has happened since the action that is reported. Its advice replaces that for the action.
 	Since *Reason `json:"since,omitempty"`
 }
 

@@ -48,6 +48,12 @@ var folderMessages = table{
 	reason.NoSources: {text: "no other machine with this folder is online, so downloads wait for {nodes:or}"},
 	reason.Sources:   {text: "downloading from {nodes}"},
 
+	reason.FetchingFile:    {text: "now downloading {path}"},
+	reason.FetchingHistory: {text: "copying the history of {path} from {nodes}"},
+	reason.SendingFile:     {text: "sending {path} to {nodes}"},
+	reason.SendingHistory:  {text: "copying the history of {path} to {nodes}"},
+	reason.FileDeleted:     {text: "the file has since been deleted"},
+
 	reason.Uncommitted: {
 		text: "{count} local changes are not committed",
 		one:  "1 local change is not committed",

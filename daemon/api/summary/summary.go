@@ -22,7 +22,7 @@ func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Re
 	if f.State == api.StateHalted {
 		return append(reasonList{haltReason(f)}, peerProblems(f.Nodes)...)
 	}
-	return slices.Concat(activity(f, c, now), conditions(f), peerProblems(f.Nodes))
+	return slices.Concat(activity(f, c, now), transfers(f.Transfers), conditions(f), peerProblems(f.Nodes))
 }
 
 // Stable is like Folder but omits ages and transfer progress, so its
@@ -39,6 +39,7 @@ func Stable(f api.FolderStatus, c api.ClusterStatus) []*reason.Reason {
 	f.PendingBytes = 0
 	f.ReceiveRate = 0
 	f.Sources = nil
+	f.Transfers = nil
 	return Folder(f, c, time.Time{})
 }
 

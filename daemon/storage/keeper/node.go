@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // nodeTarget is this node's chunk store.
@@ -80,7 +81,7 @@ func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
 				c.missing[i] = true
 				err = nil
 			} else if err == nil && !chunks.IsZero(row.ID, row.Len) {
-				err = c.add(ctx, i, row)
+				err = c.add(ctx, i, x.ID, row)
 			}
 			if err != nil {
 				return err
@@ -90,9 +91,9 @@ func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
 	return c.flush(ctx)
 }
 
-func (c *copier) add(ctx context.Context, version int, row chunks.Row) error {
+func (c *copier) add(ctx context.Context, version int, e entry.ID, row chunks.Row) error {
 	if c.users[row.ID] == nil {
-		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len})
+		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len, Entry: e})
 	}
 	c.users[row.ID] = append(c.users[row.ID], version)
 	c.size += row.Len

@@ -194,6 +194,9 @@ func (w *worker) step(ctx context.Context, j *job, o observation) time.Duration 
 		return never // The proposal wakes the loop.
 	}
 	w.updateRole(j, o)
+	if j.request == nil { // Nobody is waiting.
+		ctx = peers.WithPriority(ctx, peers.Background, 0)
+	}
 
 	delay := never
 	switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // snapshotWindows is how many windows of each folder a snapshot waits for. The keeper uploads the rest.
@@ -93,17 +94,20 @@ type target struct {
 	saved map[id.Folder]id.Revision
 	// savedAt is the time of the last snapshot, or of the start of the session.
 	savedAt time.Time
+	// buffered has, by folder, the last file that was passed to the bucket since Commit.
+	buffered map[id.Folder]entry.ID
 }
 
 func newTarget(x *session) *target {
 	return &target{
-		remote:  x.remote,
-		opts:    x.opts,
-		repo:    x.repo,
-		observe: x.observe,
-		busy:    semaphore.NewWeighted(1),
-		saved:   map[id.Folder]id.Revision{},
-		savedAt: time.Now(),
+		remote:   x.remote,
+		opts:     x.opts,
+		repo:     x.repo,
+		buffered: map[id.Folder]entry.ID{},
+		observe:  x.observe,
+		busy:     semaphore.NewWeighted(1),
+		saved:    map[id.Folder]id.Revision{},
+		savedAt:  time.Now(),
 	}
 }
 
@@ -142,6 +146,8 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 
 func (t *target) Commit(ctx context.Context, f id.Folder, upTo id.Revision) error {
 	return t.exclusive(ctx, func(v *meta.View) error {
+		defer t.opts.Peers.BeginUpload(f, t.remote.ID, t.buffered[f])()
+		delete(t.buffered, f)
 		if p, _ := t.remote.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
 			return t.repo.Flush(ctx) // One snapshot serves all folders.
 		}

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 const (
@@ -30,11 +32,13 @@ const (
 type uploader struct {
 	*Options
 	repo    *bucket.Repository
+	bucket  id.Node
 	folder  id.Folder
 	window  []peers.Want
 	users   map[bucket.Object][]meta.Position // the versions that need each object in the window
 	size    int                               // of the window, in bytes
 	failed  map[meta.Position]bool
+	last    entry.ID // the file of the last object that was put
 	buf     []byte
 	between func(meta.Position) error
 }
@@ -45,6 +49,7 @@ func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span met
 	u := uploader{
 		Options: t.opts,
 		repo:    t.repo,
+		bucket:  t.remote.ID,
 		folder:  f,
 		between: between,
 		users:   map[bucket.Object][]meta.Position{},
@@ -61,6 +66,7 @@ func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span met
 	if err == nil {
 		err = u.flush(ctx)
 	}
+	t.buffered[f] = cmp.Or(u.last, t.buffered[f])
 	return u.failed, err
 }
 
@@ -78,7 +84,7 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 		return err
 	}
 	if u.users[o] == nil {
-		u.window = append(u.window, peers.Want{Kind: o.Kind, ID: o.ID, Len: length})
+		u.window = append(u.window, peers.Want{Kind: o.Kind, ID: o.ID, Len: length, Entry: version.ID})
 	}
 	u.users[o] = append(u.users[o], version)
 	u.size += length
@@ -98,6 +104,13 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 
 func objectOf(w peers.Want) bucket.Object { return bucket.Object{Kind: w.Kind, ID: w.ID} }
 
+// put passes an object to the bucket. That blocks while earlier uploads are using the network.
+func (u *uploader) put(ctx context.Context, w peers.Want, data []byte, zstd bool) error {
+	u.last = w.Entry
+	defer u.Peers.BeginUpload(u.folder, u.bucket, w.Entry)()
+	return u.repo.Put(ctx, objectOf(w), data, zstd)
+}
+
 // flush copies the window from this node where possible, and pulls the rest.
 func (u *uploader) flush(ctx context.Context) error {
 	files := u.Chunks.Reader()
@@ -107,7 +120,7 @@ func (u *uploader) flush(ctx context.Context) error {
 		data, zstd, err := files.Raw(ctx, w.ID, w.Kind, u.buf)
 		if err == nil {
 			u.buf = data
-			err = u.repo.Put(ctx, objectOf(w), data, zstd)
+			err = u.put(ctx, w, data, zstd)
 		}
 		if unusable(err) {
 			want = append(want, w)
@@ -127,7 +140,7 @@ func (u *uploader) flush(ctx context.Context) error {
 				u.failed[version] = true
 			}
 		} else if err == nil {
-			err = u.repo.Put(ctx, objectOf(w), pulled[i], false)
+			err = u.put(ctx, w, pulled[i], false)
 		}
 	}
 	u.window = u.window[:0]

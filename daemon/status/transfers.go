@@ -1,0 +1,34 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// transfers names the files of folder f that are using the network. copies has the names of its buckets.
+func (c *ClusterReporter) transfers(v *meta.View, f id.Folder, copies meta.Replication) (out []api.Transfer, err error) {
+	running := c.Peers.Transfers(f)
+	if len(running) == 0 {
+		return nil, nil
+	}
+	tree := v.Entries(f)
+	for _, t := range running {
+		path := tree.Path(t.Entry)
+		if path == "" { // It is not in this node's history yet.
+			continue
+		}
+		out = append(out, api.Transfer{
+			Path:    string(path),
+			Node:    cmp.Or(copies.Keeper(t.Node).Name, c.Members.Name(t.Node)),
+			Sending: t.Sending,
+			History: t.Background,
+			Deleted: !tree.Head(t.Entry).IsLive(),
+		})
+	}
+	slices.SortFunc(out, func(a, b api.Transfer) int { return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Node, b.Node)) })
+	return out, tree.Close()
+}
