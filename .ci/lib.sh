@@ -67,6 +67,19 @@ need_promtool() {
     install prometheus/usr/bin/promtool /usr/local/bin/)
 }
 
+# need_miniupnpd installs miniupnpd. Its package would start a service that answers on the real
+# network, so only the one program is extracted. Its libraries are those of nftables.
+need_miniupnpd() {
+  command -v miniupnpd >/dev/null && return
+  if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
+    echo "miniupnpd is missing; put it on PATH, or run this script as root on Debian" >&2
+    return 1
+  fi
+  [ -e "$tmp/updated" ] || { apt-get update -q && touch "$tmp/updated"; }
+  (cd "$tmp" && apt-get download -q miniupnpd-nftables && dpkg-deb -x miniupnpd-nftables_*.deb miniupnpd &&
+    install miniupnpd/usr/sbin/miniupnpd /usr/local/bin/)
+}
+
 # need_test_tools installs what both scripts need.
 need_test_tools() {
   go version

@@ -44,6 +44,7 @@ type settingsJSON struct {
 	Advertise     string   `json:"advertise"` // the first of AdvertiseAll
 	AdvertiseAll  []string `json:"advertise_all"`
 	MDNS          bool     `json:"mdns"`
+	PortMapping   bool     `json:"port_mapping"`
 	LimitUp       int64    `json:"limit_up"`
 	LimitDown     int64    `json:"limit_down"`
 	LogLevel      string   `json:"log_level"`
@@ -72,7 +73,8 @@ func runConfig(a *app) error {
 		return err
 	}
 	doc := settingsJSON{
-		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, LimitUp: s.LimitUp, LimitDown: s.LimitDown,
+		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, PortMapping: s.PortMapping,
+		LimitUp: s.LimitUp, LimitDown: s.LimitDown,
 		LogLevel: s.LogLevel, LogFormat: s.LogFormat, ScanIntervalS: s.ScanInterval.Seconds(), ScrubDays: s.ScrubDays, ScrubRate: s.ScrubRate,
 		Reserve: int64(s.Reserve), CacheSize: s.CacheSize, EraseDelayS: s.EraseDelay.Seconds(),
 		UIListen: s.UIListen, UIURL: s.UIURL,
@@ -118,6 +120,7 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	add("listen", doc.Listen, s.Listen != "")
 	add("advertise", strings.Join(doc.AdvertiseAll, ","), s.Advertise != "")
 	add("mdns", strconv.FormatBool(s.MDNS), s.MDNS != d.MDNS)
+	add("port_mapping", strconv.FormatBool(s.PortMapping), s.PortMapping != d.PortMapping)
 	add("limit_up", node.FormatRate(s.LimitUp), s.LimitUp != d.LimitUp)
 	add("limit_down", node.FormatRate(s.LimitDown), s.LimitDown != d.LimitDown)
 	add("log_level", s.LogLevel, s.LogLevel != d.LogLevel)

@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -62,7 +64,18 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, inv)
 	}
+	printInviteNotice(a.out.stderr, inv)
 	fmt.Fprintf(a.out.stderr, "this token works once and expires at %s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires), fullAccessNotice)
 	_, err = fmt.Fprintln(a.out.stdout, inv.Token)
 	return err
+}
+
+// printInviteNotice says why the invite may not work on other networks, if that is so.
+func printInviteNotice(w io.Writer, inv api.Invite) {
+	if inv.Notice == "" {
+		return
+	}
+	var sb strings.Builder
+	wrapPhrase(&sb, "note: ", 6, oneLine(inv.Notice))
+	fmt.Fprint(w, sb.String())
 }

@@ -486,6 +486,9 @@ func (u *upReport) invite(ctx context.Context, a *app, svc api.Service) {
 		fmt.Fprintf(a.out.stderr, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
 		return
 	}
+	if !inv.Cause.Is(reason.NoPublicAddress) { // a first run is no time for suggestions
+		printInviteNotice(a.out.stderr, inv)
+	}
 	u.JoinCommand = "lockstep up --join " + inv.Token
 	u.Expires = inv.Expires
 	if u.Name != "" {

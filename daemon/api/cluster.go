@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // NodesRequest asks for the members of the cluster.
 type NodesRequest struct{}
@@ -81,6 +85,9 @@ type Invite struct {
 	Token   string    `json:"token"`
 	Role    string    `json:"role"`
 	Expires time.Time `json:"expires"`
+	// Cause is set if the token may not work on other networks, and Notice is its text.
+	Cause  *reason.Reason `json:"cause,omitempty"`
+	Notice string         `json:"notice,omitempty"`
 }
 
 // RecoverRequest makes the node the only member of its cluster.

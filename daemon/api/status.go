@@ -55,6 +55,8 @@ type NodeStatus struct {
 	Listen  string  `json:"listen"`  // bound address
 	UptimeS float64 `json:"uptime_s"`
 	PID     int     `json:"pid"`
+	// PortMapping is nil unless port_mapping is set.
+	PortMapping *PortMapping `json:"port_mapping,omitempty"`
 	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a
 	// loss of connectivity.
 	Reasons []*reason.Reason `json:"reasons,omitempty"`

@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"net"
-	"net/netip"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -22,21 +22,20 @@ func addressRank(book *addrbook.Book, node id.Node, addr string) (rank int) {
 	if slices.Contains(book.Get(node, addrbook.Verified), addr) || slices.Contains(book.Get(node, addrbook.Manual), addr) {
 		rank += 2
 	}
-	// A global IPv6 address earns nothing, because home routers usually block it.
-	ap, err := netip.ParseAddrPort(addr)
-	isHostName := err != nil
-	ip := ap.Addr()
-	isPublicIPv4 := ip.Is4() && ip.IsGlobalUnicast() && !ip.IsPrivate()
-	if isHostName || isPublicIPv4 {
+	if portmap.IsPublic(addr) {
 		rank++
 	}
 	return rank
 }
 
-// tokenAddresses returns up to limit addresses of node, the best first.
+// tokenAddresses returns up to limit addresses of node, the best first. They include a public
+// one if there is any, because the new machine may be on another network.
 func tokenAddresses(book *addrbook.Book, node id.Node, limit int) []string {
 	addrs := book.Lookup(node)
 	slices.SortStableFunc(addrs, func(a, b string) int { return addressRank(book, node, b) - addressRank(book, node, a) })
+	if public := slices.IndexFunc(addrs, portmap.IsPublic); public >= limit {
+		addrs[limit-1] = addrs[public]
+	}
 	return addrs[:min(len(addrs), limit)]
 }
 

@@ -83,7 +83,7 @@ func (n *node) api() api.Handlers {
 	api.OpRemoteRemove.Handle(h, n.remotes.RemoteRemove)
 
 	api.OpNodes.Handle(h, n.reporter.Cluster.Nodes)
-	api.OpInvite.Handle(h, n.admission.Invite)
+	api.OpInvite.Handle(h, n.diagnostics.AdviseInvite(n.admission.Invite))
 	api.OpInvites.Handle(h, n.admission.Invites)
 	api.OpInviteRevoke.Handle(h, n.admission.RevokeInvites)
 	api.OpJoin.Handle(h, joiner.Join)

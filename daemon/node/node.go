@@ -28,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
@@ -84,6 +85,7 @@ type node struct {
 	members    *cluster.Members
 	transport  *transport.Transport
 	discovery  *discovery.Service
+	mapper     *portmap.Mapper
 	backend    *replication.Backend
 	peers      *peers.Peers
 	detector   *rejoin.Detector
@@ -197,6 +199,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	startAll(networkCtx, network,
 		n.transport.Run,
 		n.discovery.Run,
+		n.mapper.Run,
 		n.peers.Run,
 		n.members.Run,
 		n.raft.Run,

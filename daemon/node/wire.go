@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/network/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -50,9 +51,14 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 		Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
 	})
 	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
+	listen := listener.Addr().(*net.TCPAddr).AddrPort()
+	n.mapper = portmap.New(portmap.Options{
+		Enabled: n.settings.PortMapping, Self: n.self, Listen: listen, Book: n.addresses,
+		Changed: func() { n.changes.Notify() }, Log: n.log,
+	})
 	n.discovery, err = discovery.New(discovery.Options{
-		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listener.Addr().(*net.TCPAddr).AddrPort(),
-		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS,
+		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listen,
+		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS, Changed: n.mapper.NetworkChanged,
 		Book: n.addresses, Members: n.members.Nodes, Transport: n.transport, Log: n.log,
 	})
 	if err != nil {
@@ -286,7 +292,7 @@ func (n *node) pruneFailpoints() error {
 // wireStatus creates the components that report on the node.
 func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
 	process := status.Process{
-		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.address, PreviousExit: previousExit,
+		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.address, Mapper: n.mapper, PreviousExit: previousExit,
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,

@@ -51,6 +51,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ api.DoctorRequest) (api.Doct
 	}
 	slices.SortFunc(f.Folders, func(a, b doctor.Folder) int { return strings.Compare(a.Name, b.Name) })
 	f.Members = d.memberFacts(ctx)
+	d.Process.Mapper.Refresh(ctx)
 	f.Node = d.nodeFacts()
 	var err error
 	if f.Remotes, err = d.Remotes(); err != nil {
@@ -92,6 +93,7 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 		Name: d.Cluster.Members.Name(d.Cluster.Members.Self()), Version: version.Version, Listen: d.Process.Listen, Advertise: d.Process.Address(),
 		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
 		Addresses: d.Cluster.Addresses.Lookup(d.Cluster.Members.Self()), Superseded: d.Cluster.Superseded(),
+		PortMapping: d.Process.portMapping(), OutsideAdvice: d.outsideAdvice(),
 	}
 	for _, x := range rs.Servers {
 		if !x.Voter {

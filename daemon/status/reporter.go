@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -49,6 +50,7 @@ type Process struct {
 	Started time.Time
 	Listen  string        // bound address
 	Address func() string // advertised address, which can change
+	Mapper  *portmap.Mapper
 	// PreviousExit is why the previous daemon stopped, or nil after a clean shutdown.
 	PreviousExit *reason.Reason
 }
@@ -92,6 +94,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		Node: api.NodeStatus{
 			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
+			PortMapping: r.Process.portMapping(),
 		},
 		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
 	}

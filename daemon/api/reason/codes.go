@@ -451,6 +451,20 @@ const (
 	RemoteUnchecked    Code = "remote_unchecked"
 )
 
+// The state of port mapping, and why machines on other networks may be unable to connect.
+const (
+	NoPublicAddress       Code = "no_public_address"
+	MappingPending        Code = "mapping_pending"
+	PortMapped            Code = "port_mapped"             // Detail (the external address)
+	MappingUnneeded       Code = "mapping_unneeded"        // Detail (the machine's public IP address)
+	MappingWrongInterface Code = "mapping_wrong_interface" // Detail (the IP address that the machine listens on)
+	RouterSilent          Code = "router_silent"
+	RouterRefused         Code = "router_refused" // Detail
+	RouterNotPublic       Code = "router_not_public"
+	CarrierNAT            Code = "carrier_nat" // Detail (the router's IP address)
+	DoubleNAT             Code = "double_nat"  // Detail (the router's IP address)
+)
+
 // Causes of a refused command that concern the command line itself.
 const (
 	InvalidPreference Code = "invalid_preference" // Detail

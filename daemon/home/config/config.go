@@ -40,6 +40,8 @@ type Config struct {
 	Advertise string
 	// MDNS enables finding members on the local network with multicast DNS.
 	MDNS bool
+	// PortMapping enables asking the router to forward a port, through UPnP or NAT-PMP.
+	PortMapping bool
 	// LimitUp and LimitDown limit the node's total bandwidth in bytes per second. Zero means
 	// unlimited.
 	LimitUp, LimitDown int64

@@ -24,6 +24,7 @@ type document struct {
 	Listen       scalar `toml:"listen"`
 	Advertise    any    `toml:"advertise"` // a string or an array of strings
 	MDNS         scalar `toml:"mdns"`
+	PortMapping  scalar `toml:"port_mapping"`
 	LimitUp      scalar `toml:"limit_up"`
 	LimitDown    scalar `toml:"limit_down"`
 	LogLevel     scalar `toml:"log_level"`
@@ -86,7 +87,8 @@ func Parse(text []byte) (Config, error) {
 		{"name", d.Name, c.setName},
 		{"listen", d.Listen, addressSetter(&c.Listen)},
 		{"advertise", joinList(d.Advertise), c.setAdvertise},
-		{"mdns", d.MDNS, c.setMDNS},
+		{"mdns", d.MDNS, boolSetter(&c.MDNS)},
+		{"port_mapping", d.PortMapping, boolSetter(&c.PortMapping)},
 		{"limit_up", d.LimitUp, rateSetter(&c.LimitUp)},
 		{"limit_down", d.LimitDown, rateSetter(&c.LimitDown)},
 		{"log_level", d.LogLevel, enumSetter(&c.LogLevel, "debug", "info", "warn", "error")},
@@ -254,12 +256,14 @@ func (c *Config) setAdvertise(s string) error {
 	return err
 }
 
-func (c *Config) setMDNS(s string) error {
-	if s != "true" && s != "false" {
-		return fmt.Errorf("invalid value %q: use true or false", s)
+func boolSetter(to *bool) func(string) error {
+	return func(s string) error {
+		if s != "true" && s != "false" {
+			return fmt.Errorf("invalid value %q: use true or false", s)
+		}
+		*to = s == "true"
+		return nil
 	}
-	c.MDNS = s == "true"
-	return nil
 }
 
 func unprintable(r rune) bool { return r <= ' ' || r > '~' }

@@ -37,6 +37,8 @@ const (
 	Verified Source = "verified"
 	// Announced addresses are those that a node reports for itself.
 	Announced Source = "announced"
+	// Mapped addresses are those that a router forwards to the local node. They are not saved.
+	Mapped Source = "mapped"
 	// Referred addresses come from another member or from the node's admission.
 	Referred Source = "referred"
 	// Discovered addresses were found on the local network. They are not saved.
@@ -44,7 +46,7 @@ const (
 )
 
 // sources is the order of Lookup's result.
-var sources = []Source{Manual, Verified, Announced, Referred, Discovered}
+var sources = []Source{Manual, Verified, Announced, Mapped, Referred, Discovered}
 
 // Check returns an error unless addr is a host:port in printable ASCII without spaces, with a
 // non-empty host and a port from 1 to 65535.
@@ -165,7 +167,7 @@ func (b *Book) Get(node id.Node, source Source) []string {
 // all beyond MaxAddresses.
 func (b *Book) Set(node id.Node, source Source, addrs ...string) error {
 	changed := b.update(func(t table) bool { return t.set(node, source, addrs) })
-	if !changed || source == Discovered {
+	if !changed || source == Discovered || source == Mapped {
 		return nil
 	}
 	return b.save()
@@ -219,6 +221,7 @@ func (b *Book) save() error {
 	b.mu.Lock()
 	saved := maps.Clone(b.table)
 	delete(saved, Discovered)
+	delete(saved, Mapped)
 	data, err := json.MarshalIndent(saved, "", "  ")
 	b.mu.Unlock()
 	if err == nil {

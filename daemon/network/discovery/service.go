@@ -18,7 +18,7 @@ const (
 	sleepGap = 3 * time.Second
 )
 
-// Options configures a Service. All dependencies are required.
+// Options configures a Service. All dependencies but Changed are required.
 type Options struct {
 	Cluster  id.Cluster
 	Identity *transport.Identity
@@ -36,6 +36,8 @@ type Options struct {
 	Members   func() []id.Node
 	Transport *transport.Transport
 	Log       *slog.Logger
+	// Changed is called when the network changes or the machine wakes. It must not block.
+	Changed func()
 }
 
 // Service maintains this node's Announced addresses and the other members' Discovered addresses.
@@ -61,12 +63,19 @@ func (s *Service) Run(ctx context.Context) error {
 	w := newWatcher()
 	defer w.close()
 	if s.rescan() { // a change since New is unknown to the watcher
-		s.opts.Transport.NetworkChanged()
+		s.networkChanged()
 	}
 	for s.runUntilChange(ctx, w) {
-		s.opts.Transport.NetworkChanged()
+		s.networkChanged()
 	}
 	return nil
+}
+
+func (s *Service) networkChanged() {
+	s.opts.Transport.NetworkChanged()
+	if s.opts.Changed != nil {
+		s.opts.Changed()
+	}
 }
 
 // runUntilChange runs mDNS on the current endpoints. It returns true when they change or the

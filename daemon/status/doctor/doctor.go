@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -63,6 +64,9 @@ type Node struct {
 	Voters, VotersOnline int
 	Offline              []string // names of the voters that are offline
 	Quorum               bool
+	// PortMapping is nil if it is off. OutsideAdvice is the result of portmap.Advice.
+	PortMapping   *api.PortMapping
+	OutsideAdvice *reason.Reason
 }
 
 // Limits holds the operating system's limits for this user and process.
@@ -143,6 +147,7 @@ var checks = []check{
 	{name: "filesystem", daemon: true, run: checkFilesystem},
 	{name: "names", daemon: true, run: checkNames},
 	{name: "address", run: checkAddress},
+	{name: "router", run: checkRouter},
 	{name: "reachability", daemon: true, run: checkReachability},
 	{name: "clock", daemon: true, run: checkClock},
 	{name: "version", daemon: true, run: checkVersion},

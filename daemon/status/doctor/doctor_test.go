@@ -23,7 +23,8 @@ func healthyFacts() Facts {
 	return Facts{
 		OS: "linux", Running: true, Home: Home{Path: "/home/u/ls", Disk: disk},
 		Node: Node{Name: "a", Version: "1", Listen: "[::]:7417", Advertise: "192.0.2.1:7417", LocalIPs: []string{"192.0.2.1"}, Leader: "a",
-			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true},
+			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true,
+			PortMapping: &api.PortMapping{State: api.MappingUnneeded, Cause: reason.New(reason.MappingUnneeded)}},
 		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
 			Files: &Files{Soft: 4096, Hard: 4096, Open: 60}},
 		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &vfs.Capabilities{Reflinks: true}}},
@@ -125,6 +126,10 @@ func TestFindings(t *testing.T) {
 		{"address", "moved", func(f *Facts) { f.Node.LocalIPs = []string{"198.51.100.7"} }, note, "", "it has 198.51.100.7"},
 		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
+		{"router", "suggested", func(f *Facts) { f.Node.PortMapping, f.Node.OutsideAdvice = nil, reason.New(reason.NoPublicAddress) }, note, "", "port_mapping = true"},
+		{"router", "carrier-grade NAT", func(f *Facts) {
+			f.Node.PortMapping = &api.PortMapping{State: api.MappingFailed, Cause: &reason.Reason{Code: reason.CarrierNAT, Detail: "100.64.0.9"}}
+		}, note, "", "cannot help"},
 		{"quorum", "removed", func(f *Facts) { f.Node.Removed, f.Node.Voters, f.Node.VotersOnline = true, 3, 1 }, skipped, "", "removed"},
 		{"reachability", "removed", func(f *Facts) { f.Node.Removed = true }, problem, "", "join again"},
 		{"reachability", "direct", func(*Facts) {}, api.LevelOK, "b", "direct (round trip: 1.2ms)"},

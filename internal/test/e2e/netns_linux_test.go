@@ -36,6 +36,7 @@ type testNetwork struct {
 
 	// Set these before adding hosts.
 	ipv6     bool   // use IPv6 instead of IPv4
+	public   bool   // use IPv4 addresses that miniupnpd takes for public ones
 	noRouter bool   // add no default routes
 	settings string // content of config.toml
 }
@@ -102,6 +103,9 @@ func (w *testNetwork) attach(name string, n int) string {
 // setAddress gives a namespace on the switch the host number n, as a new DHCP lease would.
 func (w *testNetwork) setAddress(ns string, n int) {
 	subnet, bits := "10.77.0.", 24
+	if w.public {
+		subnet = "11.77.0."
+	}
 	if w.ipv6 {
 		subnet, bits = "fd77::", 64
 	}
@@ -112,10 +116,11 @@ func (w *testNetwork) setAddress(ns string, n int) {
 	}
 }
 
-// firewall drops everything that arrives at eth0 except replies and multicast DNS.
+// firewall drops everything that arrives at eth0 except replies, forwarded ports and multicast DNS.
 func (w *testNetwork) firewall(ns string) {
 	w.run(ns, "nft", `table ip firewall { chain incoming {
 		type filter hook prerouting priority filter
+		ct status dnat accept
 		iifname "eth0" ip daddr != 224.0.0.251 ct state new drop
 	}; }`)
 }

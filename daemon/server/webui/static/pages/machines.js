@@ -10,13 +10,15 @@ import { LeaveDialog } from "./setup.js";
 
 export function Machines({ status }) {
   const { cluster, messages } = status;
+  const mapping = status.node.port_mapping;
   function row(member) {
     const role =
       member.name === cluster.leader ? "Voter and leader" : member.role === "voter" ? "Voter" : "Does not vote";
     const details = html`<p class="muted">${[role, member.address, member.version].filter(Boolean).join(" · ")}</p>
       <p class="muted">
         <${Sentence} text=${member.connection?.error && `No direct connection: ${member.connection.error}`} />
-      </p>`;
+      </p>
+      ${member.id === status.node.id && mapping && html`<p class="muted"><${Sentence} text=${mapping.message} /></p>`}`;
     return html`<${MachineRow} key=${member.id} member=${member} status=${status} details=${details}>
       <button aria-label="Settings of ${member.name}" onClick=${() => openDialog(MachineDialog, { member })}>
         Settings
@@ -107,11 +109,12 @@ function InviteDialog() {
   const invite = useLoad((signal) => call("invite", { role: "auto", ttl_ns: INVITE_TTL_NS }, signal));
   const joined = cluster.nodes.find((member) => !known.includes(member.id));
   const names = Object.fromEntries(folders.map(({ name }) => [name, name]));
-  const instructions = ({ token, expires }) =>
+  const instructions = ({ token, expires, notice }) =>
     html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
       <p>Install Lockstep on the other machine, and run this command there:</p>
       <${Command} key=${folder} text="lockstep up --detach --join ${token} ~/${folder}" />
       <p>Or run <code>lockstep ui</code> there, and paste the command as the invite.</p>
+      ${notice && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
       <${Notice} tone="warn"
         >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}.<//
       >`;
