@@ -73,7 +73,7 @@ func (e *Engine) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) er
 		}
 	}
 	results, err := job.CommitEdit()
-	e.editErr = err
+	e.requestErr = err
 	for _, x := range edits { // Some filesystems have no events.
 		e.watch.Recheck(x.Path)
 	}

@@ -11,7 +11,8 @@
 // the snapshots that it publishes (status.go), or send it a function to run (wait.go).
 //
 // Content that is not in history is never overwritten. An operation runs only if its entry has no
-// queued change and the file still matches its record.
+// queued change and the file still matches its record. Without a leader, package tentative lets the
+// remote tree include the queue, which then keeps the versions that are replaced.
 package folder
 
 import (
@@ -42,6 +43,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
@@ -77,6 +79,11 @@ type Options struct {
 	// Caught blocks until the state machine has applied all that it had before the last stop.
 	Caught func(ctx context.Context) error
 
+	// HasLeader reports whether this node knows a leader. If it is nil, there always is one. Call
+	// Engine.LeaderChanged when the result changes.
+	HasLeader func() bool
+	// QueueLimit is the number of queued changes beyond which Carry fails, or 0 for 200,000.
+	QueueLimit int
 	// Share serves files to peers while they are being downloaded.
 	Share *fetch.Share
 	// Wake receives when a peer may have content that was missing.
@@ -158,6 +165,8 @@ type Engine struct {
 	requests chan request
 	// treeChanged has a value while a new generation is due.
 	treeChanged chan struct{}
+	// leaderChanged has a value while the loop has yet to see a change of leader.
+	leaderChanged chan struct{}
 
 	packer  *content.Packer
 	checker *integrity.Checker
@@ -169,13 +178,17 @@ type Engine struct {
 	selection atomic.Pointer[ignore.Only]
 
 	// These belong to the loop. Use them through do.
-	policy   reconcile.Policy
-	outbox   *outbox.Outbox
-	ingester *ingest.Ingester
-	pulls    *schedule.Queue
-	reserved reconcile.Subtrees // replaced, never modified
-	git      *gitrepo.Guard
-	editErr  error // halts the folder, because an Edit needs recovery
+	policy    reconcile.Policy
+	outbox    *outbox.Outbox
+	ingester  *ingest.Ingester
+	pulls     *schedule.Queue
+	reserved  reconcile.Subtrees // replaced, never modified
+	git       *gitrepo.Guard
+	tentative *tentative.Tree
+	// authors has the nodes whose changes arrived last, newest first.
+	authors []id.Node
+	// requestErr halts the folder, because a request has failed halfway.
+	requestErr error
 }
 
 // New returns an engine. It does no I/O.
@@ -190,11 +203,18 @@ func New(o Options) *Engine {
 	if o.AskKeepers == nil {
 		o.AskKeepers = func(context.Context) {}
 	}
+	if o.HasLeader == nil {
+		o.HasLeader = func() bool { return true }
+	}
 	ws := o.workspace()
 	e := &Engine{
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request), treeChanged: make(chan struct{}, 1),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
+		leaderChanged: make(chan struct{}, 1),
 	}
+	e.tentative = tentative.New(tentative.Options{
+		Workspace: ws, Outbox: e.outbox, Pulls: e.pulls, HasLeader: o.HasLeader, Limit: cmp.Or(o.QueueLimit, tentative.DefaultLimit),
+	})
 	e.selection.Store(o.Only)
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
 	e.stillSynced = newStillSynced()
@@ -343,6 +363,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	e.board.update(func(s *snapshot) {
 		s.phase = StateWaitingForLog
 		s.queued = e.outbox.Len()
+		s.tentative = e.tentative.Status(s.pulls)
 	})
 	if err := e.opts.Caught(ctx); err != nil {
 		return err
@@ -372,7 +393,9 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 		return err
 	}
 	// The watcher must know which ignore files are still to come.
-	if err := l.withTrees(l.begin); err != nil {
+	view := e.ws.Machine.View()
+	defer view.Close()
+	if err := l.withTrees(view, l.begin); err != nil {
 		return err
 	}
 	l.publish()

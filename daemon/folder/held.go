@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -72,7 +73,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 		e.ingester.Retry()
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
 			out.Missing = m.Roots
-			err := out.count(e.ws, m)
+			err := out.count(e.ws, e.outbox.Queued, m)
 			return fmt.Sprintf("%d held deletions, allowed by %s", out.Deletes, who), err
 		})
 	})
@@ -88,13 +89,13 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 	return out, syncErr
 }
 
-func (a *Allowed) count(ws *workspace.Workspace, m deleteguard.Missing) error {
+func (a *Allowed) count(ws *workspace.Workspace, queued func(entry.ID) reconcile.Queued, m deleteguard.Missing) error {
 	v := ws.Machine.View()
 	defer v.Close()
 	synced, remote := ws.Local.Tree(ws.ID), v.Entries(ws.ID)
 	for _, e := range m.Files {
 		switch head := remote.Head(e); {
-		case head.State == 0, head.IsLive() && head.Entry == synced.Get(e).Entry:
+		case head.State == 0, queued(e) != reconcile.QueuedNothing, head.IsLive() && head.Entry == synced.Get(e).Entry:
 			a.Deletes++
 		case head.IsLive():
 			a.Stay++

@@ -119,7 +119,7 @@ func (l *loop) startInstalling(ctx context.Context, t trees) error {
 	}
 	slices.SortStableFunc(l.staged, func(a, b *job) int { return cmp.Compare(a.Lane, b.Lane) })
 	j := l.staged[0]
-	fits := reconcile.Check(t.synced, l.outbox.Queued, j.Ops)
+	fits := reconcile.Check(t.synced, t.Queued, j.Ops)
 	if err := t.err(); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/dirtime"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -32,8 +33,6 @@ type loop struct {
 	*Engine
 	newID    func() [16]byte
 	dirTimes *dirtime.Setter
-	// authors has the nodes that committed last, newest first.
-	authors []id.Node
 	// notedRevision is the applied revision for which a generation was last due.
 	notedRevision id.Revision
 
@@ -54,7 +53,7 @@ func newLoop(e *Engine) *loop {
 	return &loop{
 		Engine:         e,
 		newID:          workspace.NewIDs(),
-		dirTimes:       dirtime.New(e.ws, e.opts.Mode == ModeSend, e.outbox.Pending, e.watch.Recheck),
+		dirTimes:       dirtime.New(e.ws, e.opts.Mode == ModeSend, e.tentative.Pending, e.watch.Recheck),
 		staging:        map[*job]context.CancelFunc{},
 		stagingDone:    make(chan *job),
 		installingDone: make(chan *job),
@@ -66,6 +65,7 @@ func (l *loop) isInstalling() bool { return l.installing != nil }
 // run returns nil when ctx is done or the watcher has stopped. An error halts the folder.
 func (l *loop) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
+	defer l.tentative.Close()
 	defer l.ingester.Close()
 	defer l.abandonJobs()
 	defer cancel()
@@ -95,6 +95,7 @@ func (l *loop) run(ctx context.Context) error {
 		case r := <-l.servableRequests():
 			l.serve(r)
 		case <-committed:
+		case <-l.leaderChanged:
 		case <-timer.C:
 		}
 		if err == nil {
@@ -137,21 +138,21 @@ type trees struct {
 	reconcile.State
 	view   *meta.View
 	synced *local.Tree
-	remote *history.Tree
+	// head is the committed tree. remote is State.Remote, which is ahead of it if there is a fork.
+	head, remote *history.Tree
 }
 
 // err reports the reads that have failed. Nothing that was planned from those may be carried out.
-func (t trees) err() error { return errors.Join(t.synced.Err(), t.remote.Err()) }
+func (t trees) err() error { return errors.Join(t.synced.Err(), t.head.Err(), t.remote.Err()) }
 
-// withTrees calls fn with the current trees. It also fails if fn could not read them.
-func (l *loop) withTrees(fn func(trees) error) error {
-	view := l.ws.Machine.View()
-	defer view.Close()
-	t := trees{view: view, synced: l.ws.Local.Tree(l.ws.ID), remote: view.Entries(l.ws.ID)}
+// withTrees calls fn with the trees for a view. It also fails if fn could not read them.
+func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
+	t := trees{view: view, synced: l.ws.Local.Tree(l.ws.ID), head: view.Entries(l.ws.ID)}
+	t.remote = cmp.Or(l.tentative.Remote(), t.head)
 	t.State = reconcile.State{
 		Synced:       t.synced,
 		Remote:       t.remote,
-		Queued:       l.outbox.Queued,
+		Queued:       l.tentative.Queued,
 		NewID:        l.newID,
 		Now:          time.Now().UnixNano(),
 		Limit:        meta.MaxChanges,
@@ -169,10 +170,15 @@ func (l *loop) withTrees(fn func(trees) error) error {
 
 // step does all that is due. Local changes come first.
 func (l *loop) step(ctx context.Context) error {
-	if l.editErr != nil {
-		return l.editErr
+	if l.requestErr != nil {
+		return l.requestErr
 	}
-	return l.withTrees(func(t trees) error {
+	view := l.ws.Machine.View()
+	defer view.Close()
+	if err := l.tentative.Update(view); err != nil {
+		return err
+	}
+	err := l.withTrees(view, func(t trees) error {
 		if err := l.stepLocal(ctx, t); err != nil {
 			return err
 		}
@@ -182,6 +188,10 @@ func (l *loop) step(ctx context.Context) error {
 		t.Reserved = l.reserved // A local move may have changed it.
 		return l.stepRemote(ctx, t)
 	})
+	if err != nil {
+		return err
+	}
+	return l.tentative.Schedule(view)
 }
 
 // stepLocal brings changes from the disk to the outbox.
@@ -228,7 +238,7 @@ func (l *loop) noteUpdates(updates []reconcile.Update) {
 	l.packer.Add(updates...)
 	for _, u := range updates {
 		e := cmp.Or(u.New.ID, u.Old.ID)
-		if l.outbox.Pending(e) {
+		if l.tentative.Pending(e) {
 			l.pulls.Changed(e)
 			l.git.Changed(u.Path, true)
 			l.noteChange()
@@ -263,7 +273,7 @@ func (l *loop) begin(t trees) error {
 func (t trees) areEqual(headEntries uint64) bool {
 	var matching uint64
 	for have := range t.synced.All(entry.Location{}) {
-		want := t.remote.Head(have.ID)
+		want := t.head.Head(have.ID)
 		matches := want.IsLive() && want.Entry == have.Entry && want.Version == have.Version
 		if !matches || have.OffDisk() || t.Includes != nil {
 			return false
@@ -286,6 +296,9 @@ func (l *loop) follow(t trees) error {
 	now := time.Now()
 	for _, c := range decided {
 		l.ws.Trace.For(len(decided)).MarkAt(c.Path, trace.Outcome, now)
+		if c.Refused {
+			l.recheckRefused(c)
+		}
 	}
 	previous := l.pulls.Head()
 	if head.Revision != previous {
@@ -296,13 +309,21 @@ func (l *loop) follow(t trees) error {
 		l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now)
 		l.git.Arrived(p)
 	}
-	l.pulls.Update(t.State, head.Revision, t.remote.ChangedSince(previous), decided, arrived)
+	l.pulls.Update(t.State, head.Revision, t.head.ChangedSince(previous), decided, arrived)
 	if isDue(l.pulls.Deadline()) {
 		l.pulls.Retry()
 	}
-	held, err := l.git.Update(t.remote, head.Revision, l.pulls.Repositories, l.reserved, l.isIdle)
+	held, err := l.git.Update(t.head, head.Revision, l.pulls.Repositories, l.reserved, l.isIdle)
 	l.pulls.HoldRepositories(held)
 	return err
+}
+
+// recheckRefused compares the folder with history again after a carried change was dropped.
+func (l *loop) recheckRefused(c outbox.Change) {
+	l.pulls.RecheckAll()
+	if c.Path != "" {
+		l.watch.Recheck(c.Path)
+	}
 }
 
 // isIdle reports whether the folder has been scanned and all closed files are committed.
@@ -318,18 +339,18 @@ func (l *loop) isIdle() bool {
 const maxAuthors = 4
 
 // noteAuthor remembers the last few authors, which are the first peers to ask for content.
-func (l *loop) noteAuthor(n id.Node) {
-	if n == l.ws.Self {
+func (e *Engine) noteAuthor(n id.Node) {
+	if n == e.ws.Self {
 		return
 	}
-	others := slices.DeleteFunc(slices.Clone(l.authors), func(a id.Node) bool { return a == n })
+	others := slices.DeleteFunc(slices.Clone(e.authors), func(a id.Node) bool { return a == n })
 	others = others[:min(len(others), maxAuthors-1)]
-	l.authors = append([]id.Node{n}, others...)
+	e.authors = append([]id.Node{n}, others...)
 }
 
 // untilDue returns how long the loop may sleep if there is no event.
 func (l *loop) untilDue() time.Duration {
-	var deadlines []time.Time
+	deadlines := []time.Time{l.tentative.Deadline()}
 	if !l.ingestWaits {
 		deadlines = append(deadlines, l.ingester.Deadline())
 	}
@@ -361,6 +382,7 @@ func (l *loop) publish() {
 		s.pulls = pulls
 		s.queued = l.outbox.Len()
 		s.proposals = l.outbox.Proposals()
+		s.tentative = l.tentative.Status(pulls)
 		s.rejected = rejected
 		s.authors = l.authors
 		s.reserved = l.reserved
@@ -385,7 +407,7 @@ func (l *loop) rejectedPaths() []Blocked {
 		return nil
 	}
 	var rejected []Blocked
-	for p := range l.queuedPaths() {
+	for p := range l.queuedPaths(false) {
 		rejected = append(rejected, Blocked{p, cause})
 	}
 	return rejected

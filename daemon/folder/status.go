@@ -41,6 +41,7 @@ type snapshot struct {
 	pulls      schedule.Status
 	queued     int
 	proposals  int
+	tentative  Tentative
 	rejected   []Blocked
 	authors    []id.Node
 	reserved   []id.Path
@@ -176,10 +177,12 @@ type Info struct {
 	// Head is the newest revision that this node knows, and OnDisk the newest that it has applied.
 	Head   meta.Commit
 	OnDisk id.Revision
-	// LocalChanges counts the paths that are not committed.
+	// LocalChanges counts the paths that were changed on this node and are not committed.
 	LocalChanges int
-	// QueuedSaves counts the proposals in the outbox.
+	// QueuedSaves counts this node's own proposals in the outbox.
 	QueuedSaves int
+	// Tentative also covers the saves that it carries for others. It is zero while the folder is paused.
+	Tentative Tentative
 	// PendingFiles and PendingBytes measure what remains to be pulled. ReceiveRate is in bytes per
 	// second, or 0 if it is unknown.
 	PendingFiles              int
@@ -216,7 +219,7 @@ func (e *Engine) Info() (Info, error) {
 		ID: e.ws.ID, Root: e.ws.Root, Mode: e.opts.Mode, Only: e.opts.Only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
 		LocalChanges: max(watch.Dirty, watch.Backlog+s.local.Active) + s.queued + len(s.local.LocalOnly),
-		QueuedSaves:  s.proposals,
+		QueuedSaves:  s.proposals, Tentative: s.tentative,
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),

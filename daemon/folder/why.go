@@ -115,11 +115,17 @@ func (e *Engine) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, bac
 		for _, p := range e.ingester.ActivePaths() {
 			pending[p] = Explanation{Step: Settling}
 		}
-		for p, since := range e.queuedPaths() {
-			pending[p] = Explanation{Step: Queued, Since: since}
+		maps.Copy(pending, e.queuedPaths(false))
+		for p, x := range e.queuedPaths(true) {
+			if pending[p].Step == "" { // Otherwise it is still to be installed, or was changed here.
+				pending[p] = x
+			}
 		}
 		return nil
 	})
+	for _, w := range s.tentative.Waiting {
+		pending[w.Path] = Explanation{Step: Stuck, Reason: w.Reason, Since: pending[w.Path].Since}
+	}
 	for _, p := range e.watch.Busy() {
 		pending[p] = Explanation{Step: Open}
 	}
@@ -131,19 +137,22 @@ func (e *Engine) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, bac
 	return pending, backlog
 }
 
-// queuedPaths returns the paths in the outbox with the times at which they were queued. It runs on the loop.
-func (e *Engine) queuedPaths() map[id.Path]time.Time {
+// queuedPaths explains the paths of either the carried or the local changes in the outbox. It runs on the loop.
+func (e *Engine) queuedPaths(carried bool) map[id.Path]Explanation {
 	v := e.ws.Machine.View()
 	defer v.Close()
 	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
-	queued, paths := map[id.Path]time.Time{}, reconcile.SyncedPaths(synced)
+	queued, paths := map[id.Path]Explanation{}, reconcile.SyncedPaths(synced)
 	for c, since := range e.outbox.Changes() {
+		if c.Carried != carried {
+			continue
+		}
 		if r := synced.Get(c.ID); r.Exists() {
 			c.Path = paths.Of(r.Location)
 		} else if c.Path == "" {
 			c.Path = remote.Path(c.ID)
 		}
-		queued[c.Path] = since
+		queued[c.Path] = Explanation{Step: Queued, Since: since}
 	}
 	delete(queued, "")
 	return queued

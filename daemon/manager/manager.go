@@ -43,6 +43,8 @@ type Options struct {
 	Peers     *peers.Peers
 	Proposer  *propose.Proposer
 	Log       *slog.Logger
+	// Raft, if set, lets the engines sync tentatively while there is no leader.
+	Raft Raft
 	// ScanInterval is the time between full scans of a folder.
 	ScanInterval time.Duration
 	// Reserve is the free space that incoming files leave on each disk.
@@ -128,6 +130,7 @@ func (m *Manager) Load() error {
 func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.followLog(ctx) })
+	g.Go(func() error { return m.followLeader(ctx) })
 	spawn := func(r *runner) {
 		g.Go(func() error {
 			defer close(r.done)
@@ -252,6 +255,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online, HeldBack: func() bool { return m.heldBack(f) },
+		HasLeader:  m.hasLeader,
 		AskKeepers: func(ctx context.Context) { m.opts.AskKeepers(ctx, f) },
 		IsKeeper: func() bool {
 			v := m.opts.Machine.View()
@@ -511,7 +515,8 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	m.close(f)
 	if !rescue && durable {
 		info, err := e.Info()
-		rescue = err != nil || info.Phase != folder.StateRunning || info.LocalChanges > 0 || m.needsRescue(f)
+		uncommitted := info.LocalChanges + info.Tentative.CarriedSaves
+		rescue = err != nil || info.Phase != folder.StateRunning || uncommitted > 0 || m.needsRescue(f)
 	}
 	if rescue {
 		if unreadable, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass

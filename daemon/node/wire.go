@@ -186,7 +186,7 @@ func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
 	n.folders = manager.NewManager(manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
-		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
+		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Raft: n.raft, Log: n.log,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake() },
 		AskKeepers: func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },

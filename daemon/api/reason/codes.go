@@ -205,6 +205,9 @@ const (
 	TransactionFailed       Code = "transaction_failed" // Path, Detail
 	AwaitingCommit          Code = "awaiting_commit"
 	GitCheckFailed          Code = "git_check_failed" // Cause, Path: the Git directory
+	EditedOnBothSides       Code = "edited_on_both_sides"
+	InGitDirectory          Code = "in_git_directory"
+	InGitWorkTree           Code = "in_git_work_tree"
 	AwaitingPull            Code = "awaiting_pull"
 	ChangedDuringPull       Code = "changed_during_pull"
 	DirectoryNotEmpty       Code = "directory_not_empty"

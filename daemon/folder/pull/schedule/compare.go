@@ -94,6 +94,20 @@ func (q *Queue) awaitsRepair(it *item) bool {
 // Recheck compares entries with the head at the next Update.
 func (q *Queue) Recheck(ids ...entry.ID) { q.recheck = append(q.recheck, ids...) }
 
+// RecheckAhead is like Recheck for an entry that has changed in a remote tree that is ahead of the head.
+// No committed revision waits for it.
+func (q *Queue) RecheckAhead(e entry.ID) { q.ahead = append(q.ahead, e) }
+
+// HasUndecided reports whether an entry waits for a queued change.
+func (q *Queue) HasUndecided() bool {
+	for _, it := range q.stuck {
+		if it.wait.Reason == reconcile.Undecided {
+			return true
+		}
+	}
+	return false
+}
+
 // RecheckAll compares all entries with the head at the next Update.
 func (q *Queue) RecheckAll() { q.recheckAll = true }
 
@@ -178,6 +192,23 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq2[id
 	q.head = head
 	q.recheck = nil
 	q.recheckAll = false
+	q.compareAhead(s, arrived)
+}
+
+// compareAhead adds the entries of RecheckAhead that differ from the remote tree.
+func (q *Queue) compareAhead(s reconcile.State, arrived func(id.Path)) {
+	if len(q.ahead) == 0 {
+		return
+	}
+	c := newComparer(q, s)
+	c.since = q.head + 1
+	c.arrived = arrived
+	for _, e := range q.ahead {
+		c.compareChanged(e)
+		c.done[e] = true
+	}
+	c.assignLanes()
+	q.ahead = nil
 }
 
 // assignLanes queues the entries that have been found since the last call.

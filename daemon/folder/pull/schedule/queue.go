@@ -104,6 +104,8 @@ type Queue struct {
 	head       id.Revision
 	recheck    []entry.ID
 	recheckAll bool
+	// ahead has the arguments of RecheckAhead.
+	ahead []entry.ID
 	// leavesOut is described at Status.
 	leavesOut bool
 }

@@ -70,7 +70,7 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 		s.Attempted = min(s.Attempted, int64(since)-1)
 	}
 	s.Applied = s.Attempted
-	s.Counts[InProgress] = len(q.items) - len(q.stuck) + q.backlog.count
+	s.Counts[InProgress] = len(q.items) - len(q.stuck) + q.backlog.count + len(q.ahead)
 	for _, it := range q.stuck {
 		p := q.explain(it, obstacle)
 		s.Counts[p.Class]++

@@ -3,13 +3,16 @@
 //
 // A commit stays queued until it is accepted, because it may hold the only reference to a version.
 // If one is refused, it is queued again with all later commits, in their original order.
+//
+// The queue also carries the commits of other nodes (carried.go). One of those is dropped if it is
+// refused, because its author still has it.
 package outbox
 
 import (
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -31,6 +34,14 @@ type Outbox struct {
 	entries   map[entry.ID]queued
 	// dirTimes has the newest proposal that sets only a directory's time. Nothing waits for those.
 	dirTimes map[entry.ID]*proposal
+	// commits has the saves by their IDs.
+	commits map[meta.CommitID]*proposal
+
+	// The totals leave out what is known to be in history. authors counts the carried saves by author.
+	backlog                  Backlog
+	authors                  map[id.Node]int
+	ownProposals, ownEntries int
+
 	// refusals counts successive refusals. The last one gave the reason refusal. retryAt is when
 	// the oldest proposal is queued again, and is zero unless it was refused.
 	refusals int
@@ -44,10 +55,16 @@ type proposal struct {
 	queuedAt time.Time
 	changes  []Change
 	waiters  []chan<- meta.Outcome
+	// commit is zero unless other nodes can carry it, and author is zero unless this node does.
+	commit meta.CommitID
+	author id.Node
+	// inHistory is described at MarkInHistory.
+	inHistory bool
 }
 
-// queued holds the newest proposals that change an entry at all, and that change its location.
-type queued struct{ any, location *proposal }
+// queued holds the newest proposals that change an entry at all, that change its location, and that
+// are a local change to it.
+type queued struct{ any, location, own *proposal }
 
 // Change is what the outbox remembers of a queued change.
 type Change struct {
@@ -56,6 +73,10 @@ type Change struct {
 	Path id.Path
 	// Relocates is true for a create, move or delete.
 	Relocates bool
+	// Carried is true if another node made the change.
+	Carried bool
+	// Refused is true if its commit was dropped. Path is then set if the file has lost its record.
+	Refused bool
 	// recorded is the fingerprint of what the synced tree got, or 0 if that is unknown.
 	recorded uint64
 	dirTime  bool
@@ -75,19 +96,22 @@ func (c Change) Became(head entry.Version) bool { return c.recorded == fingerpri
 
 // New returns an outbox. Call Load before using it.
 func New(ws *workspace.Workspace, lane *propose.Lane) *Outbox {
-	return &Outbox{ws: ws, lane: lane, entries: map[entry.ID]queued{}, dirTimes: map[entry.ID]*proposal{}}
+	return &Outbox{
+		ws: ws, lane: lane, entries: map[entry.ID]queued{}, dirTimes: map[entry.ID]*proposal{},
+		commits: map[meta.CommitID]*proposal{}, authors: map[id.Node]int{},
+	}
 }
 
 // Load reads the proposals that an earlier run left in the queue.
 func (o *Outbox) Load() error {
-	return o.stored(func(sequence id.Sequence, hash id.Digest, cmd meta.Command) error {
+	return o.stored(1, func(sequence id.Sequence, hash id.Digest, cmd meta.Command) error {
 		o.track(&proposal{sequence: sequence, hash: hash}, cmd)
 		return nil
 	})
 }
 
-func (o *Outbox) stored(fn func(id.Sequence, id.Digest, meta.Command) error) error {
-	return o.ws.Local.Queue(o.ws.ID, 1, func(it local.Item) error {
+func (o *Outbox) stored(from id.Sequence, fn func(id.Sequence, id.Digest, meta.Command) error) error {
+	return o.ws.Local.Queue(o.ws.ID, from, func(it local.Item) error {
 		var cmd meta.Command
 		body, err := meta.UnmarshalBody(it.Body)
 		if err == nil {
@@ -100,13 +124,32 @@ func (o *Outbox) stored(fn func(id.Sequence, id.Digest, meta.Command) error) err
 	})
 }
 
+// read returns the command of a proposal.
+func (o *Outbox) read(p *proposal) (cmd meta.Command, err error) {
+	errFound := errors.New("found")
+	err = o.stored(p.sequence, func(_ id.Sequence, _ id.Digest, first meta.Command) error {
+		cmd = first
+		return errFound
+	})
+	if errors.Is(err, errFound) {
+		return cmd, nil
+	}
+	return nil, err
+}
+
 func (o *Outbox) track(p *proposal, cmd meta.Command) {
+	if commit, ok := cmd.(meta.CommitCmd); ok && commit.Portable {
+		p.commit = commit.ID()
+		p.author = commit.Author
+		o.commits[p.commit] = p
+	}
 	edits := meta.Edits(cmd)
 	p.changes = make([]Change, len(edits))
 	for i, c := range edits {
+		p.changes[i] = Change{ID: c.ID, Carried: p.isCarried()}
 		if entry.OnlyDirTime(c.Old, c.New) {
 			o.dirTimes[c.ID] = p
-			p.changes[i] = Change{ID: c.ID, dirTime: true}
+			p.changes[i].dirTime = true
 			continue
 		}
 		q := o.entries[c.ID]
@@ -115,10 +158,16 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 			q.location = p
 			p.changes[i].Relocates = true
 		}
+		if !p.isCarried() {
+			if q.own == nil {
+				o.ownEntries++
+			}
+			q.own = p
+		}
 		o.entries[c.ID] = q
-		p.changes[i].ID = c.ID
 	}
 	o.proposals = append(o.proposals, p)
+	o.count(p, 1)
 }
 
 // Add commits b and queues cmd atomically. Both are durable before cmd is sent.
@@ -126,6 +175,7 @@ func (o *Outbox) Add(b *local.Batch, cmd meta.Command) (id.Sequence, error) {
 	tx := o.lane.Begin()
 	defer tx.Abort()
 	if commit, ok := cmd.(meta.CommitCmd); ok {
+		commit.Portable = len(meta.Edits(commit)) > 0
 		commit.Acked = tx.Sequence() - 1
 		if len(o.proposals) > 0 {
 			commit.Acked = o.proposals[0].sequence - 1
@@ -201,10 +251,10 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 		if !ok {
 			break
 		}
-		if outcome.Kind == meta.Refused && len(p.changes) > 0 {
+		if outcome.Kind == meta.Refused && len(p.changes) > 0 && !p.wasRefusedAsCarried(outcome) {
 			return decided, o.retry(outcome.Reason)
 		}
-		if err := o.dequeue(v, p); err != nil {
+		if err := o.dequeue(v, p, outcome); err != nil {
 			return nil, err
 		}
 		for _, done := range p.waiters {
@@ -233,13 +283,18 @@ func (o *Outbox) outcome(v *meta.View, p *proposal) (meta.Outcome, bool, error) 
 	return outcome, true, err
 }
 
-func (o *Outbox) dequeue(v *meta.View, p *proposal) error {
+func (o *Outbox) dequeue(v *meta.View, p *proposal, outcome meta.Outcome) error {
 	index, err := v.AppliedIndex()
 	if err != nil {
 		return err
 	}
 	o.proposals[0] = nil
 	o.proposals = o.proposals[1:]
+	o.count(p, -1)
+	o.disown(p)
+	if o.commits[p.commit] == p {
+		delete(o.commits, p.commit)
+	}
 	for _, c := range p.changes {
 		if o.dirTimes[c.ID] == p {
 			delete(o.dirTimes, c.ID)
@@ -247,10 +302,18 @@ func (o *Outbox) dequeue(v *meta.View, p *proposal) error {
 		if q := o.entries[c.ID]; q.any == p {
 			delete(o.entries, c.ID)
 		} else if q.location == p {
-			o.entries[c.ID] = queued{any: q.any}
+			q.location = nil
+			o.entries[c.ID] = q
 		}
 	}
 	b := o.ws.Local.NewBatch()
+	if len(p.changes) > 0 && p.wasRefusedAsCarried(outcome) {
+		o.ws.Log.Warn("a save from another machine was refused and is no longer carried", "author", p.author, "reason", outcome.Reason)
+		if err := o.untrackInstalled(b, p); err != nil {
+			b.Discard()
+			return err
+		}
+	}
 	b.Dequeue(o.ws.ID, p.sequence)
 	b.SetCommitted(o.ws.ID, index) // After a restart, the head must not be older than the synced tree.
 	return b.Commit(false)
@@ -270,12 +333,11 @@ func (o *Outbox) retry(refusal string) error {
 	o.retryAt = time.Time{}
 	o.lane.InvalidateQueued()
 	refused := o.proposals[0]
-	return o.stored(func(sequence id.Sequence, _ id.Digest, cmd meta.Command) error {
-		i := slices.IndexFunc(o.proposals, func(p *proposal) bool { return p.sequence == sequence })
-		if i < 0 || len(o.proposals[i].changes) == 0 {
+	return o.stored(1, func(sequence id.Sequence, _ id.Digest, cmd meta.Command) error {
+		old := o.find(sequence)
+		if old == nil || len(old.changes) == 0 {
 			return nil
 		}
-		old := o.proposals[i]
 		b := o.ws.Local.NewBatch()
 		if old == refused { // The lane may not have sent the others yet, and it must not skip a number.
 			b.Dequeue(o.ws.ID, sequence)
@@ -287,8 +349,12 @@ func (o *Outbox) retry(refusal string) error {
 		again := o.proposals[len(o.proposals)-1]
 		again.changes = old.changes
 		again.waiters = old.waiters
+		o.count(old, -1)
 		old.changes = nil
 		old.waiters = nil
+		if old != refused {
+			o.count(old, 1)
+		}
 		return nil
 	})
 }
@@ -305,31 +371,42 @@ func (o *Outbox) Rejection() *reason.Reason {
 }
 
 // Queued reports how much of an entry has a queued change.
-func (o *Outbox) Queued(e entry.ID) reconcile.Queued {
+func (o *Outbox) Queued(e entry.ID) reconcile.Queued { return o.QueuedAfter(e, 0) }
+
+// QueuedAfter is like Queued for the proposals after a sequence number.
+func (o *Outbox) QueuedAfter(e entry.ID, s id.Sequence) reconcile.Queued {
 	switch q := o.entries[e]; {
-	case q.location != nil:
+	case q.location.isAfter(s):
 		return reconcile.QueuedAll
-	case q.any != nil:
+	case q.any.isAfter(s):
 		return reconcile.QueuedUpdate
 	}
 	return reconcile.QueuedNothing
 }
 
-// Pending reports whether an entry has any queued change. Unlike Queued, Len and Changes, it
-// includes changes to only the time of a directory.
-func (o *Outbox) Pending(e entry.ID) bool { return o.dirTimes[e] != nil || o.entries[e].any != nil }
+// isAfter reports whether p is not nil and follows a sequence number.
+func (p *proposal) isAfter(s id.Sequence) bool { return p != nil && p.sequence > s }
 
-// Len returns the number of entries that have queued changes.
-func (o *Outbox) Len() int { return len(o.entries) }
+// PendingAfter reports whether a proposal after a sequence number changes an entry. Unlike Queued, Len
+// and Changes, it includes changes to only the time of a directory.
+func (o *Outbox) PendingAfter(e entry.ID, s id.Sequence) bool {
+	return o.dirTimes[e].isAfter(s) || o.entries[e].any.isAfter(s)
+}
 
-// Proposals returns the length of the queue.
-func (o *Outbox) Proposals() int { return len(o.proposals) }
+// Len returns the number of entries that have queued local changes.
+func (o *Outbox) Len() int { return o.ownEntries }
+
+// Proposals returns the number of this node's own proposals that are not known to be in history.
+func (o *Outbox) Proposals() int { return o.ownProposals }
 
 // Changes yields the queued changes with the times at which they were queued. The time is zero for
-// the changes of an earlier run.
+// the changes of an earlier run. It omits those that are known to be in history.
 func (o *Outbox) Changes() iter.Seq2[Change, time.Time] {
 	return func(yield func(Change, time.Time) bool) {
 		for _, p := range o.proposals {
+			if p.inHistory {
+				continue
+			}
 			for _, c := range p.changes {
 				if !c.dirTime && !yield(c, p.queuedAt) {
 					return

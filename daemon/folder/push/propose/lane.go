@@ -303,7 +303,7 @@ func (l *Lane) noteRefusal(s id.Sequence, body meta.Body, reason string) {
 	if s <= l.invalidUpTo {
 		return
 	}
-	if !l.refused && l.isOwnersCommit(body) {
+	if !l.refused && l.isOwnersCommit(body) && !isCarried(body) {
 		l.refused = true
 	}
 	if reason == meta.ReasonReused || reason == meta.ReasonForgotten { // The home directory is an old copy.
@@ -328,6 +328,13 @@ func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
 		return true
 	}
 	return l.refused && l.isOwnersCommit(body)
+}
+
+// isCarried reports whether body is another node's commit, which is dropped if it is refused.
+func isCarried(body meta.Body) bool {
+	cmd, _ := body.Command() // What cannot be decoded is not a commit.
+	commit, ok := cmd.(meta.CommitCmd)
+	return ok && commit.IsCarried()
 }
 
 // isOwnersCommit reports whether body changes files in a lane whose owner can queue it again.

@@ -1,0 +1,77 @@
+package folder
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Errors of Carry, after which the folder keeps syncing.
+var (
+	// ErrQueueFull means that the queue has reached Options.QueueLimit.
+	ErrQueueFull = tentative.ErrQueueFull
+	// ErrRefused means that the cluster would refuse a commit.
+	ErrRefused = tentative.ErrRefused
+)
+
+// Tentative describes the saves that are queued and not in history yet.
+type Tentative = tentative.Status
+
+// carryBatch is the number of commits that the loop takes at a time, so that it also does other work.
+const carryBatch = 256
+
+// Carry queues verified commits of other nodes in order, durably, and skips those that are applied or
+// queued. It returns how many it has dealt with, and stops at one that causes ErrQueueFull or ErrRefused.
+// This node must have applied all that their sender had. A paused folder returns ErrPaused.
+func (e *Engine) Carry(ctx context.Context, commits []meta.CommitCmd) (int, error) {
+	if err := e.running(ctx); err != nil {
+		return 0, err
+	}
+	count := 0
+	var stop error
+	for part := range slices.Chunk(commits, carryBatch) {
+		stop = e.do(ctx, func() error {
+			n, err := e.carry(part)
+			count += n
+			return err
+		})
+		if stop != nil {
+			break
+		}
+	}
+	if count == 0 {
+		return 0, stop
+	}
+	if err := e.ws.Local.Sync(); err != nil {
+		return 0, err
+	}
+	return count, stop
+}
+
+// carry runs on the loop.
+func (e *Engine) carry(commits []meta.CommitCmd) (int, error) {
+	view := e.ws.Machine.View()
+	defer view.Close()
+	count, err := e.tentative.Carry(view, commits)
+	for _, c := range commits[:count] {
+		e.noteAuthor(c.Author)
+	}
+	if err != nil && !errors.Is(err, ErrQueueFull) && !errors.Is(err, ErrRefused) {
+		e.requestErr = err
+	}
+	return count, err
+}
+
+// LeaderChanged has the folder call Options.HasLeader again. It does not block.
+func (e *Engine) LeaderChanged() {
+	select {
+	case e.leaderChanged <- struct{}{}:
+	default:
+	}
+}
+
+// Tentative returns Info.Tentative. It does no I/O.
+func (e *Engine) Tentative() Tentative { return e.board.get().tentative }

@@ -1,0 +1,193 @@
+package tentative
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// Waiting is a path that stays as it is until there is a leader. Its reason is reason.EditedOnBothSides,
+// or for a Git directory reason.InGitDirectory or reason.InGitWorkTree.
+type Waiting struct {
+	Path   id.Path
+	Reason *reason.Reason
+}
+
+// batch lists the entries of the commits that are replayed together, some more than once.
+type batch []touch
+
+type touch struct {
+	id entry.ID
+	// tentative is false if history has the commit, and carried is true if another node made it.
+	tentative, carried bool
+}
+
+func (b *batch) add(c meta.CommitCmd, result meta.Replayed) {
+	if result.Known {
+		for i := range c.Changes {
+			*b = append(*b, touch{id: c.Changes[i].ID})
+		}
+	}
+	for _, e := range result.Touched {
+		*b = append(*b, touch{id: e, tentative: true, carried: c.IsCarried()})
+	}
+}
+
+// holds has the entries that must not be installed from a fork. They stay held for as long as it exists.
+type holds struct {
+	entries map[entry.ID]struct{}
+	// contested has those that are held because of a conflict, each with the location that its author
+	// gave it. That is zero if no commit names the entry.
+	contested map[entry.ID]entry.Location
+	// repositories has the Git directories that other nodes have changed, and workTrees the working trees
+	// that wait with them.
+	repositories map[id.Path]reason.Code
+	workTrees    reconcile.Subtrees
+}
+
+func newHolds() holds {
+	return holds{entries: map[entry.ID]struct{}{}, contested: map[entry.ID]entry.Location{}, repositories: map[id.Path]reason.Code{}}
+}
+
+func (h *holds) has(e entry.ID) bool {
+	_, ok := h.entries[e]
+	return ok
+}
+
+func (h *holds) contest(e entry.ID) {
+	h.entries[e] = struct{}{}
+	if _, ok := h.contested[e]; !ok {
+		h.contested[e] = entry.Location{}
+	}
+}
+
+// afterReplay holds what a commit has left undecided. remote includes the commit.
+func (h *holds) afterReplay(remote *history.Tree, c meta.CommitCmd, result meta.Replayed) error {
+	if result.Refusal != "" {
+		for i := range c.Changes {
+			h.entries[c.Changes[i].ID] = struct{}{}
+		}
+	}
+	for _, e := range result.Contested {
+		h.contest(e)
+	}
+	if len(result.Touched) > len(c.Changes) {
+		h.contestDiverted(remote, c, result.Touched)
+	}
+	for i := range c.Changes {
+		change := &c.Changes[i]
+		if _, ok := h.contested[change.ID]; !ok {
+			continue
+		}
+		h.contested[change.ID] = change.Old.Location
+		if change.New.Exists() {
+			h.contested[change.ID] = change.New.Location
+		}
+	}
+	return remote.Err()
+}
+
+// contestDiverted holds both ends of a change that has ended up in another file, such as a conflict copy
+// or an identical file that both sides created. The outbox does not name that file, so it would go back
+// to its committed version when the fork is discarded.
+func (h *holds) contestDiverted(remote *history.Tree, c meta.CommitCmd, touched []entry.ID) {
+	named := make(map[entry.ID]bool, len(c.Changes))
+	for i := range c.Changes {
+		named[c.Changes[i].ID] = true
+	}
+	diverted := false
+	for _, e := range touched {
+		if !named[e] && remote.Head(e).Kind != entry.Dir {
+			h.contest(e)
+			diverted = true
+		}
+	}
+	if !diverted {
+		return
+	}
+	for i := range c.Changes {
+		change := &c.Changes[i]
+		if now := remote.Head(change.ID); now.Kind != entry.Dir && now.Version != change.Version {
+			h.contest(change.ID)
+		}
+	}
+}
+
+// inRepositories holds the entries of a batch that are in Git directories, because only commits can merge
+// those. Once another node has moved a branch or switched to another, the working tree waits too. It
+// would otherwise look like uncommitted changes to a branch that it does not belong to.
+func (h *holds) inRepositories(remote *history.Tree, b batch) {
+	paths := reconcile.RemotePaths(remote)
+	for _, x := range b {
+		if !x.tentative {
+			continue
+		}
+		if v := remote.Head(x.id); v.State != 0 {
+			h.inGitDirectory(x, paths.Of(v.Location), v.Kind)
+		}
+	}
+	if len(h.workTrees) == 0 {
+		return
+	}
+	for _, x := range b {
+		if x.tentative && h.workTrees.Contains(paths.Of(remote.Head(x.id).Location)) {
+			h.entries[x.id] = struct{}{}
+		}
+	}
+}
+
+func (h *holds) inGitDirectory(x touch, p id.Path, kind entry.Kind) {
+	if kind == entry.Dir { // This includes the Git directory itself.
+		p = p.Join("HEAD")
+	}
+	repository, _ := gitrepo.Classify(p)
+	if repository == "" {
+		return
+	}
+	h.entries[x.id] = struct{}{}
+	if !x.carried || h.repositories[repository] == reason.InGitWorkTree {
+		return
+	}
+	h.repositories[repository] = reason.InGitDirectory
+	isCheckout := p == repository.Join("HEAD") || p.Below(repository.Join("refs").Join("heads"))
+	if isCheckout && kind != entry.Dir && repository.Base() == ".git" {
+		h.repositories[repository] = reason.InGitWorkTree
+		h.workTrees = append(h.workTrees, repository.Dir())
+	}
+}
+
+// report lists the Git directories and the contested entries outside of them, under the paths that they
+// have on this node. Conflict copies are left out, because their names are not final.
+func (h *holds) report(synced reconcile.Synced, remote *history.Tree) (list []Waiting) {
+	codes := maps.Clone(h.repositories)
+	syncedPaths, remotePaths := reconcile.SyncedPaths(synced), reconcile.RemotePaths(remote)
+	for e, proposed := range h.contested {
+		var p id.Path
+		switch row := synced.Get(e); {
+		case row.Exists():
+			p = syncedPaths.Of(row.Location)
+		case proposed.Name != "" && synced.Get(proposed.Parent).Exists():
+			p = syncedPaths.Of(proposed)
+		case proposed.Name != "":
+			p = remotePaths.Of(proposed)
+		case remote.Head(e).Kind == entry.Dir:
+			p = remotePaths.Of(remote.Head(e).Location)
+		default:
+			continue
+		}
+		if repository, _ := gitrepo.Classify(p); repository == "" {
+			codes[p] = reason.EditedOnBothSides
+		}
+	}
+	for _, p := range slices.Sorted(maps.Keys(codes)) {
+		list = append(list, Waiting{p, reason.New(codes[p])})
+	}
+	return list
+}
