@@ -27,13 +27,18 @@ for, except SQLite databases that are between transactions or in WAL mode.
 With --copies N, also wait until N machines or buckets have durably stored all
 history up to that revision.
 
+With --peers, wait instead until the reachable machines that sync the folder have
+this machine's saves. That also works while too few machines are online to add
+the saves to history. It fails if no such machine is reachable.
+
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
 because the folder is paused, a path is blocked, or there is no room to store a
 version. With --all, this includes blocked paths and changes that need your
 decision on the other machines.`,
 		Example: `  lockstep wait
   lockstep wait docs --all --timeout 10m
-  lockstep wait --copies 2`,
+  lockstep wait --copies 2
+  lockstep wait --peers`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -45,6 +50,7 @@ decision on the other machines.`,
 	f := cmd.Flags()
 	f.DurationVar(&r.Timeout, "timeout", time.Minute, "give up after `TIME`, such as 10m")
 	f.BoolVar(&r.All, "all", false, "also wait for every machine that is currently online")
+	f.BoolVar(&r.Peers, "peers", false, "wait until the reachable machines have this machine's saves")
 	f.IntVar(&r.Copies, "copies", 0, "also wait until `N` keepers hold the history")
 	f.BoolVar(&r.Linearizable, "linearizable", false, "catch up with the cluster first")
 	return cmd
@@ -56,6 +62,10 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 	}
 	if r.Copies < 0 {
 		return badUsage("--copies %d: the number of copies must be positive", r.Copies)
+	}
+	needsHistory := r.All || r.Linearizable || r.Copies > 0
+	if r.Peers && needsHistory {
+		return badUsage("--peers cannot be combined with --all, --copies or --linearizable")
 	}
 	if r.Folder != "" && !isName(r.Folder) {
 		return badUsage("wait: %q is not a valid folder name; see `lockstep folder ls`", r.Folder)
@@ -97,6 +107,9 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 // waitOutcome describes the state that a folder reached. Even with --all, offline
 // nodes may still be behind.
 func waitOutcome(f api.WaitFolder, all bool) string {
+	if len(f.Peers) > 0 {
+		return "this machine's saves have reached " + strings.Join(f.Peers, ", ")
+	}
 	if f.Caveat != nil {
 		return fmt.Sprintf("revision %d is applied on this machine; %s", f.Revision, render.Text(f.Caveat))
 	}

@@ -322,15 +322,22 @@ type WaitRequest struct {
 	Linearizable bool          `json:"linearizable,omitempty"`
 	// Copies, if positive, also waits until that many keepers hold all history up to the revision.
 	Copies int `json:"copies,omitempty"`
+	// Peers waits until the reachable machines that sync the folder have this machine's saves. It needs
+	// no quorum, and fails if there is no such machine. It excludes the other options.
+	Peers bool `json:"peers,omitempty"`
 	// Attempted only waits until this node has written the files whose content is available. The
 	// result then lists no folders.
 	Attempted bool `json:"attempted,omitempty"`
 }
 
-// Validate rejects a request that would never time out.
+// Validate rejects a request that would never time out, or whose options exclude each other.
 func (r WaitRequest) Validate() error {
 	if r.Timeout <= 0 {
 		return Errorf(CodeUsage, "wait: the timeout must be positive, got %s", r.Timeout)
+	}
+	hasOthers := r.All || r.Linearizable || r.Copies > 0 || r.Attempted
+	if r.Peers && hasOthers {
+		return Errorf(CodeUsage, "wait: peers cannot be combined with all, copies, linearizable or attempted")
 	}
 	return nil
 }
@@ -340,7 +347,7 @@ func (r WaitRequest) timeout(declared time.Duration) time.Duration { return r.Ti
 // WaitResult describes a successful wait.
 type WaitResult struct {
 	Folders []WaitFolder `json:"folders"`
-	// Disconnected names the members that went offline during a wait with All.
+	// Disconnected names the members that went offline during a wait with All or Peers.
 	Disconnected []string `json:"disconnected"`
 	// Warnings lists paths that are never synced: FIFOs, sockets, devices and mount points.
 	Warnings []BlockedPath `json:"warnings"`
@@ -359,6 +366,8 @@ type WaitFolder struct {
 	InSync bool `json:"in_sync"`
 	// Caveat is set if this node cannot tell whether there is a newer revision.
 	Caveat *reason.Reason `json:"caveat,omitempty"`
+	// Peers names the machines that have this machine's saves. It is set if the request had Peers.
+	Peers []string `json:"peers,omitempty"`
 	// Replication describes the history up to Revision. It is set if the request had Copies.
 	Replication *Replication `json:"replication,omitempty"`
 }

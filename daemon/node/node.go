@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
@@ -101,8 +102,9 @@ type node struct {
 	previousAddresses []string
 
 	// Folders.
-	share   *fetch.Share
-	folders *manager.Manager
+	share    *fetch.Share
+	folders  *manager.Manager
+	exchange *exchange.Service
 
 	// History and storage.
 	history   *history.Service
@@ -273,6 +275,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.follower.Run,
 		n.admission.Run,
 		n.standings.Run,
+		n.exchange.Run,
 		n.keepers.Run,
 		n.remotes.Run,
 		n.introducer.Run,

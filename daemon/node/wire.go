@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -159,7 +160,8 @@ func (n *node) wireCluster() error {
 	}
 	n.proposer = propose.New(propose.Options{
 		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Log: n.log,
-		Sender: replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers},
+		Sender:    replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers},
+		OnDurable: func(f id.Folder) { n.exchange.QueueGrew(f) },
 	})
 	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{
 		Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers,
@@ -188,13 +190,17 @@ func (n *node) wireFolders() error {
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Raft: n.raft, Log: n.log,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
-		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake() },
+		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake(); n.exchange.Wake() },
 		AskKeepers: func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },
 	})
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Uptime: n.memberUptime, Log: n.log,
 		BucketsDown: func() []id.Node { return n.remotes.Down() },
+	})
+	n.exchange = exchange.New(exchange.Options{
+		Key: n.ident.Key(), Machine: n.machine, Raft: n.raft, Members: n.members, Peers: n.peers, Proposer: n.proposer,
+		Engines: n.folders.Engines, Allowed: n.detector.Allowed, Store: n.keepers.StoreQueued, Changed: n.changes.Notify, Log: n.log,
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()
@@ -309,7 +315,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)
-	n.waiter = status.NewWaiter(reporter, n.keepers.Flush)
+	n.waiter = status.NewWaiter(reporter, n.keepers.Flush, n.exchange)
 	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Remotes: n.remotes.List}
 }
 
@@ -317,7 +323,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
-		Folders: n.folders, Detector: n.detector, Follower: n.follower, Remotes: n.remotes, Purger: n.purger,
+		Folders: n.folders, Detector: n.detector, Follower: n.follower, Exchange: n.exchange, Remotes: n.remotes, Purger: n.purger,
 		Keeper: n.keepers, HistoryReader: n.leases, Uptime: n.uptime,
 	}
 }

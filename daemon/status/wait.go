@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
@@ -34,11 +35,12 @@ type Waiter struct {
 	cluster  *ClusterReporter
 	folders  Folders
 	flush    flushFunc
+	exchange *exchange.Service
 }
 
 // NewWaiter returns a Waiter for the folders that r reports on.
-func NewWaiter(r *Reporter, flush flushFunc) *Waiter {
-	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders, flush: flush}
+func NewWaiter(r *Reporter, flush flushFunc, saves *exchange.Service) *Waiter {
+	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders, flush: flush, exchange: saves}
 }
 
 // Wait handles api.OpWait.
@@ -82,7 +84,7 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 	}
 
 	var online []id.Node
-	if req.All {
+	if req.All || req.Peers {
 		online = onlineAfterProbe(w.cluster.Members.Nodes(), w.cluster.connected, func(silent []id.Node) {
 			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
@@ -90,9 +92,12 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 		})
 	}
 	for f, e := range engines {
-		if req.Attempted {
+		switch {
+		case req.Attempted:
 			err = e.WaitAttempted(ctx)
-		} else {
+		case req.Peers:
+			err = w.waitHandedOver(ctx, f, e, online, &res)
+		default:
 			err = w.waitFolder(ctx, f, e, online, req.Copies, &res)
 		}
 		if err != nil {

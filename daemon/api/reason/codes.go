@@ -263,6 +263,15 @@ const (
 	PeerBlocked    Code = "peer_blocked"     // Nodes, Count
 )
 
+// Reasons why other machines do not have this machine's saves.
+const (
+	NoPeers         Code = "no_peers"
+	SavesPending    Code = "saves_pending"     // Nodes
+	SavesNeedQuorum Code = "saves_need_quorum" // Nodes
+	PeerQueueFull   Code = "peer_queue_full"   // Nodes
+	PeerNoRoom      Code = "peer_no_room"      // Nodes
+)
+
 // Reasons why a version that this node has committed is not stored.
 const (
 	VersionPending     Code = "version_pending"     // Path

@@ -168,6 +168,26 @@ var folderMessages = table{
 		text: "revision {revision} has not reached {nodes} yet",
 		hint: "run `lockstep status` there for details",
 	},
+	reason.NoPeers: {
+		text: "no other machine that syncs it is reachable",
+		hint: "switch one on, or run `lockstep doctor` to check the connections",
+	},
+	reason.SavesPending: {
+		text: "this machine's saves have not all reached {nodes} yet",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.SavesNeedQuorum: {
+		text: "some saves cannot be passed to {nodes} directly",
+		hint: "they are kept here, and sync when enough machines are online",
+	},
+	reason.PeerQueueFull: {
+		text: "too many saves are waiting to be added to history on {nodes}",
+		hint: "the others are kept here, and sync when enough machines are online",
+	},
+	reason.PeerNoRoom: {
+		text: "there is no room for the saves on {nodes}",
+		hint: "free some disk space there",
+	},
 	reason.PeerHalted: {
 		text: "the folder is halted on {nodes}",
 		hint: "run `lockstep status` there for details",

@@ -74,6 +74,11 @@
 //	request:  folder[16] index[8]
 //	response: empty
 //
+// /v1/saves returns a [SaveBatch] for a [SavesRequest]. Each body is encoded by [meta.Body.Marshal].
+//
+//	request:  folder[16] run[8] of[8] after[8]
+//	response: next[8] applied[8] blocked[1], then for each save: length[4] body
+//
 // # Limits
 //
 //	objects or chunks per request    1 to 256
@@ -82,6 +87,7 @@
 //	request header                   8 KiB
 //	heartbeat                        1 MiB, 5242 folders
 //	/v1/propose response             64 KiB
+//	/v1/saves response               512 saves, 256 KiB plus one save
 //	concurrent requests per member   32
 //	data buffered by all pulls       16 MiB
 //	time to send a request           30 seconds

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
-	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -129,6 +128,8 @@ type FolderState struct {
 	Subset bool `json:"subset,omitempty"`
 	// Problems is shown by the status of other nodes.
 	Problems Problems `json:"problems,omitzero"`
+	// Saves is zero while the node has a leader.
+	Saves SaveState `json:"saves,omitzero"`
 }
 
 // HasComplete reports whether the node has fully applied revision r or a later one.
@@ -148,10 +149,20 @@ func (p *Peers) Kick() {
 	p.kick = make(chan struct{})
 }
 
-func (p *Peers) kicked() <-chan struct{} {
+// Hurry is like Kick, but does not keep a gap between heartbeats. Call it if an edit waits for them.
+func (p *Peers) Hurry() {
+	p.mu.Lock()
+	close(p.hurry)
+	p.hurry = make(chan struct{})
+	p.mu.Unlock()
+	p.Kick()
+}
+
+// kicked returns the channels that the next calls of Kick and Hurry close.
+func (p *Peers) kicked() (kick, hurry <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.kick
+	return p.kick, p.hurry
 }
 
 // runHeartbeats runs a heartbeatLoop for each peer until ctx is canceled.
@@ -195,14 +206,18 @@ func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
 	tick := time.NewTicker(p.interval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		kick := p.kicked()
+		kick, hurry := p.kicked()
 		changed := p.transport.Changed()
 		started := time.Now()
 		if p.heartbeatDue(l) && failpoint.Hit("peers/heartbeat") == nil {
 			if err := p.Refresh(ctx, l.node); err != nil {
 				p.log.Debug("heartbeat failed", "node", l.node, "err", err)
 			}
-			_ = ctxutil.Sleep(ctx, kickGap-time.Since(started))
+			select {
+			case <-ctx.Done():
+			case <-time.After(kickGap - time.Since(started)):
+			case <-hurry:
+			}
 		}
 		select {
 		case <-ctx.Done():

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -31,6 +33,8 @@ type link struct {
 	laggingUntil atomic.Int64 // Unix ns until which the peer gets no swarm share
 	in           rateMeter    // combined rate of all requests
 
+	saves *semaphore.Weighted // limits the concurrent requests for saves
+
 	seen    time.Time // arrival time of the latest heartbeat
 	last    Heartbeat
 	sent    Heartbeat // the last heartbeat sent to the peer
@@ -47,7 +51,7 @@ type link struct {
 }
 
 func newLink(node id.Node) *link {
-	l := &link{node: node}
+	l := &link{node: node, saves: semaphore.NewWeighted(streamsPerMember)}
 	l.healthy.Store(true)
 	return l
 }

@@ -128,6 +128,7 @@ type Peers struct {
 	traffic  map[id.Folder]*counters
 	watchers map[chan struct{}]struct{}
 	kick     chan struct{} // closed and replaced by Kick
+	hurry    chan struct{} // closed and replaced by Hurry
 }
 
 // New returns a Peers. Call Run to start it. Pull uses a peer only after a heartbeat has been
@@ -143,6 +144,7 @@ func New(o Options) *Peers {
 		traffic:  make(map[id.Folder]*counters),
 		watchers: make(map[chan struct{}]struct{}),
 		kick:     make(chan struct{}),
+		hurry:    make(chan struct{}),
 		run:      rand.Uint64(),
 	}
 	if p.log == nil {

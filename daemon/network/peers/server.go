@@ -50,6 +50,7 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)
 	mux.HandleFunc("POST "+catchUpPath, p.serveCatchUp)
+	mux.HandleFunc("POST "+savesPath, p.serveSaves)
 	s := &http.Server{
 		Handler:           p.admit(mux),
 		ReadHeaderTimeout: requestTimeout,

@@ -95,6 +95,9 @@ func (i *Identity) selfSign() (tls.Certificate, error) {
 // ID returns the node's ID: its public key.
 func (i *Identity) ID() id.Node { return i.node }
 
+// Key returns the private key. The caller must not modify it.
+func (i *Identity) Key() ed25519.PrivateKey { return i.key }
+
 // Sign returns the Ed25519 signature of msg. Callers must prefix msg with a domain string so
 // that the signature cannot be reused for another purpose.
 func (i *Identity) Sign(msg []byte) []byte { return ed25519.Sign(i.key, msg) }

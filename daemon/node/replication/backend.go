@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -35,6 +36,7 @@ type Backend struct {
 	Folders  *manager.Manager
 	Detector *rejoin.Detector
 	Follower *cluster.LogFollower
+	Exchange *exchange.Service
 	Remotes  *remote.Service
 	Purger   *purge.Service
 
@@ -44,8 +46,9 @@ type Backend struct {
 }
 
 var (
-	_ peers.Backend = (*Backend)(nil)
-	_ peers.Holder  = (*Backend)(nil)
+	_ peers.Backend    = (*Backend)(nil)
+	_ peers.SaveSource = (*Backend)(nil)
+	_ peers.Holder     = (*Backend)(nil)
 )
 
 // Objects returns a reader for stored objects and for chunks of files that are still being
@@ -83,6 +86,7 @@ func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, 
 func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Detector.Observe(from, h)
 	b.Follower.Heard()
+	b.Exchange.Observe()
 	b.Remotes.ObserveSupersession(h.Supersession)
 	b.Purger.ObserveErasure(from, h)
 	out := b.State(from)
@@ -98,7 +102,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Uptime:       b.Uptime.Percent(),
 		Version:      version.Version,
 		Raft:         b.Raft.View(),
-		Folders:      b.Folders.States(),
+		Folders:      b.Exchange.Announce(to, b.Folders.States()),
 		Remotes:      b.Remotes.States(),
 		Erasure:      b.Purger.Erasure(),
 		Supersession: b.Remotes.Supersession(),
@@ -109,6 +113,11 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 // ServeLog implements peers.LogServer.
 func (b *Backend) ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error {
 	return b.Follower.ServeLog(ctx, from, request, w)
+}
+
+// Saves implements peers.SaveSource.
+func (b *Backend) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, error) {
+	return b.Exchange.Saves(to, r)
 }
 
 // ReadRemotes implements peers.RemoteReader.

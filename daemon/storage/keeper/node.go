@@ -51,6 +51,17 @@ func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content
 	return slices.Sorted(maps.Keys(c.missing)), err
 }
 
+// StoreQueued durably copies versions that are not committed yet into this node's chunk store. It returns
+// the indexes of those that no source could supply. Their positions are ignored.
+func (s *Service) StoreQueued(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
+	target := nodeTarget{chunks: s.opts.Chunks, folders: s.opts.Folders, puller: s.opts.Peers}
+	missing, err = target.Store(ctx, f, batch)
+	if err != nil {
+		return nil, err
+	}
+	return missing, s.opts.Chunks.Sync(ctx)
+}
+
 // copier packs one batch of versions, a window of chunks at a time.
 type copier struct {
 	store   *chunks.Store

@@ -38,6 +38,8 @@ type Status struct {
 	// Applied is the newest revision that is on disk, apart from the last three classes. Up to the
 	// revision Attempted, all entries have been tried. Both can decrease, and are -1 for none.
 	Applied, Attempted int64
+	// Working is true while entries are being compared, planned or installed.
+	Working bool
 	// Counts is the number of entries by Class, and Bytes is what remains to be downloaded.
 	Counts [Skipped + 1]int
 	Bytes  int64
@@ -60,6 +62,7 @@ const maxWaiting = 100
 func (q *Queue) Status(obstacle Obstacle) Status {
 	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, NewIgnoreFiles: map[id.Path]bool{}}
 	s.LeavesOut = q.leavesOut
+	s.Working = q.recheckAll || len(q.recheck)+len(q.active)+q.backlog.count > 0
 	if q.recheckAll || len(q.recheck) > 0 {
 		s.Attempted--
 	}

@@ -124,6 +124,9 @@ func (l *Lane) syncLoop(ctx context.Context) error {
 			}
 			l.durable.Store(uint64(last))
 			l.wake()
+			if notify := l.proposer.opts.OnDurable; notify != nil {
+				notify(l.folder)
+			}
 		}
 		select {
 		case <-ctx.Done():

@@ -42,7 +42,7 @@ const (
 	warnAfter = 30 * time.Second
 )
 
-// Options configures a Proposer. All fields except Log and Session are required.
+// Options configures a Proposer. The fields up to Sender are required.
 type Options struct {
 	Self    id.Node
 	Local   *local.DB
@@ -50,6 +50,8 @@ type Options struct {
 	Sender  Sender
 	Log     *slog.Logger
 	Session id.Session // random if zero
+	// OnDurable is called when Extent.Durable of a lane has grown. It must not block.
+	OnDurable func(id.Folder)
 }
 
 // Proposer sends a node's proposals for the duration of one session. It is safe for concurrent

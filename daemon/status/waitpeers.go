@@ -1,0 +1,162 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// waitHandedOver waits until those of the online nodes that sync a folder have this node's saves, and adds
+// the outcome to res. It fails if no such node remains.
+func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engine, online []id.Node, res *api.WaitResult) error {
+	noPeers := waitFailed(w.folders.Name(f), reason.New(reason.NoPeers))
+	w.cluster.Quorum.Poll(ctx, online) // An older heartbeat may lack a folder that a peer has just added.
+	nodes := w.syncing(f, online)
+	if len(nodes) == 0 {
+		return noPeers
+	}
+	for {
+		// Saves travel through the log or directly, so the wait starts again if the leader changes.
+		leader := w.cluster.Raft.Leader()
+		term, cancel := w.cluster.Raft.WhileLeader(ctx, leader)
+		var err error
+		if leader.IsZero() {
+			err = w.waitExchanged(term, f, e, nodes, res)
+		} else {
+			err = w.waitFolder(term, f, e, nodes, 0, res)
+		}
+		leaderChanged := term.Err() != nil && ctx.Err() == nil
+		cancel()
+		if err == nil {
+			break
+		}
+		if !leaderChanged {
+			return err
+		}
+	}
+	out := &res.Folders[len(res.Folders)-1]
+	for _, n := range w.syncing(f, nodes) {
+		if name := w.cluster.Members.Name(n); !slices.Contains(res.Disconnected, name) {
+			out.Peers = append(out.Peers, name)
+		}
+	}
+	if len(out.Peers) == 0 {
+		return noPeers
+	}
+	slices.Sort(out.Peers)
+	return nil
+}
+
+// syncing returns those of nodes whose latest heartbeat lists folder f.
+func (w *Waiter) syncing(f id.Folder, nodes []id.Node) []id.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n id.Node) bool {
+		h, _ := w.cluster.Peers.Last(n)
+		_, syncs := folderState(h, f)
+		return !syncs
+	})
+}
+
+// waitExchanged is like waitFolder, for a node without a leader.
+func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, res *api.WaitResult) error {
+	if err := e.Capture(ctx); err != nil {
+		return err
+	}
+	if err := e.Unsent(); err != nil {
+		return err
+	}
+	dropped, err := w.waitTaken(ctx, f, nodes)
+	if err != nil {
+		return err
+	}
+	info, err := e.Info()
+	if err != nil {
+		return err
+	}
+	name := w.folders.Name(f)
+	local := api.FolderStatus{AppliedRevision: uint64(info.OnDisk), Only: info.Only, Skipped: info.Skipped}
+	res.Folders = append(res.Folders, api.WaitFolder{
+		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped,
+		Caveat: &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
+	})
+	res.Disconnected = append(res.Disconnected, dropped...)
+	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
+	return nil
+}
+
+// waitTaken waits until each pending node has all that is queued here now, or has gone offline. It returns
+// the names of those that went offline.
+func (w *Waiter) waitTaken(ctx context.Context, f id.Folder, pending []id.Node) (dropped []string, err error) {
+	c := w.cluster
+	changed, stop := c.Peers.Watch()
+	defer stop()
+	end := w.exchange.QueueEnd(f)
+	for {
+		states := w.exchange.PeersAt(f, end)
+		var behind []id.Node
+		var behindNames []string
+		for _, n := range w.syncing(f, pending) {
+			name := c.Members.Name(n)
+			if !c.connected(n) {
+				dropped = append(dropped, name)
+				continue
+			}
+			var state exchange.PeerState
+			if i := slices.IndexFunc(states, func(s exchange.PeerState) bool { return s.Node == n }); i >= 0 {
+				state = states[i]
+			}
+			h, _ := c.Peers.Last(n)
+			st, _ := folderState(h, f)
+			done, obstacle := exchangeProgress(name, st, state)
+			if obstacle != nil {
+				return nil, waitFailed(w.folders.Name(f), obstacle)
+			}
+			if !done {
+				behind = append(behind, n)
+				behindNames = append(behindNames, name)
+			}
+		}
+		pending = behind
+		if len(pending) == 0 {
+			return dropped, nil
+		}
+		select {
+		case <-ctx.Done():
+			if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				return nil, err
+			}
+			slices.Sort(behindNames)
+			return nil, waitTimedOut(w.folders.Name(f), &reason.Reason{Code: reason.SavesPending, Nodes: behindNames})
+		case <-changed:
+		}
+	}
+}
+
+// exchangeProgress is like peerProgress, for a node without a leader.
+func exchangeProgress(name string, st peers.FolderState, state exchange.PeerState) (done bool, obstacle *reason.Reason) {
+	var code reason.Code
+	switch {
+	case state.HasOurs && state.Installed:
+		return true, nil
+	case st.Halted:
+		return false, summary.Obstacles(peerNode(name, true, st))[0]
+	case st.Paused:
+		code = reason.PeerPaused
+	case state.Obstacle == peers.QueueFull:
+		code = reason.PeerQueueFull
+	case state.Obstacle == peers.NoRoom, st.NoSpace > 0:
+		code = reason.PeerNoRoom
+	case state.Obstacle == peers.Untakeable:
+		code = reason.SavesNeedQuorum
+	default:
+		return false, nil
+	}
+	return false, &reason.Reason{Code: code, Nodes: []string{name}}
+}
