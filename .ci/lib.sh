@@ -21,7 +21,7 @@ readonly GATE_TESTS=(
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
   TestMergeText TestLaggingNodePreservesLocalWrites
   TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToNewRules
-  TestGitRepository TestNetworkNAT
+  TestGitRepository TestNetworkNAT TestSyncWithoutQuorum
 )
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.

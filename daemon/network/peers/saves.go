@@ -88,7 +88,7 @@ func (p *Peers) Saves(ctx context.Context, node id.Node, r SavesRequest) (SaveBa
 	l := p.links[node]
 	p.mu.Unlock()
 	if l == nil {
-		return SaveBatch{}, fmt.Errorf("machine %s is not a member", node.Short())
+		return SaveBatch{}, fmt.Errorf("machine %s is not a known peer", node.Short())
 	}
 	if err := l.saves.Acquire(ctx, 1); err != nil {
 		return SaveBatch{}, err
