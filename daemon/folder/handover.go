@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 )
 
 // InstallState says whether a folder has installed what other machines have saved. Entries that wait for
@@ -14,7 +13,7 @@ type InstallState uint8
 // Install states.
 const (
 	Installing InstallState = iota // it is starting, planning, downloading or installing
-	Stalled                        // what remains has been tried, and lacks content, space or access for now
+	Stalled                        // what remains cannot be installed for now, as when content or space is lacking
 	Installed
 )
 
@@ -26,15 +25,11 @@ func (e *Engine) InstallState() InstallState {
 	if !isRunning || s.pulls.Working || s.pulls.Attempted < int64(head.Revision) {
 		return Installing
 	}
-	counts := s.pulls.Counts
-	if counts[schedule.InProgress]+counts[schedule.Missing]+counts[schedule.NoSpace] > 0 {
+	if !s.tentative.Installed {
 		return Stalled
 	}
 	return Installed
 }
-
-// QueuedSaves returns Info.QueuedSaves. It does no I/O.
-func (e *Engine) QueuedSaves() int { return e.board.get().proposals }
 
 // Unsent returns an error if the disk has changes that Capture does not queue, because they need the user
 // or belong to an open transaction.

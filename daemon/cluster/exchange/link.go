@@ -121,7 +121,8 @@ type circumstances struct {
 }
 
 func (l *link) circumstances() circumstances {
-	return circumstances{applied: l.service.opts.Machine.AppliedIndex(), queued: l.engine.QueuedSaves()}
+	saves := l.engine.Tentative()
+	return circumstances{applied: l.service.opts.Machine.AppliedIndex(), queued: saves.OwnSaves + saves.CarriedSaves}
 }
 
 // awaitChange waits until the log or this node's queue has changed, or ctx is done.

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -89,6 +90,7 @@ func (s *stocker) progress() stock {
 // run stores versions until ctx is done. It retries the missing ones with a growing delay, which starts
 // again when a peer has news.
 func (s *stocker) run(ctx context.Context) {
+	ctx = peers.WithPriority(ctx, peers.Background, 0)
 	peerChanged, stop := s.service.opts.Peers.Watch()
 	defer stop()
 	delay := firstRetry
@@ -170,7 +172,7 @@ func firstBatch(versions []*version) (batch []meta.Content) {
 		if len(batch) == batchVersions || size >= batchBytes {
 			break
 		}
-		batch = append(batch, meta.Content{Content: v.content})
+		batch = append(batch, meta.Content{Position: meta.Position{ID: v.entry}, Content: v.content})
 		size += v.content.Size
 	}
 	return batch

@@ -52,7 +52,7 @@ func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content
 }
 
 // StoreQueued durably copies versions that are not committed yet into this node's chunk store. It returns
-// the indexes of those that no source could supply. Their positions are ignored.
+// the indexes of those that no source could supply. Their revisions are ignored.
 func (s *Service) StoreQueued(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
 	target := nodeTarget{chunks: s.opts.Chunks, folders: s.opts.Folders, puller: s.opts.Peers}
 	missing, err = target.Store(ctx, f, batch)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -35,10 +36,31 @@ func startWithOneVoter(t *testing.T, ctx context.Context, others ...string) *har
 	return c
 }
 
+// waitOnlyOnline waits until n has no quorum, and the named nodes are its only online peers.
+func waitOnlyOnline(t *testing.T, ctx context.Context, n *harness.Node, want ...string) {
+	t.Helper()
+	must(t, harness.Until(ctx, fmt.Sprintf("the peers of %s to be %q", n.Name, want), func() error {
+		st, err := api.OpStatus.Call(ctx, n.Client(), api.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		var online []string
+		for _, m := range st.Cluster.Nodes {
+			if m.Online && m.Name != n.Name {
+				online = append(online, m.Name)
+			}
+		}
+		if st.Cluster.HasQuorum || !slices.Equal(online, want) {
+			return fmt.Errorf("peers %q, quorum %v", online, st.Cluster.HasQuorum)
+		}
+		return nil
+	}))
+}
+
 // handOver waits until from is connected to exactly one other node, and that has its saves.
 func handOver(t *testing.T, ctx context.Context, from, to *harness.Node) {
 	t.Helper()
-	must(t, harness.Until(ctx, to.Name+" to be the only peer", func() error { return checkOnline(ctx, from, 2) }))
+	waitOnlyOnline(t, ctx, from, to.Name)
 	res := decode[api.WaitResult](t, lockstep(t, ctx, from, 0, "wait", folderName, "--peers", "--json").Stdout)
 	if f := res.Folders[0]; !slices.Equal(f.Peers, []string{to.Name}) || f.InSync {
 		t.Errorf("wait --peers on %s: peers %q, in sync %v", from.Name, f.Peers, f.InSync)
@@ -83,7 +105,7 @@ func TestSyncWithoutQuorum(t *testing.T) {
 	writeFile(t, b, "f", []byte("1"))
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	must(t, a.Stop(ctx))
-	must(t, harness.Until(ctx, "b to be alone", func() error { return checkOnline(ctx, b, 1) }))
+	waitOnlyOnline(t, ctx, b)
 	writeFile(t, b, "f", []byte("2"))
 	checkFails(t, ctx, b, 1, []string{"no other machine that syncs it is reachable"}, "wait", "--peers")
 

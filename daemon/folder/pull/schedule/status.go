@@ -62,7 +62,7 @@ const maxWaiting = 100
 func (q *Queue) Status(obstacle Obstacle) Status {
 	s := Status{Attempted: int64(q.head), Bytes: q.bytes + q.backlog.bytes, NewIgnoreFiles: map[id.Path]bool{}}
 	s.LeavesOut = q.leavesOut
-	s.Working = q.recheckAll || len(q.recheck)+len(q.active)+q.backlog.count > 0
+	s.Working = q.recheckAll || len(q.recheck)+len(q.ahead)+len(q.active)+q.backlog.count > 0
 	if q.recheckAll || len(q.recheck) > 0 {
 		s.Attempted--
 	}
