@@ -18,10 +18,24 @@ import (
 // Every node that believes it leads reads and appends, while partitions and changing uptimes move
 // the votes. Each read must include all writes acknowledged before it began, and must be a prefix
 // of the final log.
-func TestLinearizableWhileVotersChange(t *testing.T) {
+func TestLinearizableWhileVotersChange(t *testing.T) { testLinearizable(t, false) }
+
+// The same holds if nodes without a leader catch up from each other, through entries and snapshots.
+func TestLinearizableWhileCatchingUp(t *testing.T) {
+	t.Parallel()
+	testLinearizable(t, true)
+}
+
+func testLinearizable(t *testing.T, catchUp bool) {
+	timings := Timings{Replace: 5 * time.Second}
+	if catchUp {
+		timings.SnapshotBytes = 8 << 10
+		timings.TrailingBytes = 1
+		timings.MinTrailing = 2
+	}
 	for seed := range testutil.Scale[uint64](1, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			runCluster(t, 4+int(seed%3), Timings{Replace: 5 * time.Second}, func(t *testing.T, c *cluster) {
+			runCluster(t, 4+int(seed%3), timings, func(t *testing.T, c *cluster) {
 				uptimes := make([]atomic.Int64, len(c.hosts))
 				c.uptime = func(n id.Node) int { return int(uptimes[n[0]-1].Load()) }
 				a := formCluster(t, c)
@@ -33,6 +47,13 @@ func TestLinearizableWhileVotersChange(t *testing.T) {
 				for _, h := range c.hosts {
 					writer := c.author(100 + h.id[0])
 					clients.Go(func() { history.runClient(ctx, t, h, writer) })
+				}
+
+				var caughtUp atomic.Int64
+				if catchUp {
+					for _, h := range c.hosts {
+						clients.Go(func() { caughtUp.Add(int64(c.followPeers(ctx, h))) })
+					}
 				}
 
 				rng := rand.New(rand.NewPCG(seed, 0))
@@ -61,6 +82,9 @@ func TestLinearizableWhileVotersChange(t *testing.T) {
 					if len(read) > len(final) || !slices.Equal(read, final[:len(read)]) {
 						t.Fatalf("read %q, which is not a prefix of %q", read, final)
 					}
+				}
+				if catchUp && caughtUp.Load() == 0 {
+					t.Error("no node caught up without a leader")
 				}
 				if len(voterSets) < 2 || len(history.acknowledged) < 20 {
 					t.Errorf("only %d voter sets and %d writes were tested", len(voterSets), len(history.acknowledged))
