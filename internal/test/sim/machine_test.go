@@ -170,6 +170,7 @@ func (m *machine) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.ctx, p.cancel = ctx, cancel
 	p.run(ctx, p.raft.Run)
+	p.run(ctx, p.followPeers)
 	p.run(ctx, p.propose.Run)
 	p.run(ctx, p.engine.Run)
 	p.run(ctx, p.recordCommitted)

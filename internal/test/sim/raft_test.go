@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"runtime"
@@ -9,6 +10,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
 // raftLog is an in-memory Raft log and stable store in which every write is durable.
@@ -218,4 +222,37 @@ func (t *transport) Close() error {
 		close(t.closed)
 	}
 	return nil
+}
+
+// followPeers catches up from the machines that are further ahead while there is no leader. Unlike the
+// daemon, it does so even if a leader is about to make contact, so that the two race.
+func (p *process) followPeers(ctx context.Context) error {
+	w := p.m.w
+	for ctxutil.Sleep(ctx, 500*time.Millisecond) == nil {
+		for _, m := range w.members() {
+			peer := m.running()
+			if peer != nil && w.online(p.m, m.id) && peer.raft.AppliedIndex() > p.raft.AppliedIndex() {
+				_ = p.raft.CatchUp(ctx, p.logSource(peer)) // faults and leaders interrupt it
+			}
+		}
+	}
+	return nil
+}
+
+// logSource asks a peer for its log over the simulated network.
+func (p *process) logSource(peer *process) raftnode.LogSource {
+	return func(ctx context.Context, request []byte) (io.ReadCloser, error) {
+		w := p.m.w
+		if !w.deliver(p.m, peer.m) {
+			return nil, errUnreachable
+		}
+		var response bytes.Buffer
+		if err := peer.raft.ServeLog(ctx, request, &response); err != nil {
+			return nil, err
+		}
+		if !w.deliver(peer.m, p.m) {
+			response.Truncate(w.randN(response.Len()))
+		}
+		return io.NopCloser(&response), nil
+	}
 }
