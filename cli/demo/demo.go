@@ -1,5 +1,5 @@
 // Package demo implements `lockstep demo`, which runs three real nodes on one machine and takes
-// them through edits, a conflict, a rollback and a crash.
+// them through edits, a conflict, a rollback, a crash and the loss of the quorum.
 //
 // Each step changes one node's files and waits until all three directories match. The daemons
 // are queried only for what the files cannot show: conflicts, revision numbers and history
@@ -22,7 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
-// stepTimeout limits each step. The whole demo normally takes about ten seconds.
+// stepTimeout limits each step. The whole demo normally takes about fifteen seconds.
 const stepTimeout = 60 * time.Second
 
 // folderName is the folder that the three nodes share.
@@ -71,6 +71,7 @@ var steps = []step{
 	{"Roll back the whole folder to its original state", (*run).rollback},
 	{"Undo the rollback", (*run).undo},
 	{"Kill machine c during a transfer, then restart it", (*run).kill},
+	{"Sync machines b and c without a quorum", (*run).withoutQuorum},
 	{"Check that all machines have the same history", (*run).history},
 }
 
