@@ -17,8 +17,9 @@ func newDemoCommand(a *app) *cobra.Command {
 		Short: "Try Lockstep with three simulated machines",
 		Long: `Start three temporary machines and sync a copy of DIR, or some sample files,
 between them. The demo then shows an edit, a deletion, a rename, a conflict, a
-rollback and recovery from a crash. It checks each step by comparing the files
-on all three machines, and fails if they differ. DIR is never modified.`,
+rollback, recovery from a crash, and two machines that sync while the one that
+orders changes is off. It checks each step by comparing the files on all three
+machines, and fails if they differ. DIR is never modified.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {

@@ -265,6 +265,13 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", f.Name)
 		printPaths(w, f.Blocked)
 	}
+	if t := f.Tentative; t != nil && len(t.Waiting) > 0 {
+		fmt.Fprintf(w, "\nwaiting in %s:\n", f.Name)
+		printPaths(w, t.Waiting)
+		if more := t.EditedOnBothSides + t.GitDirectories - len(t.Waiting); more > 0 {
+			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+		}
+	}
 	for _, h := range f.Held {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", f.Name, formatTime(h.Since), oneLine(h.Reason)))
 	}
@@ -406,8 +413,9 @@ func nodeTable(nodes []api.ClusterMember, style tableStyle) *table {
 
 // paintSummary colors a folder's summary by severity.
 func paintSummary(f api.FolderStatus, phrase string) string {
+	isCutOff := f.State == api.StateOffline && f.Tentative == nil
 	switch {
-	case f.State == api.StateHalted, f.State == api.StateOffline, len(f.Held) > 0:
+	case f.State == api.StateHalted, isCutOff, len(f.Held) > 0:
 		return red + phrase + resetColour
 	case !f.InSync, len(f.Blocked) > 0, f.ConflictsOpen > 0:
 		return yellow + phrase + resetColour

@@ -21,7 +21,7 @@ func TestWhy(t *testing.T) {
 			WaitingPaths: []api.WhyPath{{Path: "d/x\n", Step: "queued", Since: &since}},
 		}, nil
 	})
-	const want = "docs:d  in sync at revision 3, committed by \"a\"\n  d/x\\n  the local change is queued; this started 2 min ago\n  and 2 more\n"
+	const want = "docs:d  in sync at revision 3, committed by \"a\"\n  d/x\\n  the change is queued; this started 2 min ago\n  and 2 more\n"
 	if got := w.run(t, 0, "why", "docs:d"); got != want || target.Folder != "docs" || target.Rel != "d" {
 		t.Errorf("got %q of %+v, want %q", got, target, want)
 	}

@@ -143,7 +143,7 @@ const (
 	StateSyncing  FolderState = "syncing"
 	StateIdle     FolderState = "idle"
 	StatePaused   FolderState = "paused"
-	StateOffline  FolderState = "offline" // no quorum: local changes are queued
+	StateOffline  FolderState = "offline" // no quorum: see FolderStatus.Tentative
 	StateHalted   FolderState = "halted"  // see FolderStatus.Cause
 )
 
@@ -172,6 +172,8 @@ type FolderStatus struct {
 	Symlinks        uint64 `json:"symlinks"`
 	// QueuedSaves counts the revisions and commands that wait to be committed.
 	QueuedSaves int `json:"queued_saves,omitempty"`
+	// Tentative is set without a quorum, if another machine with the folder is reachable or has left saves here.
+	Tentative *Tentative `json:"tentative,omitempty"`
 	// LocalChanges counts uncommitted paths. PendingFiles and PendingBytes measure what remains
 	// to be pulled.
 	LocalChanges  int           `json:"local_changes"`

@@ -179,6 +179,8 @@ type Info struct {
 	OnDisk id.Revision
 	// LocalChanges counts the paths that were changed on this node and are not committed.
 	LocalChanges int
+	// Unqueued counts those of LocalChanges that are still being read.
+	Unqueued int
 	// QueuedSaves counts this node's own proposals in the outbox.
 	QueuedSaves int
 	// Tentative also covers the saves that it carries for others. It is zero while the folder is paused.
@@ -215,11 +217,12 @@ func (e *Engine) Info() (Info, error) {
 	s := e.board.get()
 	head, _, err := e.Progress()
 	counts := s.pulls.Counts
+	unqueued := max(watch.Dirty, watch.Backlog+s.local.Active)
 	info := Info{
 		ID: e.ws.ID, Root: e.ws.Root, Mode: e.opts.Mode, Only: e.opts.Only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
-		LocalChanges: max(watch.Dirty, watch.Backlog+s.local.Active) + s.queued + len(s.local.LocalOnly),
-		QueuedSaves:  s.proposals, Tentative: s.tentative,
+		LocalChanges: unqueued + s.queued + len(s.local.LocalOnly), Unqueued: unqueued,
+		QueuedSaves: s.proposals, Tentative: s.tentative,
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),

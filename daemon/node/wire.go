@@ -311,7 +311,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List,
-		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
+		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)

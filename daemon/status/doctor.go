@@ -132,6 +132,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	w := e.Watching()
 	facts := doctor.Folder{
 		Name: rec.Name, Root: info.Root, Dirs: totals.Dirs, Unwatched: w.Unwatched, WatchError: w.Why, PendingBytes: info.PendingBytes,
+		Waiting: len(info.Tentative.Waiting), QueueFull: info.Tentative.Full,
 	}
 	if info.Phase == folder.StateHalted && info.Err != nil {
 		facts.Halted = render.Text(haltCause(info.Err).InFolder(rec.Name))

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -57,13 +58,14 @@ type Process struct {
 
 // Reporter serves the status and why requests. All exported fields are required.
 type Reporter struct {
-	Process Process
-	Cluster *ClusterReporter
-	Machine *meta.Machine
-	Folders Folders
-	Changes *Notifier
-	Scrub   func() api.ScrubStatus
-	Remotes func() ([]api.Remote, error)
+	Process  Process
+	Cluster  *ClusterReporter
+	Machine  *meta.Machine
+	Folders  Folders
+	Exchange *exchange.Service
+	Changes  *Notifier
+	Scrub    func() api.ScrubStatus
+	Remotes  func() ([]api.Remote, error)
 	// LacksRecords reports whether a keeper is a bucket that has yet to store a tag or setting.
 	LacksRecords func(meta.Keeper) bool
 	// Unstored is keeper.Service.Unstored.
@@ -212,6 +214,9 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if info.PendingFiles > 0 {
 		st.Sources = r.Cluster.sources(f)
 	}
+	if st.State == api.StateOffline {
+		st.Tentative = r.tentative(e, info)
+	}
 	st.Nodes = r.Cluster.progress(f, st)
 	r.lag.annotate(f, st.Nodes)
 	return st, nil
@@ -272,7 +277,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	if err != nil {
 		return res, err
 	}
-	if res.WhyPath, err = r.whyPath(v, rec, c, target); err != nil {
+	if res.WhyPath, err = r.whyPath(v, rec, c, st, target); err != nil {
 		return res, err
 	}
 	if res.Step == "in_sync" || res.Step == "unknown" {
@@ -283,7 +288,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 	}
 	res.Waiting = waiting
 	for _, x := range below {
-		w, err := r.whyPath(v, rec, c, x)
+		w, err := r.whyPath(v, rec, c, st, x)
 		if err != nil {
 			return res, err
 		}
@@ -297,7 +302,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 }
 
 // whyPath combines an engine's explanation with the relevant cluster state.
-func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, x folder.Explanation) (api.WhyPath, error) {
+func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, st api.FolderStatus, x folder.Explanation) (api.WhyPath, error) {
 	w := api.WhyPath{
 		Step: string(x.Step), Cause: x.Reason.InFolder(rec.Name), Since: optionalTime(x.Since),
 		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,
@@ -315,6 +320,8 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, x
 		}
 	}
 	switch {
+	case x.Step == folder.Queued && st.Tentative != nil && !c.Removed:
+		w.Cause = &reason.Reason{Code: reason.PathAwaitsHistory, Cause: summary.QuorumReturn(c)}
 	case x.Step == folder.Queued && !c.HasQuorum:
 		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}
 	case x.Step == folder.Receiving && x.Head.Entry.Kind != entry.Absent:

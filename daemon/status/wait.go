@@ -328,8 +328,12 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	v := w.reporter.Machine.View()
 	defer v.Close()
 	timeout := api.Errorf(api.CodeTimeout, "timed out waiting for folder %q", name)
-	if st, err := w.reporter.folderStatus(v, f, e, c.HasQuorum); err == nil && st.State != api.StateIdle {
+	st, err := w.reporter.folderStatus(v, f, e, c.HasQuorum)
+	if err == nil && st.State != api.StateIdle {
 		timeout = waitTimedOut(name, summary.Folder(st, c, time.Now())[0])
+	}
+	if t := st.Tentative; t != nil && t.Saves() > 0 {
+		return waitTimedOut(name, summary.AwaitingHistory(t.Saves(), c)).WithHint("%s", render.Hint(reason.New(reason.NotInHistoryYet)))
 	}
 	info, err := e.Info()
 	if err != nil || !c.HasQuorum {

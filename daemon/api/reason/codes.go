@@ -20,6 +20,26 @@ const (
 	Halted          Code = "halted"           // Cause
 )
 
+// The state of a folder that syncs without a quorum.
+const (
+	SyncedWith         Code = "synced_with"          // Nodes
+	Exchanging         Code = "exchanging"           // Nodes
+	SomeFilesDiffer    Code = "some_files_differ"    // Nodes
+	BothSidesWait      Code = "both_sides_wait"      // Count
+	GitDirectoriesWait Code = "git_directories_wait" // Count
+	ExchangeFull       Code = "exchange_full"
+	NotInHistoryYet    Code = "not_in_history_yet"
+
+	// The cause of these is one of the next three.
+	SavesAwaitHistory    Code = "saves_await_history"     // Count, Cause
+	NewSavesAwaitHistory Code = "new_saves_await_history" // Cause
+	PathAwaitsHistory    Code = "path_awaits_history"     // Cause
+
+	VotersBack     Code = "voters_back"      // Nodes, Count
+	SomeVotersBack Code = "some_voters_back" // Nodes, Count (how many of them are needed)
+	MachinesAgree  Code = "machines_agree"
+)
+
 // The states of SQLite databases.
 const (
 	DatabaseBusy    Code = "database_busy"

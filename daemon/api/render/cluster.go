@@ -89,10 +89,10 @@ var clusterMessages = table{
 	reason.VotersRequired: {text: "commits require {nodes} to be online"},
 	reason.NoQuorum: {
 		text: "too few machines are online",
-		hint: "changes are queued until enough of them are back",
+		hint: "machines that reach each other keep syncing, and their saves are added to history when enough are back",
 	},
-	reason.StartVoters:     {text: "to resume syncing, switch on or reconnect {nodes:all}"},
-	reason.StartSomeVoters: {text: "to resume syncing, switch on or reconnect any {count} of {nodes:all}"},
+	reason.StartVoters:     {text: "to add to history again, switch on or reconnect {nodes:all}"},
+	reason.StartSomeVoters: {text: "to add to history again, switch on or reconnect any {count} of {nodes:all}"},
 	reason.HeadUnknown:     {text: "this machine cannot check for newer revisions because {cause}"},
 	reason.NoLeader:        {text: "this machine cannot reach the rest of the cluster"},
 	reason.NodeRemoved: {
@@ -125,7 +125,7 @@ var clusterMessages = table{
 	reason.CatchingUp:      {text: "this machine is catching up"},
 	reason.CaughtUp:        {text: "this machine has caught up"},
 
-	reason.VotersUnreachable: {text: "local changes are queued while this machine cannot reach {nodes}"},
+	reason.VotersUnreachable: {text: "saves stay queued while this machine cannot reach {nodes}"},
 	reason.Rejoined:          {text: "this machine rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
 	reason.VersionsArchived:  {text: "old versions that only this machine had are kept in a checkpoint; see `lockstep checkpoints`"},
 	reason.RecoveredAlone:    {text: "this machine recovered the cluster as its only member at {time:date} because {detail:plain}"},

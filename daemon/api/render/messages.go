@@ -24,6 +24,7 @@ var tables = []table{
 	checkpointCauses,
 	alertMessages,
 	portMappingMessages,
+	tentativeMessages,
 	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,
 }
 

@@ -122,7 +122,7 @@ var pathMessages = table{
 	reason.PathSettling:  {text: "it was changed locally and will be committed once writes stop"},
 	reason.PathHashing:   {text: "it was changed locally and is being read"},
 	reason.PathHashed:    {text: "it was changed locally and is about to be committed"},
-	reason.PathQueued:    {text: "the local change is queued"},
+	reason.PathQueued:    {text: "the change is queued"},
 	reason.PathMissing:   {text: "waiting for content stored on {nodes}"},
 	reason.PathReceiving: {text: "receiving revision {revision}, committed by {nodes}"},
 	reason.PathDeleting:  {text: "applying the deletion from revision {revision}, committed by {nodes}"},

@@ -93,7 +93,9 @@ func expand(template string, r *reason.Reason) string {
 		case "{when}":
 			return when(r)
 		case "{nodes:all}":
-			return listNodes(r.Nodes, len(r.Nodes))
+			return listNodes(r.Nodes, len(r.Nodes), "and")
+		case "{nodes:any}":
+			return listNodes(r.Nodes, len(r.Nodes), "or")
 		case "{nodes:plain}":
 			return strings.Join(r.Nodes, ", ")
 		case "{nodes:or}":
@@ -139,9 +141,9 @@ func expand(template string, r *reason.Reason) string {
 
 // Nodes formats a list of node names, such as `"a", "b" and "c"`. It abbreviates
 // lists of more than three.
-func Nodes(names []string) string { return listNodes(names, 3) }
+func Nodes(names []string) string { return listNodes(names, 3, "and") }
 
-func listNodes(names []string, limit int) string {
+func listNodes(names []string, limit int, conjunction string) string {
 	var items []string
 	for _, name := range names[:min(len(names), limit)] {
 		items = append(items, strconv.Quote(name))
@@ -150,7 +152,7 @@ func listNodes(names []string, limit int) string {
 		items = append(items, fmt.Sprintf("%d more", len(names)-limit))
 	}
 	if last := len(items) - 1; last > 0 {
-		return strings.Join(items[:last], ", ") + " and " + items[last]
+		return strings.Join(items[:last], ", ") + " " + conjunction + " " + items[last]
 	}
 	return strings.Join(items, "")
 }

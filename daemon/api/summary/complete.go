@@ -35,6 +35,10 @@ func completeFolder(f *api.FolderStatus, c api.ClusterStatus, now time.Time) {
 	setText(&f.Error, f.Cause)
 	completeNodes(f.Nodes, f.HeadRevision)
 	completePaths(f.Blocked)
+	if f.Tentative != nil {
+		f.Tentative.SyncedWith = SyncedWith(*f)
+		completePaths(f.Tentative.Waiting)
+	}
 	completeReplication(f.Replication)
 	// The summary already has the hints for these.
 	for i, p := range f.LocalOnly {

@@ -92,6 +92,8 @@ func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reaso
 	case upgrade != nil && f.State == api.StateOffline && !c.Removed:
 		out.add(*upgrade)
 		out.addCount(reason.Uncommitted, f.Name, changes)
+	case f.Tentative != nil && !c.Removed:
+		out = tentativeActivity(f, c)
 	case cannotCommit && changes <= 0:
 		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
 	case c.Removed:
@@ -298,6 +300,9 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 		out = append(out, haltReason(f))
 	case api.StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+	}
+	if f.Tentative != nil && f.Tentative.Full {
+		out.add(reason.Reason{Code: reason.ExchangeFull})
 	}
 	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
 	for _, b := range f.Blocked {

@@ -22,7 +22,7 @@ func TestExplain(t *testing.T) {
 		"it exists neither on this machine nor in the folder's history": {
 			Step: "unknown",
 		},
-		"the local change is queued; this started 3 min ago": {
+		"the change is queued; this started 3 min ago": {
 			Step: "queued", Since: &ago,
 		},
 		`waiting for content stored on "b" and "c"; "b" is offline (last seen 3 min ago)`: {

@@ -78,6 +78,13 @@ func collectFolderTotals(ch chan<- prometheus.Metric, f api.FolderStatus) {
 	s.gauge("folder_files", "The number of files in the newest revision.", float64(f.Files))
 	s.gauge("folder_size_bytes", "The size of the files in the newest revision.", float64(f.Bytes))
 	s.gauge("folder_local_changes", "The number of paths with uncommitted changes.", float64(f.LocalChanges))
+	var tentative api.Tentative
+	if f.Tentative != nil {
+		tentative = *f.Tentative
+	}
+	s.gauge("folder_carried_saves", "The number of other nodes' saves that wait here for a quorum.", float64(tentative.CarriedSaves))
+	s.gauge("folder_waiting_paths", "The number of paths that do not sync without a quorum.", float64(tentative.EditedOnBothSides+tentative.GitDirectories))
+	s.flag("folder_exchange_full", "Whether exchanging saves has stopped, because too many wait for a quorum.", tentative.Full)
 	s.gauge("folder_pending_files", "The number of files that remain to be pulled.", float64(f.PendingFiles))
 	s.gauge("folder_pending_bytes", "The amount of data that remains to be pulled.", float64(f.PendingBytes))
 	s.gauge("folder_open_conflicts", "The number of unresolved conflicts.", float64(f.ConflictsOpen))

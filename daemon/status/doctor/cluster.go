@@ -53,7 +53,7 @@ func unreachable(m Member) api.Finding {
 		return withFix(x, "%s", render.Hint(upgrade))
 	}
 	if m.Connection.Cause.Is(reason.NotRecognized) {
-		return withFix(x, "it may have been offline when this machine joined; switch on a member that it knows")
+		return withFix(x, "it may have been offline when this machine joined; if this lasts, switch on a member that it knows")
 	}
 	x = withFix(x, "switch it on and start Lockstep; if it is running, open Lockstep's TCP port in the firewall and router of either machine; if its address has changed, run:")
 	return withCommand(x, render.CommandSetAddress, m.Name)
@@ -117,6 +117,21 @@ func checkVersion(f Facts) []api.Finding {
 	return orDefault(out, ok("all known machines run version %s", f.Node.Version))
 }
 
+// awaitingQuorum reports what does not sync without a quorum.
+func awaitingQuorum(folders []Folder) (out []api.Finding) {
+	for _, x := range folders {
+		if x.QueueFull {
+			full := reason.New(reason.ExchangeFull)
+			out = append(out, about(x.Name, withFix(problem("%s", render.Message(full)), "%s", render.Hint(full))))
+		}
+		if x.Waiting > 0 {
+			waiting := note("paths that wait for a quorum, because they are Git directories or were changed on more than one machine: %s", count(x.Waiting))
+			out = append(out, about(x.Name, waiting))
+		}
+	}
+	return out
+}
+
 func checkQuorum(f Facts) []api.Finding {
 	if f.Node.Removed {
 		return []api.Finding{skipped("this machine was removed from the cluster")}
@@ -130,8 +145,8 @@ func checkQuorum(f Facts) []api.Finding {
 	case !n.Quorum && spare >= 0:
 		return []api.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:
-		return []api.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
-			"%s", render.Message(summary.VotersNeeded(n.VotersOnline, n.Offline)))}
+		x := problem("saves reach the machines that are online, but not history: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need)
+		return append([]api.Finding{withFix(x, "%s", render.Message(summary.VotersNeeded(n.VotersOnline, n.Offline)))}, awaitingQuorum(f.Folders)...)
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []api.Finding{withCommand(withFix(note("this is the only machine, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
 	case n.Voters == 1 && len(f.Members) > 1:

@@ -104,6 +104,9 @@ type Folder struct {
 	Clashes      []Clash
 	// MoreClashes is true if Clashes is truncated.
 	MoreClashes bool
+	// Waiting and QueueFull come from folder.Tentative.
+	Waiting   int
+	QueueFull bool
 }
 
 // Clash is a set of names in one directory that some filesystems treat as equal.

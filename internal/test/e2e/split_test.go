@@ -16,7 +16,7 @@ import (
 // recoverAlone runs `recover` once n has noticed that the other nodes are off.
 func recoverAlone(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
-	waitNotice(t, ctx, n, "to resume syncing")
+	waitNotice(t, ctx, n, "to add to history again")
 	lockstep(t, ctx, n, 0, "recover", "--i-know-the-others-are-gone")
 }
 

@@ -118,7 +118,7 @@ function ResumeDialog() {
   <//>`;
 }
 
-// remedy returns {actions, hint, paths} for a problem. A hint replaces the daemon's, which is
+// remedy returns {actions, hint, paths, tone} for a problem. A hint replaces the daemon's, which is
 // written for the command line.
 function remedy(problem, status) {
   const folder = status.folders.find((f) => f.name === problem.folder);
@@ -180,9 +180,12 @@ function remedy(problem, status) {
           "If a stolen machine removed it, run `lockstep recover --i-know-the-others-are-gone --remove-others` " +
           "on one of your machines, and invite the others from there",
       };
+    case "exchange_full":
+      return { actions: link("#/machines", "Show machines") };
     case "no_quorum":
       return {
-        message: "Too few machines are online to sync, so your changes are queued",
+        tone: status.folders.some((f) => f.tentative?.peers?.length) ? "info" : "warn",
+        message: "Too few machines are online to add to history. Those that reach each other keep syncing",
         hint: status.messages.quorum_advice?.message ?? "",
         actions: link("#/machines", "Show machines"),
       };
@@ -229,8 +232,8 @@ export function Problems({ status, only }) {
   return status.problems.map((problem, i) => {
     if (problem.code === "urgent_alert") return null; // See Alerts.
     if (only && problem.folder && problem.folder !== only) return null;
-    const { message, hint, actions, paths } = { ...status.messages.problems[i], ...remedy(problem, status) };
-    return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone="warn" actions=${actions}>
+    const { message, hint, actions, paths, tone = "warn" } = { ...status.messages.problems[i], ...remedy(problem, status) };
+    return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone=${tone} actions=${actions}>
       <strong>${problem.folder && !only && `${problem.folder}: `}<${Sentence} text=${message} /></strong>
       <p><${Sentence} text=${hint} /></p>
       <${PathReasons} paths=${paths} />

@@ -64,6 +64,9 @@ export function folderState(folder) {
   if (folder.state === "paused") return { label: "Paused", tone: "neutral" };
   if (["folder_superseded", "folder_split"].includes(folder.reasons[0].code)) return { label: "Out of sync", tone: "bad" };
   if (["upgrade_this_node", "upgrade_other_nodes"].includes(folder.reasons[0].code)) return { label: "Upgrade needed", tone: "bad" };
+  if (folder.reasons[0].code === "synced_with") return { label: "Synced", tone: "good" };
+  if (folder.reasons[0].code === "some_files_differ") return { label: "Some files wait", tone: "warn" };
+  if (folder.tentative?.peers?.length) return { label: "Syncing", tone: "info" };
   if (folder.state === "offline") return { label: "Offline", tone: "warn" };
   if (folder.reasons[0].code === "all_committed") return { label: "All changes sent", tone: "good" };
   if (folder.in_sync) return { label: "In sync", tone: "good" };

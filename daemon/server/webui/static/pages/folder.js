@@ -5,6 +5,7 @@ import { Badge, PageHeader } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { Stranded } from "../components/selection.js";
 import { IgnoredHere, StillSynced } from "../components/stillsynced.js";
+import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { folderState } from "../lib/status.js";
@@ -39,6 +40,7 @@ export function Folder({ status, folder, tab, path, query }) {
     <${Banners}>
       <${Alerts} status=${status} only=${folder.name} />
       <${Problems} status=${status} only=${folder.name} />
+      <${Waiting} status=${status} only=${folder.name} />
       <${Stranded} status=${status} only=${folder.name} />
       <${StillSynced} status=${status} only=${folder.name} />
     <//>

@@ -36,7 +36,7 @@ export function Machines({ status }) {
       </ul><//
     >
     <${Notice} tone=${cluster.has_quorum ? "info" : "warn"}>
-      <p>Changes sync while most of the voting machines are online.</p>
+      <p>Any machines that reach each other sync. Their changes are added to history while most of the voting machines are online.</p>
       <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
     <//>
     <${Invites} status=${status} />

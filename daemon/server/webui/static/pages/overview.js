@@ -8,6 +8,7 @@ import { PauseButton, Problems } from "../components/problems.js";
 import { DestroyedFolders, RemovedFolders } from "../components/purge.js";
 import { Stranded } from "../components/selection.js";
 import { StillSynced } from "../components/stillsynced.js";
+import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
 import { folderState } from "../lib/status.js";
@@ -29,6 +30,7 @@ export function Overview({ status }) {
     <${Banners}>
       <${Alerts} status=${status} />
       <${Problems} status=${status} />
+      <${Waiting} status=${status} />
       <${Stranded} status=${status} />
       <${StillSynced} status=${status} />
       ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}

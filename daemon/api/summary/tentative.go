@@ -1,0 +1,124 @@
+package summary
+
+import (
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// SyncedWith names the machines whose files match this one's although there is no quorum: each has
+// installed the other's saves, and nothing is unread, blocked, skipped or waiting on either.
+func SyncedWith(f api.FolderStatus) (names []string) {
+	t := f.Tentative
+	if t == nil || isBusy(f) || leavesFilesOut(f) {
+		return nil
+	}
+	for _, p := range t.Peers {
+		if n, ok := exchangedWith(f, p); ok && StateAt(n, f.HeadRevision) == api.SyncCurrent && n.Skipped == 0 {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// isBusy reports whether this machine still has files to read or write. f.Tentative must be set.
+func isBusy(f api.FolderStatus) bool {
+	t := f.Tentative
+	return t.Scanning || f.Rescanning || t.Unsaved > 0 || t.Installing || f.PendingFiles > len(f.Blocked)
+}
+
+// leavesFilesOut reports whether some files on this machine stay different, however long it exchanges saves.
+func leavesFilesOut(f api.FolderStatus) bool {
+	t := f.Tentative
+	waiting := t.Full || t.EditedOnBothSides > 0 || t.GitDirectories > 0
+	return waiting || f.Skipped > 0 || len(f.Transactions) > 0 || len(Obstacles(LocalNode(f, ""))) > 0
+}
+
+// exchangedWith returns the entry of f.Nodes for p. ok is true if neither machine has saves or
+// revisions left to give to the other.
+func exchangedWith(f api.FolderStatus, p api.TentativePeer) (n api.FolderNode, ok bool) {
+	i := slices.IndexFunc(f.Nodes, func(n api.FolderNode) bool { return n.Name == p.Name })
+	if i < 0 {
+		return n, false
+	}
+	n = f.Nodes[i]
+	return n, p.Exchanged && n.Active() && n.AppliedRevision <= f.HeadRevision
+}
+
+// tentativeActivity describes a folder for which f.Tentative is set.
+func tentativeActivity(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
+	t := f.Tentative
+	switch {
+	case t.Scanning:
+		out.add(reason.Reason{Code: reason.Scanning})
+	case f.PendingFiles > len(f.Blocked):
+		out = receiving(f, c)
+		out.addCount(reason.Ingesting, f.Name, t.Unsaved)
+	case t.Unsaved > 0:
+		out.addCount(reason.Ingesting, f.Name, t.Unsaved)
+	default:
+		out = exchanges(f)
+	}
+	out = append(out, AwaitingHistory(t.Saves(), c))
+	for _, p := range t.Peers {
+		if p.Cause != nil {
+			out = append(out, p.Cause.InFolder(f.Name))
+		}
+	}
+	if t.Full {
+		out.add(reason.Reason{Code: reason.ExchangeFull})
+	}
+	out.addCount(reason.BothSidesWait, f.Name, t.EditedOnBothSides)
+	out.addCount(reason.GitDirectoriesWait, f.Name, t.GitDirectories)
+	return out
+}
+
+// exchanges sorts the reachable machines by how far the exchange with them has got.
+func exchanges(f api.FolderStatus) (out reasonList) {
+	synced := SyncedWith(f)
+	var differing, exchanging []string
+	for _, p := range f.Tentative.Peers {
+		_, exchanged := exchangedWith(f, p)
+		switch {
+		case slices.Contains(synced, p.Name):
+		case p.Cause != nil, f.Tentative.Full:
+			differing = append(differing, p.Name)
+		case exchanged && !isBusy(f) && differs(f, p.Name):
+			differing = append(differing, p.Name)
+		default:
+			exchanging = append(exchanging, p.Name)
+		}
+	}
+	out.addNodes(reason.Exchanging, exchanging)
+	out.addNodes(reason.SomeFilesDiffer, differing)
+	out.addNodes(reason.SyncedWith, synced)
+	return out
+}
+
+// differs reports whether this machine or the named one leaves some files out.
+func differs(f api.FolderStatus, name string) bool {
+	return leavesFilesOut(f) || slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool {
+		return n.Name == name && n.Skipped+len(Obstacles(n)) > 0
+	})
+}
+
+// AwaitingHistory says when a number of saves, which may be zero, will be added to history.
+func AwaitingHistory(saves int, c api.ClusterStatus) *reason.Reason {
+	if saves == 0 {
+		return &reason.Reason{Code: reason.NewSavesAwaitHistory, Cause: QuorumReturn(c)}
+	}
+	return &reason.Reason{Code: reason.SavesAwaitHistory, Count: saves, Cause: QuorumReturn(c)}
+}
+
+// QuorumReturn says what has to happen for a cluster to have a quorum again.
+func QuorumReturn(c api.ClusterStatus) *reason.Reason {
+	advice := QuorumAdvice(c)
+	switch {
+	case advice == nil:
+		return reason.New(reason.MachinesAgree)
+	case advice.Code == reason.StartVoters:
+		return &reason.Reason{Code: reason.VotersBack, Nodes: advice.Nodes, Count: advice.Count}
+	}
+	return &reason.Reason{Code: reason.SomeVotersBack, Nodes: advice.Nodes, Count: advice.Count}
+}

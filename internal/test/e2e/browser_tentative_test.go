@@ -1,0 +1,51 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+)
+
+// Two laptops sync while the only machine that orders changes is off, and say so calmly.
+func TestBrowserSyncWithoutQuorum(t *testing.T) {
+	u := newUITest(t)
+	lockstep(t, u.ctx, u.desktop, 0, "node", "set", u.laptop.Name, "vote=never")
+	travel, err := u.cluster.Add(u.ctx, "travel")
+	must(t, err)
+	must(t, u.cluster.Share(u.ctx, folderName))
+	u.save(u.laptop, "plan.md", "first")
+	must(t, u.desktop.Stop(u.ctx))
+
+	writeFile(t, travel, "tickets.md", []byte("booked"))
+	u.signIn(u.laptop)
+	u.see(`Synced with "travel". 1 save will be added to history when "desktop" is back.`)
+	waitContent(t, u.ctx, treePath(u.laptop, "tickets.md"), "booked")
+	u.audit("tentative")
+	lockstep(t, u.ctx, u.laptop, 5, "status", "--check")
+	if r := lockstep(t, u.ctx, travel, 4, "wait", "--timeout", "1s"); !strings.Contains(r.Stderr, "lockstep wait --peers") {
+		t.Errorf("wait does not point to --peers: %s", r.Stderr)
+	}
+
+	must(t, travel.Stop(u.ctx))
+	for _, n := range []*harness.Node{u.laptop, travel} {
+		writeFile(t, n, "plan.md", []byte("from "+n.Name))
+	}
+	must(t, travel.Start(u.ctx))
+	u.see("1 item will sync later")
+	u.see(`Some files differ from those on "travel"`)
+	u.seeNo("Synced")
+	u.audit("tentative-waiting")
+	for _, command := range [][]string{{"status"}, {"why", folderName + ":plan.md"}, {"why", folderName + ":tickets.md"}, {"doctor"}} {
+		r, err := u.laptop.Run(u.ctx, command...)
+		must(t, err)
+		t.Log(r.Stdout)
+		if out := strings.Join(strings.Fields(r.Stdout), " "); !strings.Contains(out, "more than one machine") && !strings.Contains(out, "added to history when") {
+			t.Errorf("%v does not say what waits", command)
+		}
+	}
+
+	must(t, u.desktop.Start(u.ctx))
+	u.see("1 conflict is open")
+	u.seeNo("will sync later")
+}
