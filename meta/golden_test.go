@@ -45,6 +45,7 @@ func goldenCommands() []Command {
 		FolderCmd{Op: FolderDestroy, ID: f, RemovedAt: time.Unix(9, 9).UTC()},
 		RollbackCmd{Folder: f, Target: 12, TargetHash: h.Prefix(), Reopen: true},
 		CommitCmd{Folder: f, Origin: OriginTransaction, Changes: []entry.Change{}, Undoes: 12},
+		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, Portable: true, Author: nodeB, Signature: []byte{1, 2}, AuthorName: "b"},
 	}
 }
 

@@ -1,0 +1,175 @@
+package meta
+
+import (
+	"crypto/ed25519"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+func keyFor(name string) (ed25519.PrivateKey, id.Node) {
+	seed := id.Sum([]byte(name))
+	key := ed25519.NewKeyFromSeed(seed[:])
+	return key, id.Node(key.Public().(ed25519.PublicKey))
+}
+
+// admitSigner admits a member that has a real key.
+func (w *world) admitSigner(name string) (ed25519.PrivateKey, id.Node) {
+	key, n := keyFor(name)
+	invite := id.Sum([]byte(name))
+	w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: invite}))
+	w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: invite, Record: NodeRecord{ID: n, Name: name}}))
+	return key, n
+}
+
+func (w *world) portable(ops ...op) CommitCmd {
+	return CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: w.changes(ops...), Portable: true}
+}
+
+func (w *world) hasCommit(c CommitCmd) bool {
+	v := w.m.View()
+	defer v.Close()
+	known, err := v.HasCommit(w.folder, c.ID())
+	w.ok(err)
+	return known
+}
+
+func TestCarriedCommitIsAppliedOnce(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	key, laptop := w.admitSigner("laptop")
+	w.start(laptop, 9)
+	create := w.portable(put("f", Base{}, file("one")))
+	saved := w.now
+	create.Changes[0].Saved = entry.TimeOf(saved)
+	w.equal("outcome", w.do(nodeB, create.Signed(key)).Kind, Accepted)
+
+	v := w.m.View()
+	c, err := v.Head(w.folder)
+	w.ok(err, v.Close())
+	w.equal("header", []any{c.Node, c.Carrier, c.ID, c.Saved.Equal(saved)}, []any{laptop, nodeB, create.ID(), true})
+
+	// Without its ID, the commit would bring back a file whose history is gone.
+	w.commit(nodeA, put("f", w.head(), file("two")))
+	w.commit(nodeA, del("f", w.head()))
+	w.must(w.do(nodeA, PurgeCmd{Folder: w.folder, Path: "f", Versions: []Position{{Revision: 1, ID: create.Changes[0].ID}}}))
+	w.must(w.do(nodeA, PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 2}}}))
+	create.Acked = 1
+	w.equal("the author's repeat", w.do(laptop, create).Kind, Unchanged)
+	w.equal("a carrier's repeat", w.do(nodeC, create.Signed(key)).Kind, Unchanged)
+	w.wantTree()
+	w.checkInvariants()
+}
+
+func TestCommitWithoutEffectIsRecorded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	same := w.portable(put("f", w.head(), file("two")))
+	w.commit(nodeA, put("f", w.head(), file("two")))
+	w.equal("outcome", w.do(nodeB, same).Kind, Unchanged)
+	w.equal("recorded", w.hasCommit(same), true)
+}
+
+func TestForgedCommitIsRefused(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	key, _ := w.admitSigner("laptop")
+	stranger, _ := keyFor("stranger")
+	for name, forge := range map[string]func(*CommitCmd){
+		"content":      func(c *CommitCmd) { c.Changes[0].New.Size++ },
+		"save time":    func(c *CommitCmd) { c.Changes[0].Saved = entry.TimeOf(time.Unix(5, 0)) },
+		"message":      func(c *CommitCmd) { c.Message = "other" },
+		"origin":       func(c *CommitCmd) { c.Origin = OriginImport },
+		"author":       func(c *CommitCmd) { c.Author = nodeA },
+		"name":         func(c *CommitCmd) { c.AuthorName = "a" },
+		"no signature": func(c *CommitCmd) { c.Signature = nil },
+		"not portable": func(c *CommitCmd) { c.Portable = false },
+		"undo":         func(c *CommitCmd) { c.Undoes = 1 },
+	} {
+		c := w.portable(put("f", Base{}, file("one"))).Signed(key)
+		w.ok(c.Verify())
+		forge(&c)
+		if c.Verify() == nil || w.do(nodeB, c).Kind != Refused || w.hasCommit(c) {
+			t.Errorf("%s: the forgery was accepted", name)
+		}
+	}
+	w.equal("a stranger's commit", w.do(nodeB, w.portable(put("f", Base{}, file("one"))).Signed(stranger)).Kind, Refused)
+	w.wantTree()
+}
+
+func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
+	t.Parallel()
+	remove := func(w *world, n id.Node) { w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: n}})) }
+	replace := func(w *world, n id.Node) {
+		w.must(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: n, Record: NodeRecord{ID: id.Node{0xd}}}))
+	}
+	_, laptop := keyFor("laptop")
+	for name, c := range map[string]struct {
+		fate         func(*world, id.Node)
+		signed, want string
+		late         []id.Revision
+	}{
+		"member":       {func(*world, id.Node) {}, "other", "laptop", nil},
+		"new key":      {replace, "other", "laptop", nil},
+		"removed":      {remove, "other", "other", []id.Revision{3}},
+		"invalid name": {remove, "../x", laptop.Short(), []id.Revision{3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			key, _ := w.admitSigner("laptop")
+			w.commit(nodeA, put("f", Base{}, file("one")))
+			edit := w.portable(put("f", w.head(), file("mine")))
+			edit.AuthorName = c.signed
+			w.commit(nodeA, put("f", w.head(), file("theirs")))
+			c.fate(w, laptop)
+			w.must(w.do(nodeB, edit.Signed(key)))
+			w.wantTree("f: theirs", "f (conflict "+c.want+" r3): mine")
+			v := w.m.View()
+			defer v.Close()
+			late, err := v.LateRevisions(w.folder, 0)
+			w.ok(err)
+			w.equal("late revisions", late, c.late)
+		})
+	}
+}
+
+func TestForkReplaysIncrementally(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	key, laptop := w.admitSigner("laptop")
+	create := w.portable(put("f", Base{}, file("one"))).Signed(key)
+	w.must(w.do(nodeA, create))
+	f := create.Changes[0].ID
+	mine := w.portable(put("f", w.head(), file("mine")))
+	theirs := w.portable(put("f", w.head(), file("theirs"))).Signed(key)
+	forged := theirs
+	forged.Message = "forged"
+
+	fork, err := w.m.Fork(nodeB, w.folder)
+	w.ok(err)
+	defer func() { w.ok(fork.Close()) }()
+	replay := func(c CommitCmd) Replayed {
+		result, err := fork.Replay(QueuedCommit{CommitCmd: c})
+		w.ok(err, fork.View().Entries(w.folder).Err())
+		return result
+	}
+	w.equal("in history", replay(create), Replayed{Known: true})
+	w.equal("own edit", replay(mine), Replayed{Touched: []entry.ID{f}})
+	w.equal("repeat", replay(mine), Replayed{Known: true})
+	w.equal("forgery is refused", replay(forged).Refusal != "", true)
+	conflict := replay(theirs)
+	if len(conflict.Contested) != 2 || !slices.Contains(conflict.Contested, f) || !slices.Equal(conflict.Touched, conflict.Contested) {
+		t.Errorf("got %+v, want the entry and its copy", conflict)
+	}
+
+	head, err := fork.View().Head(w.folder)
+	w.ok(err)
+	w.equal("head", []any{head.Revision, head.Node, head.Carrier}, []any{id.Revision(3), laptop, nodeB})
+	w.equal("queued", len(fork.View().Queued(w.folder)), 2)
+	w.equal("reached history", w.hasCommit(mine), false)
+	w.wantTree("f: one")
+}
