@@ -94,7 +94,7 @@ func (s Versions) committed(v *meta.View) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if c.Node != s.Author {
+		if c.Proposer() != s.Author { // The sequence number is the proposer's.
 			continue
 		}
 		if c.Sequence < s.List[0].Sequence {

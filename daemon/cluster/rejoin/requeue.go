@@ -28,8 +28,9 @@ const requeuedNote = "requeued"
 // A node may have committed on a fork of its own: after a recovery, or as a copy of the only voter.
 // Those commits are queued again, ahead of the unsent ones, and so merge like any edits that were made
 // offline. A node that was copied or restored may have queued commits that the cluster has long
-// applied. Those are dropped, and so are all other commands, which may be as old. If restart is true,
-// the sequence numbers start again at 1, as a new member's must.
+// applied. Those are dropped, and so are all other commands, which may be as old. Carried commits always stay,
+// because the cluster recognizes repeats of them. If restart is true, the sequence numbers start again
+// at 1, as a new member's must.
 //
 // The rewrite is atomic and happens once per key. If member cannot be asked, the error is errNoAnswer.
 func (n *stoppedNode) requeue(ctx context.Context, next *transport.Identity, member join.Member, restart bool) (err error) {
@@ -130,20 +131,18 @@ func (n *stoppedNode) planQueue(db *local.DB, remote remoteHistory) (plan queueP
 		if err != nil {
 			return plan, err
 		}
-		applied, err := countApplied(queued, n.self, func(s join.Versions) (int, error) { return s.Known(v) })
+		_, queued, err = splitApplied(queued, n.self, func(s join.Versions) (int, error) { return s.Known(v) })
 		if err != nil {
 			return plan, err
 		}
-		queued = queued[applied:]
 		// What was queued when a copy or backup was made has probably been sent since.
-		all := slices.Concat(forked, queued)
-		applied, err = countApplied(all, n.self, remote.known)
+		applied, unsent, err := splitApplied(slices.Concat(forked, queued), n.self, remote.known)
 		if err != nil {
 			return plan, err
 		}
-		plan.applied = append(plan.applied, all[:applied]...)
-		plan.unsent = append(plan.unsent, all[applied:]...)
-		if applied != len(forked) {
+		plan.applied = append(plan.applied, applied...)
+		plan.unsent = append(plan.unsent, unsent...)
+		if len(applied) != len(forked) {
 			plan.differs = true
 		}
 	}
@@ -175,6 +174,24 @@ func queuedEdits(db *local.DB, lane id.Folder) (out []proposal, err error) {
 		return err
 	})
 	return out, err
+}
+
+// splitApplied divides the commits of one folder into the author's own that a history has, and the rest.
+// A carried commit says nothing about those before it, since any member may have proposed it.
+func splitApplied(commits []proposal, author id.Node, known func(join.Versions) (int, error)) (applied, rest []proposal, err error) {
+	own := slices.DeleteFunc(slices.Clone(commits), proposal.IsCarried)
+	count, err := countApplied(own, author, known)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, c := range commits {
+		if !c.IsCarried() && len(applied) < count {
+			applied = append(applied, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return applied, rest, nil
 }
 
 // countApplied returns the number of commits of one folder up to the last one that a history has.
@@ -224,6 +241,7 @@ func enqueue(db *local.DB, b *local.Batch, commits []proposal, restart bool) err
 		}
 		last[c.Folder]++
 		c.Acked = 0
+		c.Portable = true
 		body, err := meta.EncodeCommand(c.CommitCmd)
 		if err != nil {
 			return err
@@ -253,8 +271,12 @@ func forkedCommits(v *meta.View, f id.Folder, author id.Node, remote remoteHisto
 		if c.Node != author {
 			continue
 		}
+		sequence := c.Sequence
+		if !c.Carrier.IsZero() {
+			sequence = 0 // It is the carrier's.
+		}
 		for _, cmd := range redo(tree, c) {
-			out = append(out, proposal{CommitCmd: cmd, sequence: c.Sequence, saved: c.Saved})
+			out = append(out, proposal{CommitCmd: cmd, sequence: sequence, saved: c.Saved})
 		}
 	}
 	return out, tree.Err()

@@ -66,7 +66,7 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 			if err != nil {
 				return nil // the author is only a hint for whom to ask first
 			}
-			return []id.Node{c.Node}
+			return []id.Node{c.Node, c.Proposer()}
 		}
 		nodes := func(ctx context.Context, ids []id.Digest) error {
 			return fetch.PullNodes(ctx, g.s.chunks, g.s.puller, g.folder.ID, author(), ids)

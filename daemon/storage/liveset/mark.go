@@ -42,7 +42,7 @@ func (e Exemptions) coverage(v *meta.View, f id.Folder) workspace.Coverage {
 // The queue is read first, so a proposal that commits during the scan is found in the history.
 // The caller must ensure that the history is complete.
 func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
-	if err := markQueue(ctx, live, l); err != nil {
+	if err := markQueue(ctx, live, l, m); err != nil {
 		return fmt.Errorf("scan proposal queue: %w", err)
 	}
 	if err := markRecords(ctx, live, l, m, exempt); err != nil {
@@ -109,8 +109,11 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// markQueue marks the content of proposals that are not yet in the local history.
-func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
+// markQueue marks the content of proposals that are not yet in the local history. A commit that another
+// member has brought there can stay queued for long, and must not keep purged content alive.
+func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine) error {
+	v := m.View()
+	defer v.Close()
 	lanes, err := l.Lanes()
 	if err != nil {
 		return err
@@ -124,6 +127,12 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
 			cmd, err := body.Command()
 			if err != nil {
 				return err
+			}
+			if commit, ok := cmd.(meta.CommitCmd); ok && commit.Portable {
+				known, err := v.HasCommit(commit.Folder, commit.ID())
+				if err != nil || known {
+					return err
+				}
 			}
 			return walkEntries(reflect.ValueOf(cmd), func(e entry.Entry) error { return markEntry(ctx, live, e) })
 		})

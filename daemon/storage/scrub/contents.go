@@ -56,11 +56,12 @@ type contentCheck struct {
 
 // incomplete is a version with objects that are missing on this node.
 type incomplete struct {
-	file   chunks.File
-	path   id.Path
-	rev    id.Revision
-	author id.Node
-	own    bool // this node should have all of the content
+	file chunks.File
+	path id.Path
+	rev  id.Revision
+	// origins are the author and the member that proposed the revision. Either may hold its content.
+	origins [2]id.Node
+	own     bool // this node should have all of the content
 
 	source   id.Node          // a peer that has one of the missing objects
 	answered map[id.Node]bool // if some object was on no peer, the peers that answered; otherwise nil
@@ -292,7 +293,8 @@ func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete
 			return nil, err
 		}
 	}
-	return &incomplete{file: workspace.FileOf(e.Content), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
+	origins := [2]id.Node{commit.Node, commit.Proposer()}
+	return &incomplete{file: workspace.FileOf(e.Content), path: x.Path, rev: x.Revision, origins: origins, own: own}, err
 }
 
 // queryPeers asks the online peers about the batch and classifies the versions that it
@@ -363,13 +365,15 @@ func (c *contentCheck) classify(l *incomplete) error {
 		c.remote[source]++
 		return nil
 	case !l.own:
-		author, err := c.author(l.author)
-		if err != nil {
-			return err
-		}
-		if author != nil && author.ID != c.self && !answered[author.ID] {
-			c.offline[author.ID]++
-			return nil
+		for _, origin := range l.origins {
+			member, err := c.author(origin)
+			if err != nil {
+				return err
+			}
+			if member != nil && member.ID != c.self && !answered[member.ID] {
+				c.offline[member.ID]++
+				return nil
+			}
 		}
 		if m, ok := c.unansweredKeeper(l); ok {
 			c.offline[m]++

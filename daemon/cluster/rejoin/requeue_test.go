@@ -1,0 +1,43 @@
+package rejoin
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/historytest"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// That its author has committed a carried save does not mean that the saves before it have been sent.
+func TestCarriedCommitDoesNotDropOwnSaves(t *testing.T) {
+	fx := historytest.New(t)
+	create := func(name string) meta.CommitCmd {
+		change := historytest.Put(name, chunks.File{Size: 1, Content: id.Sum([]byte(name))})
+		return meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{change}, Portable: true}
+	}
+	fx.Do(create("sent"))
+	fx.Do(create("foreign"))
+	queue := []proposal{
+		{CommitCmd: historytest.SignedBy("laptop", create("uncommitted")), sequence: 1},
+		{CommitCmd: create("sent"), sequence: 2},
+		{CommitCmd: create("unsent"), sequence: 3},
+		{CommitCmd: historytest.SignedBy("laptop", create("foreign")), sequence: 4},
+	}
+	v := fx.Machine.View()
+	defer v.Close()
+	_, rest, err := splitApplied(queue, fx.Self, func(s join.Versions) (int, error) { return s.Known(v) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []id.Sequence
+	for _, p := range rest {
+		got = append(got, p.sequence)
+	}
+	if want := []id.Sequence{1, 3, 4}; !slices.Equal(got, want) {
+		t.Errorf("kept %v, want %v", got, want)
+	}
+}
