@@ -33,6 +33,9 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 	if !c.Saved.IsZero() {
 		detail("saved", formatTime(c.Saved))
 	}
+	if c.Carrier != "" {
+		detail("carrier", describeCarrier(c.Save))
+	}
 	if c.Message != "" {
 		detail("message", printable(c.Message))
 	}
@@ -54,6 +57,14 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 		fmt.Fprintf(&sb, "%s %s  pruned by the retention policy\n", noun, revisionRange(c.Revision-c.PrunedBefore, c.Revision-1))
 	}
 	return sb.String()
+}
+
+// describeCarrier names the machine that carries a save for its author, or did so.
+func describeCarrier(s api.Save) string {
+	if s.Queued != "" {
+		return s.Carrier + " (not in history yet)"
+	}
+	return s.Carrier
 }
 
 // revisionHeading says when, where and how a revision was made.

@@ -92,6 +92,9 @@ func printCommit(a *app, c *api.ShowCommit) error {
 		why = fmt.Sprintf("undo of revision %d", c.Target)
 	}
 	fmt.Fprintf(a.out.stdout, "revision  %s\ntime      %s\nby        %s (%s)\n", name, withSaved(formatTime(c.Time), c.Save), c.Node, why)
+	if c.Carrier != "" {
+		fmt.Fprintf(a.out.stdout, "carrier   %s\n", describeCarrier(c.Save))
+	}
 	if c.Message != "" {
 		fmt.Fprintf(a.out.stdout, "message   %s\n", printable(c.Message))
 	}

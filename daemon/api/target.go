@@ -87,4 +87,6 @@ type Save struct {
 	Saved time.Time `json:"saved,omitzero"`
 	// Queued is its name, such as "queued~hq3k2m9x1a", while it is not committed.
 	Queued string `json:"queued,omitempty"`
+	// Carrier is the machine that added it to history, or has it queued, if that is not its author.
+	Carrier string `json:"carrier,omitempty"`
 }

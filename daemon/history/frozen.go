@@ -143,7 +143,7 @@ func (s *frozenSource) freshness(_ context.Context, linearizable bool) (api.Fres
 	return api.Freshness{LeaderContactS: -1}, nil
 }
 
-func (s *frozenSource) unavailable(_ *meta.View, _ meta.Folder, _ id.Node, err error) error {
+func (s *frozenSource) unavailable(_ *meta.View, _ meta.Folder, _ meta.Commit, err error) error {
 	if s.checkpoint == "" {
 		return reason.Errorf(reason.ContentNotLocal, "the content is not stored on this machine: %w", err)
 	}

@@ -108,7 +108,7 @@ func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.Lis
 		}
 		e.Deleted = &api.Deletion{
 			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.source.nodeName(d.commit.Node),
-			Save: saveOf(v, d.commit), LastRevision: publicNumber(v, f, d.until),
+			Save: s.saveOf(v, d.commit), LastRevision: publicNumber(v, f, d.until),
 		}
 		x = d.last
 	}
@@ -120,7 +120,7 @@ func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.Lis
 	e.PathState = *pathState(v, f, x)
 	e.Time = c.Time
 	e.Node = s.source.nodeName(c.Node)
-	e.Save = saveOf(v, c)
+	e.Save = s.saveOf(v, c)
 	return e, true, nil
 }
 

@@ -134,7 +134,7 @@ func (l *logQuery) listCommits() error {
 func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 	out := &api.LogCommit{
 		Revision: publicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node), Origin: c.Origin.String(),
-		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: saveOf(v, c),
+		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: s.saveOf(v, c),
 	}
 	if out.Queued != "" {
 		out.Hash = ""
@@ -285,7 +285,7 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 		x.Entry = x.Lost
 	}
 	out := &api.LogVersion{
-		Revision: publicNumber(v, c.Folder, x.Revision), Save: saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
+		Revision: publicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
 		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
 	}

@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync"
@@ -125,15 +126,23 @@ func (c *viewCache) drop() {
 	}
 }
 
-// saveID returns the number by which clients know c while it is queued. It consists of the time of the
-// save in milliseconds and three digits of the sequence number, so the commit does not change it.
+// savesPerSecond is how many values of saveID belong to one second.
+const savesPerSecond = 1_000_000
+
+// saveID returns the number by which clients know c while it is queued. It consists of the second of the
+// save and six digits of the commit's ID, so it is the same on every machine, whoever commits it.
+// A commit without an ID is never carried, and has milliseconds and its sequence number instead.
 func saveID(c meta.Commit) uint64 {
-	return api.FirstQueued + uint64(max(cmp.Or(c.Saved, c.Time).UnixMilli(), 0))*1000 + uint64(c.Sequence)%1000
+	saved := cmp.Or(c.Saved, c.Time)
+	if c.ID.IsZero() {
+		return api.FirstQueued + uint64(max(saved.UnixMilli(), 0))*1000 + uint64(c.Sequence)%1000
+	}
+	return api.FirstQueued + uint64(max(saved.Unix(), 0))*savesPerSecond + binary.BigEndian.Uint64(c.ID[:])%savesPerSecond
 }
 
 // lookupSave returns the revision with the given saveID, which may have been committed since.
 func lookupSave(v *meta.View, f meta.Folder, n uint64) (found id.Revision, err error) {
-	newest, err := v.NewestSaved(f.ID, time.UnixMilli(int64((n-api.FirstQueued)/1000+1)))
+	newest, err := v.NewestSaved(f.ID, time.Unix(int64((n-api.FirstQueued)/savesPerSecond+1), 0))
 	if err != nil {
 		return 0, err
 	}
@@ -173,13 +182,16 @@ func label(v *meta.View, f id.Folder, r id.Revision) string {
 	return api.FormatRevision(publicNumber(v, f, r))
 }
 
-// saveOf describes when c was saved and whether it is queued.
-func saveOf(v *meta.View, c meta.Commit) (s api.Save) {
+// saveOf describes when c was saved, whether it is queued, and who carried it.
+func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 	if c.Time.Sub(c.SavedAt()) >= time.Second {
-		s.Saved = c.SavedAt()
+		save.Saved = c.SavedAt()
 	}
 	if n := publicNumber(v, c.Folder, c.Revision); api.IsQueued(n) {
-		s.Queued = api.FormatRevision(n)
+		save.Queued = api.FormatRevision(n)
 	}
-	return s
+	if !c.Carrier.IsZero() {
+		save.Carrier = s.source.nodeName(c.Carrier)
+	}
+	return save
 }

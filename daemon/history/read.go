@@ -141,17 +141,17 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return err
 	}
 	info.Content = x.Entry.Hash.String()
-	author, _, err := v.Commit(f.ID, x.Revision)
+	commit, _, err := v.Commit(f.ID, x.Revision)
 	if err != nil {
 		return err
 	}
-	src := fetch.Reader(ctx, s.chunks, s.puller, f.ID, []id.Node{author.Node}, chunks.File{
+	src := fetch.Reader(ctx, s.chunks, s.puller, f.ID, []id.Node{commit.Node, commit.Proposer()}, chunks.File{
 		Size: x.Entry.Size, Content: x.Entry.Hash, Manifest: x.Entry.Manifest,
 	})
 	defer src.Close()
 	_, err = io.Copy(start(info), src)
 	if errors.Is(err, chunks.ErrMissing) {
-		err = s.source.unavailable(v, f, author.Node, err)
+		err = s.source.unavailable(v, f, commit, err)
 	}
 	return err
 }

@@ -42,8 +42,8 @@ type source interface {
 	nodeName(n id.Node) string
 	hasLeader() bool
 	freshness(ctx context.Context, linearizable bool) (api.Freshness, error)
-	// unavailable explains err, a failure to fetch content that author committed.
-	unavailable(v *meta.View, f meta.Folder, author id.Node, err error) error
+	// unavailable explains err, a failure to fetch content of the revision c.
+	unavailable(v *meta.View, f meta.Folder, c meta.Commit, err error) error
 }
 
 // liveSource is the source of a running node's current history.
@@ -72,7 +72,11 @@ func (s liveSource) freshness(ctx context.Context, linearizable bool) (api.Fresh
 }
 
 // unavailable returns an error whose code says where the content may be.
-func (s liveSource) unavailable(v *meta.View, f meta.Folder, author id.Node, err error) error {
+func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err error) error {
+	author := c.Node
+	if !s.members.IsMember(author) && c.Proposer() != s.members.Self() {
+		author = c.Proposer() // A carrier stores what it carries.
+	}
 	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint
 	var offline []string
 	for _, k := range keepers {

@@ -448,6 +448,7 @@ const (
 	RemovedEverywhere  Code = "removed_everywhere"  // Folder
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
 	MachineLeft        Code = "machine_left"        // Detail (its name)
+	RemovedAuthor      Code = "removed_author"      // Folder, Count (of revisions), Revision (the newest)
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
 	UrgentAlert        Code = "urgent_alert"        // Folder, Cause

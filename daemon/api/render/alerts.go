@@ -57,6 +57,11 @@ var alertMessages = table{
 		text: "{author} removed the machine {detail:quoted} {when}",
 		hint: "if that was not intended, add it again with `lockstep invite`",
 	},
+	reason.RemovedAuthor: {
+		text: "{count} saves by {author} were added to {folder} after that machine had been removed, the last as revision {revision} {when}",
+		one:  "a save by {author} was added to {folder} after that machine had been removed, as revision {revision} {when}",
+		hint: "if you do not trust that machine, find its saves in `lockstep log {folder}` and take each back, starting with `lockstep undo {folder}@{revision}`",
+	},
 
 	reason.SinceUndone: {text: "that has since been undone"},
 	reason.SincePolicyRestored: {

@@ -1,9 +1,9 @@
 // Package alerts notices destructive actions and mass rewrites, and keeps a short list of them.
 //
 // The list is a local file, so no other machine can erase it. Destructive actions are observed as the
-// log is applied, or found by comparing the state before and after a snapshot. Mass rewrites are found
-// by reading each new revision once. The file also records how far both have got, so that
-// replaying the log reports nothing twice.
+// log is applied, or found by comparing the state before and after a snapshot. Mass rewrites, and saves
+// by removed machines, are found by reading each new revision once. The file also records how far both
+// have got, so that replaying the log reports nothing twice.
 package alerts
 
 import (

@@ -65,6 +65,11 @@ func (l *list) add(a alert) {
 		if earlier.Code == reason.HistoryPurged && earlier.Path != a.Cause.Path {
 			earlier.Count++
 		}
+		if earlier.Code == reason.RemovedAuthor && earlier.Revision < a.Cause.Revision {
+			earlier.Count++
+			earlier.Revision = a.Cause.Revision
+			earlier.Time = a.Cause.Time
+		}
 		return
 	}
 	if i, full := l.lastOfKind(a.Cause.Code); full {

@@ -53,6 +53,9 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		return nil
 	}
 
+	if err := s.reportRemovedAuthors(v, f, c.Revision); err != nil {
+		return err
+	}
 	c = c.clone()
 	tree := v.Entries(f.ID)
 	for c.Revision < head.Revision {
@@ -154,6 +157,32 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 		Code: reason.FilesRewritten, Folder: safeName(f.Name), Nodes: nameOf(author, names), Time: b.Start,
 		Count: b.count(), Total: b.Files, Revision: uint64(b.Base),
 	}})
+	return nil
+}
+
+// reportRemovedAuthors reports the revisions after the given one that a member carried for a machine
+// that had been removed.
+func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Revision) error {
+	late, err := v.LateRevisions(f.ID, after)
+	if err != nil {
+		return err
+	}
+	for _, revision := range late {
+		commit, _, err := v.Commit(f.ID, revision)
+		if err != nil {
+			return err
+		}
+		removal, _, err := v.Removal(commit.Node)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.add(alert{Folder: f.ID, Cause: reason.Reason{
+			Code: reason.RemovedAuthor, Folder: safeName(f.Name), Time: commit.Time, Count: 1, Revision: uint64(revision),
+			Nodes: nameOf(commit.Node, map[id.Node]string{commit.Node: removal.Name}),
+		}})
+		s.mu.Unlock()
+	}
 	return nil
 }
 

@@ -101,7 +101,7 @@ func TestBrowserOffline(t *testing.T) {
 		writeFile(t, u.laptop, "plan.md", []byte(text))
 		waitSave(t, u.ctx, u.laptop, "plan.md", "modify", text)
 	}
-	u.see("Only on this machine")
+	u.see("Not in history yet")
 	u.click("Files")
 	u.see("(queued)")
 	u.click("Timeline", "Undo the latest change, a queued save")

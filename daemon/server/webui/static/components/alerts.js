@@ -19,8 +19,9 @@ const isNews = (alert) => alert.cause.code === "machine_left" && !alert.urgent;
 function Alert({ alert, status }) {
   const { folder, revision } = alert.cause;
   const inCheckpoints = alert.hint.includes("lockstep checkpoints");
-  const hasTimeline = isRewrite(alert) && status.folders.some(({ name }) => name === folder);
-  const canRollBack = hasTimeline && !inCheckpoints;
+  const isAboutRevisions = isRewrite(alert) || alert.cause.code === "removed_author";
+  const hasTimeline = isAboutRevisions && status.folders.some(({ name }) => name === folder);
+  const canRollBack = isRewrite(alert) && hasTimeline && !inCheckpoints;
   const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
   const actions = html`${canRollBack && html`<button onClick=${rollBack}>Review rollback</button>`}
     ${hasTimeline && html`<a class="button" href=${folderURL(folder, "timeline")}>Open timeline</a>`}

@@ -71,13 +71,15 @@ function Commit({ folder, head, commit, tags }) {
   const { revision: rev, sample = [] } = commit;
   const origin = originOf(commit);
   const undoLabel = rev === head ? `Undo the latest change, ${revisionName(rev)}` : `Undo ${revisionName(rev)}`;
+  const hasSuccessor = commit.queued ? rev !== head : rev < head; // The numbers of queued saves have no order.
   const rollBack = () => openDialog(RollbackDialog, { folder, to: rev });
   return html`<li>
     <time class="muted" datetime=${commit.time}>${clock(commit.time)}</time>
     <div class="grow">
       <div class="inline">
         <span class="title">${revisionTitle(commit)}</span><span class="muted">on ${commit.node}</span>
-        ${commit.queued && html`<${Badge} tone="warn" label="Only on this machine" />`}
+        ${commit.queued && html`<${Badge} tone="warn" label="Not in history yet" />`}
+        ${commit.carrier && html`<span class="muted">carried by ${commit.carrier}</span>`}
         ${commit.saved && html`<span class="muted">saved ${dateTime(commit.saved)}</span>`}
         ${origin && html`<${Badge} tone="warn" label=${origin} />`}
         ${tags.filter((tag) => tag.revision === rev).map((tag) => html`<${Badge} label=${tag.name} />`)}
@@ -101,7 +103,7 @@ function Commit({ folder, head, commit, tags }) {
     <div class="inline">
       <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
       <button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>
-      ${rev < head && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
+      ${hasSuccessor && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
     </div>
   </li>`;
 }

@@ -1,0 +1,28 @@
+package alerts
+
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/historytest"
+	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func TestSavesOfRemovedAuthor(t *testing.T) {
+	w := newWorld(t)
+	_, laptop := historytest.Key("laptop")
+	w.admit(laptop, "laptop")
+	w.open()
+	carry := func(p id.Path) {
+		w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove(p) })))
+	}
+	carry("d/0")
+	w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: laptop}})
+	w.expect()
+	carry("d/1")
+	w.expect("`lockstep undo docs@3`")
+	carry("d/2")
+	w.open() // The first one is read again.
+	w.expect(`2 saves by "laptop" were added to docs after that machine had been removed, the last as revision 4`)
+}
