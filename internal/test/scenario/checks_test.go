@@ -199,6 +199,8 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 		require(c.head().Revision == c.marked(args[0]).Revision, "there are new commits")
 	case "log":
 		equal("log", slices.Compact(c.fileLog(v, id.Path(args[0]), c.head().Revision)), args[1:])
+	case "authors":
+		equal("authors", c.authors(v, args[0]), args[1:])
 	case "stored":
 		known := map[id.Digest]bool{}
 		must(v.AllContents(func(_ id.Folder, x meta.Version) error {
@@ -240,7 +242,12 @@ func (c *cluster) fileLog(v *meta.View, p id.Path, newest id.Revision) (texts []
 }
 
 func (n *node) check(ctx context.Context, name string, args []string) {
+	if n.tentativeCommand(name, args) {
+		return
+	}
 	switch name {
+	case "wait":
+		value(n.engine.Wait(ctx))
 	case "blocked":
 		_, err := n.engine.Wait(ctx)
 		blocked, ok := errors.AsType[*folder.BlockedError](err)
@@ -322,7 +329,7 @@ func (c *cluster) dumpHistory(b *strings.Builder) {
 	for r := range min(value(v.Head(folderID)).Revision, maxCommits) {
 		commit, _, err := v.Commit(folderID, r+1)
 		must(err)
-		fmt.Fprintf(b, "r%d by %c:", r+1, commit.Node[0])
+		fmt.Fprintf(b, "r%d by %s:", r+1, c.nameOf(commit.Node))
 		must(v.Changes(folderID, r+1, func(x meta.Version) error {
 			fmt.Fprintf(b, " %q", string(x.Path)+c.itemOf(x.Entry).value)
 			if x.From != "" {

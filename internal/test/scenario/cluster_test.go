@@ -3,13 +3,16 @@
 package scenario
 
 import (
+	"bytes"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +28,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -55,21 +59,27 @@ type cluster struct {
 type link string
 
 const (
-	online  link = "online"
-	offline link = "offline"
-	lagging link = "lagging" // it proposes, but does not receive the log
+	online     link = "online"
+	offline    link = "offline"
+	lagging    link = "lagging"    // it proposes, but does not receive the log
+	leaderless link = "leaderless" // it only reaches the content of other nodes
 )
 
 type node struct {
 	cluster *cluster
 	name    string
+	key     ed25519.PrivateKey
 	link    link
 	options folder.Options
 	only    string
 	storeFS pebblevfs.FS
 	wake    chan struct{}
-	dirty   bool     // the current line must end with a flush
-	file    *os.File // held by the "open" command
+	dirty   bool                // the current line must end with a flush
+	file    *os.File            // held by the "open" command
+	pinned  map[string]vfs.Stat // set by the "pin" command
+
+	// noLeader follows link. The engine reads it.
+	noLeader atomic.Bool
 
 	// refuse, if set, selects commits that the cluster refuses. It is called with cluster.mu held.
 	refuse func(meta.CommitCmd) bool
@@ -174,13 +184,15 @@ func (c *cluster) node(name string) *node {
 		return c.nodes[i]
 	}
 	require(len(name) == 1, "node name %q must be one letter", name)
-	self, invite := id.Node{name[0]}, id.Digest{name[0]}
+	key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte(name), ed25519.SeedSize))
+	self, invite := id.Node(key.Public().(ed25519.PublicKey)), id.Digest{name[0]}
 	c.administer(meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
 	c.administer(meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: self, Name: name}})
-	n := &node{cluster: c, name: name, link: online, storeFS: pebblevfs.NewMem(), wake: make(chan struct{}, 1)}
+	n := &node{cluster: c, name: name, key: key, link: online, storeFS: pebblevfs.NewMem(), wake: make(chan struct{}, 1)}
 	n.options = folder.Options{
 		ID: folderID, Root: filepath.Join(c.dir, name, "root"), Self: self, Machine: c.newMachine(),
 		Peers: n, Wake: n.wake, Mode: folder.ModeBoth, Caught: func(context.Context) error { return nil },
+		HasLeader: func() bool { return !n.noLeader.Load() },
 	}
 	must(os.MkdirAll(n.path(id.ReservedName), 0o700))
 	must(os.WriteFile(folder.MarkerPath(n.options.Root), []byte(folderID.String()+"\n"), 0o600))
@@ -227,7 +239,15 @@ func (c *cluster) sync(ctx context.Context) {
 	}
 }
 
-func (n *node) setLink(l link) { n.cluster.reconfigure(func() { n.link = l }) }
+func (n *node) setLink(l link) {
+	n.cluster.reconfigure(func() {
+		n.link = l
+		n.noLeader.Store(l == offline || l == leaderless)
+	})
+	if n.engine != nil {
+		n.engine.LeaderChanged()
+	}
+}
 
 // flush waits until local changes are committed, or queued if the node is not online.
 func (n *node) flush(ctx context.Context) {
@@ -327,8 +347,8 @@ func (n *node) adopt(ctx context.Context, prefer string) {
 func (n *node) Propose(_ context.Context, env meta.Envelope, body meta.Body) (out meta.Outcome, err error) {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
-	if n.link == offline {
-		return out, errors.New("offline")
+	if n.noLeader.Load() {
+		return out, errors.New("there is no leader")
 	}
 	err = try(func() {
 		if commit, ok := value(body.Command()).(meta.CommitCmd); ok && n.refuse != nil && n.refuse(commit) {

@@ -42,6 +42,8 @@ func (c *cluster) command(ctx context.Context, name string, args []string) {
 			c.node(first).flush(ctx)
 		}
 		c.sync(ctx)
+	case "exchange":
+		c.exchange(ctx, c.node(args[0]), c.node(args[1]))
 	case "option":
 		c.administer(meta.FolderCmd{Op: meta.FolderSet, ID: folderID, Options: map[string]string{args[0]: args[1]}})
 	case "prune":
@@ -65,7 +67,7 @@ func (c *cluster) prune() {
 func (n *node) command(ctx context.Context, name string, args []string) {
 	arg := strings.Join(args, " ")
 	switch name {
-	case "online", "offline", "lagging":
+	case "online", "offline", "lagging", "leaderless":
 		n.setLink(link(name))
 		n.dirty = true
 	case "nowait":
@@ -94,8 +96,6 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		n.start()
 	case "only":
 		n.setOnly(ctx, arg)
-	case "wait":
-		value(n.engine.Wait(ctx))
 	case "sh":
 		n.shell(ctx, args[0], args[1])
 		n.dirty = true
