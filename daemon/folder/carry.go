@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -63,6 +64,11 @@ func (e *Engine) carry(commits []meta.CommitCmd) (int, error) {
 		e.requestErr = err
 	}
 	return count, err
+}
+
+// NoteSource makes a peer one of the first to be asked for content, as the authors of carried saves are.
+func (e *Engine) NoteSource(ctx context.Context, peer id.Node) error {
+	return e.tell(ctx, func() { e.noteAuthor(peer) })
 }
 
 // LeaderChanged has the folder call Options.HasLeader again. It does not block.

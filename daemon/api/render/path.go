@@ -84,7 +84,7 @@ var pathMessages = table{
 	},
 
 	reason.InTransaction:           {text: "it is part of an open transaction"},
-	reason.AwaitingCommit:          {text: "a local change is waiting to be committed"},
+	reason.AwaitingCommit:          {text: "a change to it is waiting to be committed"},
 	reason.GitCheckFailed:          {text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}"},
 	reason.EditedOnBothSides:       {text: "it was changed on more than one machine, so it stays as it is on each until enough machines are back"},
 	reason.InGitDirectory:          {text: "another machine has changed this Git directory, which is updated when enough machines are back"},

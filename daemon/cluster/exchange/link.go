@@ -226,6 +226,9 @@ func (l *link) carry(ctx context.Context, commits []meta.CommitCmd) error {
 		l.given[commitID] = true
 		l.mu.Unlock()
 	}
+	if err := l.engine.NoteSource(ctx, l.peer); err != nil {
+		return err
+	}
 	_, err := l.engine.Carry(ctx, commits)
 	return err
 }

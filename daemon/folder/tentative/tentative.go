@@ -425,6 +425,6 @@ func (t *Tree) Status(pulls schedule.Status) Status {
 	lacksFork := needsFork && t.fork == nil
 	return Status{
 		OwnSaves: backlog.Own, CarriedSaves: backlog.Carried, Authors: t.outbox.Authors(),
-		Waiting: t.waiting, Full: t.full, Installed: remaining == 0 && !lacksFork,
+		Waiting: t.waiting, Full: t.full, Installed: remaining == 0 && !pulls.Working && !lacksFork,
 	}
 }
