@@ -38,6 +38,7 @@
 //
 //	W16  a million files: first sync, restart, rename, delete and rollback
 //	W17  cost of a commit in one cluster of 3, 10, 20 and then 30 nodes
+//	W18  two nodes without a quorum, with 2,500 and then 10,000 saves queued
 //
 // # Method
 //
@@ -75,6 +76,11 @@
 // W17 creates 50 files on a follower, one at a time, and subtracts the rates of an
 // idle period. It reads the leader's bytes from its TCP sockets with ss. They
 // include any content that the leader serves, and exclude TCP and IP headers.
+//
+// W18 stops the only voter, and the other two nodes each make half of the saves. It
+// compares an edit with one made earlier with a quorum. It then times the queues from
+// the first new revision until their nodes report them empty. If draining takes linear
+// time, a save costs the same at both sizes. The peak RSS covers the whole run so far.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
 // ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,

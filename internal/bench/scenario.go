@@ -74,6 +74,7 @@ func scenarios() []scenario {
 		bucketScenario("W15", "big", (*bench).file1GiB),
 		millionScenario(),
 		clusterScenario(),
+		tentativeScenario(),
 	}
 }
 
