@@ -90,6 +90,9 @@ func (w *world) crash(m *machine, mode memfs.CrashMode, seed uint64) {
 	if mode = m.crash(mode, seed); mode == memfs.Kill {
 		return
 	}
+	if l := w.lineage.Load(); l != nil {
+		l.forgetDisk(m)
+	}
 	for _, u := range w.users {
 		if u.m == m {
 			u.afterPowerLoss()

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"crypto/ed25519"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -31,6 +33,7 @@ import (
 type machine struct {
 	w       *world
 	id      id.Node
+	key     ed25519.PrivateKey
 	address raft.ServerAddress
 	name    string
 
@@ -88,10 +91,31 @@ type process struct {
 	closed  bool
 }
 
+// keys caches the results of keyFor.
+var keys sync.Map
+
+// keyFor returns a fixed key whose node ID starts with the byte n, so that an ID shows the machine's number.
+func keyFor(n byte) ed25519.PrivateKey {
+	if key, ok := keys.Load(n); ok {
+		return key.(ed25519.PrivateKey)
+	}
+	seed := make([]byte, ed25519.SeedSize)
+	for i := uint64(0); ; i++ {
+		binary.BigEndian.PutUint64(seed, i)
+		key := ed25519.NewKeyFromSeed(seed)
+		if key.Public().(ed25519.PublicKey)[0] == n {
+			keys.Store(n, key)
+			return key
+		}
+	}
+}
+
 func (w *world) newMachine() *machine {
 	w.created++
 	n := w.created
-	m := &machine{w: w, id: id.Node{byte(n)}, address: raft.ServerAddress(id.Node{byte(n)}.String()), name: fmt.Sprint("n", n),
+	key := keyFor(byte(n))
+	node := id.Node(key.Public().(ed25519.PublicKey))
+	m := &machine{w: w, id: node, key: key, address: raft.ServerAddress(node.String()), name: fmt.Sprint("n", n),
 		packs: memfs.New(memfs.Options{}), home: pebblefs.NewCrashableMem(), log: newRaftLog(),
 	}
 	m.disk = memfs.New(memfs.Options{Now: func() int64 { return time.Now().UnixNano() + m.diskSkew.Load() }})
@@ -165,7 +189,12 @@ func (m *machine) start() {
 		IsKeeper: func() bool { return packs },
 	})
 	disk.Observe(p.observe)
-	disk.Hook(func(c memfs.Call) error { return errors.Join(m.delayFolderIO(c), p.crashHook(c)) })
+	disk.Hook(func(c memfs.Call) error {
+		if l := w.lineage.Load(); l != nil {
+			l.beforeCall(p, c)
+		}
+		return errors.Join(m.delayFolderIO(c), p.crashHook(c))
+	})
 	m.packs.Hook(m.delayPackRead)
 	ctx, cancel := context.WithCancel(context.Background())
 	p.ctx, p.cancel = ctx, cancel

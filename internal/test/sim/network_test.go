@@ -183,6 +183,10 @@ func (p *process) find(ctx context.Context, x fetch.Want) ([]byte, bool) {
 			}
 		}
 	}
+	if salvaged := w.salvaged.Load(); salvaged != nil {
+		data, ok := (*salvaged)[x.ID]
+		return data, ok
+	}
 	return nil, false
 }
 

@@ -58,8 +58,11 @@ const batchSize = 400
 
 // TestSimulation runs LOCKSTEP_CASES random scenarios, starting at LOCKSTEP_SEED. If
 // LOCKSTEP_SIM_LOG names a file, it records progress there and resumes from it.
-func TestSimulation(t *testing.T) {
-	first, cases := envUint(t, "LOCKSTEP_SEED", 1), envUint(t, "LOCKSTEP_CASES", testutil.Scale[uint64](8, 50))
+func TestSimulation(t *testing.T) { campaign(t, testutil.Scale[uint64](8, 50), runSeeds) }
+
+// campaign calls runSeeds for each batch of the seeds that the environment selects.
+func campaign(t *testing.T, defaultCases uint64, runSeeds func(t *testing.T, first, end uint64)) {
+	first, cases := envUint(t, "LOCKSTEP_SEED", 1), envUint(t, "LOCKSTEP_CASES", defaultCases)
 	passed, err := openProgress(os.Getenv("LOCKSTEP_SIM_LOG"))
 	if err != nil {
 		t.Fatal(err)

@@ -41,6 +41,10 @@ type world struct {
 	background  sync.WaitGroup // rollbacks, joins and removals in progress
 	flapping    sync.WaitGroup // flapping links
 
+	// lineage, if set, watches the disks. salvaged, if set, has chunks that any node can pull.
+	lineage  atomic.Pointer[lineage]
+	salvaged atomic.Pointer[map[id.Digest][]byte]
+
 	varyUptime atomic.Bool // see uptime
 	voters     []*machine  // as of the last observeVoters
 	voteMoved  bool        // a vote moved automatically
