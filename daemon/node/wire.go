@@ -200,7 +200,8 @@ func (n *node) wireFolders() error {
 	})
 	n.exchange = exchange.New(exchange.Options{
 		Key: n.ident.Key(), Machine: n.machine, Raft: n.raft, Members: n.members, Peers: n.peers, Proposer: n.proposer,
-		Engines: n.folders.Engines, Allowed: n.detector.Allowed, Store: n.keepers.StoreQueued, Changed: n.changes.Notify, Log: n.log,
+		Engines: n.folders.Engines, Allowed: n.detector.Allowed, Changed: n.changes.Notify, Log: n.log,
+		Store: keeper.QueuedStore{Chunks: n.chunks, Peers: n.peers}.Store,
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()

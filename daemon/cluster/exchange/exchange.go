@@ -31,6 +31,16 @@ type Members interface {
 	Name(id.Node) string
 }
 
+// Peers is the part of *peers.Peers that a Service uses.
+type Peers interface {
+	Online(id.Node) bool
+	Last(id.Node) (peers.Heartbeat, bool)
+	Watch() (changed <-chan struct{}, cancel func())
+	Kick()
+	Hurry()
+	Saves(context.Context, id.Node, peers.SavesRequest) (peers.SaveBatch, error)
+}
+
 // StoreFunc durably copies versions of a folder into the chunk store, from local files or from peers. It
 // returns the indexes of those that nobody could supply.
 type StoreFunc func(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error)
@@ -42,7 +52,7 @@ type Options struct {
 	Machine  *meta.Machine
 	Raft     *raftnode.Node
 	Members  Members
-	Peers    *peers.Peers
+	Peers    Peers
 	Proposer *propose.Proposer
 	// Engines returns the folders that this node syncs. Call Wake when the result changes.
 	Engines func() map[id.Folder]*folder.Engine

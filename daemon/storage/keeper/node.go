@@ -51,15 +51,21 @@ func (t nodeTarget) Store(ctx context.Context, f id.Folder, batch []meta.Content
 	return slices.Sorted(maps.Keys(c.missing)), err
 }
 
-// StoreQueued durably copies versions that are not committed yet into this node's chunk store. It returns
-// the indexes of those that no source could supply. Their revisions are ignored.
-func (s *Service) StoreQueued(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
-	target := nodeTarget{chunks: s.opts.Chunks, folders: s.opts.Folders, puller: s.opts.Peers}
+// QueuedStore stores versions that are not committed yet.
+type QueuedStore struct {
+	Chunks *chunks.Store
+	Peers  fetch.Puller
+}
+
+// Store durably copies versions into the chunk store. It returns the indexes of those that no source
+// could supply. Their revisions are ignored.
+func (s QueuedStore) Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error) {
+	target := nodeTarget{chunks: s.Chunks, puller: s.Peers}
 	missing, err = target.Store(ctx, f, batch)
 	if err != nil {
 		return nil, err
 	}
-	return missing, s.opts.Chunks.Sync(ctx)
+	return missing, s.Chunks.Sync(ctx)
 }
 
 // copier packs one batch of versions, a window of chunks at a time.

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
@@ -80,6 +81,9 @@ type process struct {
 	signals *watcher.Injector
 	wake    chan struct{}
 
+	neighbors *neighbors
+	exchange  *exchange.Service
+
 	ctx    context.Context // canceled when the node stops
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
@@ -87,7 +91,7 @@ type process struct {
 	once   sync.Once
 
 	mu      sync.Mutex     // guards closed and serving.Add
-	serving sync.WaitGroup // chunk reads on behalf of peers
+	serving sync.WaitGroup // reads on behalf of peers
 	closed  bool
 }
 
@@ -177,7 +181,10 @@ func (m *machine) start() {
 		Timings:  raftnode.Timings{Replace: replaceAfter, TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
 	})
 	w.must(err)
-	p.propose = propose.New(propose.Options{Self: m.id, Local: p.local, Machine: p.machine, Sender: p, Log: log})
+	p.propose = propose.New(propose.Options{
+		Self: m.id, Local: p.local, Machine: p.machine, Sender: p, Log: log,
+		OnDurable: func(f id.Folder) { p.exchange.QueueGrew(f) },
+	})
 	lane, err := p.propose.Lane(w.folder)
 	w.must(err)
 	disk, boot := m.disk, fmt.Sprintf("%d/%d", m.boots, m.mounts) // copied because crash changes them while the node runs
@@ -187,7 +194,9 @@ func (m *machine) start() {
 		Peers: p, Wake: p.wake, Caught: p.waitCaughtUp, Log: log, Signals: p.signals, Boot: func(string) string { return boot },
 		FS:       func(string) (vfs.FS, error) { return noCloseFS{disk}, nil },
 		IsKeeper: func() bool { return packs },
+		Online:   func(n id.Node) bool { return w.online(m, n) }, HasLeader: p.hasLeader,
 	})
+	p.wireExchange(log)
 	disk.Observe(p.observe)
 	disk.Hook(func(c memfs.Call) error {
 		if l := w.lineage.Load(); l != nil {
@@ -202,6 +211,9 @@ func (m *machine) start() {
 	p.run(ctx, p.followPeers)
 	p.run(ctx, p.propose.Run)
 	p.run(ctx, p.engine.Run)
+	p.run(ctx, p.followLeader)
+	p.run(ctx, p.exchange.Run)
+	p.run(ctx, p.neighbors.run)
 	p.run(ctx, p.recordCommitted)
 	p.run(ctx, p.gcTask(m.boots))
 	m.mu.Lock()

@@ -105,10 +105,8 @@ func (w *world) raftView(from *machine, n id.Node) raftnode.View {
 func (w *world) wakeAll() {
 	for _, m := range w.members() {
 		if p := m.running(); p != nil {
-			select {
-			case p.wake <- struct{}{}:
-			default:
-			}
+			p.peersChanged()
+			p.neighbors.Kick()
 		}
 	}
 }
@@ -190,14 +188,20 @@ func (p *process) find(ctx context.Context, x fetch.Want) ([]byte, bool) {
 	return nil, false
 }
 
-func (p *process) serve(ctx context.Context, x fetch.Want) ([]byte, bool) {
+// beginServing keeps the stores open until p.serving.Done is called. It returns false if they are closed.
+func (p *process) beginServing() bool {
 	p.mu.Lock()
-	if p.closed {
-		p.mu.Unlock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.serving.Add(1)
+	}
+	return !p.closed
+}
+
+func (p *process) serve(ctx context.Context, x fetch.Want) ([]byte, bool) {
+	if !p.beginServing() {
 		return nil, false
 	}
-	p.serving.Add(1)
-	p.mu.Unlock()
 	defer p.serving.Done()
 	data, err := p.chunks.Get(ctx, x.ID, x.Kind, nil)
 	return data, err == nil

@@ -350,8 +350,10 @@ func (o *outage) isExplained(p id.Path, in folder.Info) bool {
 		return len(stalled)+len(in.Tentative.Waiting) > 0
 	}
 	isSameDocument := func(b folder.Blocked) bool { return documentAt(b.Path) == documentAt(p) }
-	if slices.ContainsFunc(in.Tentative.Waiting, isSameDocument) {
-		return o.lineage.isContested(documentAt(p))
+	for _, waiting := range in.Tentative.Waiting {
+		if documentAt(waiting.Path) == documentAt(p) {
+			return o.lineage.isContested(documentAt(p))
+		}
 	}
 	return slices.ContainsFunc(stalled, isSameDocument)
 }
