@@ -11,8 +11,9 @@
 //
 // # Model
 //
-// The folder engine, watcher, stores, state machine and Raft are real. Disks, file
-// events, Raft's log storage, the network and time (testing/synctest) are simulated.
+// The folder engine, watcher, stores, state machine, Raft and the exchange of saves are
+// real. Disks, file events, Raft's log storage, the network, heartbeats and time
+// (testing/synctest) are simulated.
 //
 // A seed determines a scenario: user edits mixed with crashes, power losses, disk
 // faults, partitions, clock jumps and membership changes. It does not determine
@@ -32,6 +33,17 @@
 //   - Files written together are committed in one revision, unless they race with
 //     a move. A rollback is one revision.
 //   - A crashed node restarts unaided and does not commit lost writes as changes.
+//
+// TestWithoutQuorum keeps five nodes on changing islands and chains, cuts their power and
+// may lose an author for good. It checks these as well, most of them against a record of
+// what each user saw and did:
+//
+//   - Connected nodes without a leader reach the same head and the same files, apart from
+//     those that they report. Only concurrent changes may wait for a commit.
+//   - No file on any disk goes back to an older version, except by a power loss.
+//   - Each save enters history once, under its author and its time.
+//   - Only concurrent changes conflict, and no version outlives its replacement.
+//   - A save that another node has held for five seconds survives its author.
 //
 // A failure prints the scenario, every disk change and the history.
 package sim
