@@ -424,5 +424,5 @@ func TestRewriteNamesRemovedAuthor(t *testing.T) {
 	w.open()
 	w.CommitNow(each(0, 40, "put d/# encrypted")...)
 	w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: w.Self}})
-	w.expect(`removed the machine "a"`, `"a" rewrote`)
+	w.expect(`the machine "a" left`, `"a" rewrote`)
 }
