@@ -17,6 +17,7 @@ func TestManyMissingFilesAreRetriedRarely(t *testing.T) {
 			q.index(&item{id: job.Ops[i].ID(), phase: running})
 		}
 		for range 12 {
+			q.jobs[job.Lane] = []int64{job.Bytes}
 			q.Finish(job, results)
 		}
 		if got := q.items[job.Ops[0].ID()].retryBackoff; got != want {

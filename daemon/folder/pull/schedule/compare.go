@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
@@ -222,15 +223,18 @@ func (c *comparer) assignLanes() {
 			q.backlog.push(c.since, d)
 		}
 	}
-	sizable := 0
-	for _, it := range c.added {
-		if it.bytes > sizableBytes {
-			sizable++
+	var exceptions []entry.ID
+	if !isExpress && c.express < expressEntries {
+		exceptions = c.census.exceptions()
+	}
+	for _, e := range exceptions {
+		if q.items[e] == nil { // It is in the backlog.
+			c.add(c.Synced.Get(e), c.head(e))
 		}
 	}
 	for _, it := range c.added {
-		isImported := it.bytes > sizableBytes && sizable > maxSizable
-		if isExpress && !isImported {
+		mayBeEdit := isExpress || slices.Contains(exceptions, it.id)
+		if mayBeEdit && !q.isImported(it) {
 			it.lane = Express
 			c.express++
 		}
@@ -239,6 +243,7 @@ func (c *comparer) assignLanes() {
 	c.added = nil
 	c.undecided = nil
 	c.found = 0
+	clear(c.census)
 }
 
 // comparer finds the entries that differ between the synced tree and the head.
@@ -255,13 +260,14 @@ type comparer struct {
 	// bound for the backlog, until it is clear that there are too many for the Express lane.
 	found     int
 	undecided []deferred
+	census    census
 	// express counts the items that have been given the Express lane.
 	express int
 }
 
 func newComparer(q *Queue, s reconcile.State) *comparer {
 	return &comparer{
-		State: s, queue: q, since: q.head, done: map[entry.ID]bool{},
+		State: s, queue: q, since: q.head, done: map[entry.ID]bool{}, census: census{},
 		syncedPaths: reconcile.SyncedPaths(s.Synced), remotePaths: reconcile.RemotePaths(s.Remote),
 	}
 }
@@ -357,6 +363,9 @@ func (c *comparer) addOrDefer(have reconcile.Record, want entry.Version) {
 	p, size := c.pathOf(have, want), downloadSize(have, want)
 	c.arrived(p)
 	c.found++
+	if size > 0 {
+		c.census.add(want.ID, p, !have.Exists())
+	}
 	if !c.queue.isFull() || c.Includes != nil || size >= bulkBytes || stageOf(p, want, !have.Exists()) != (stage{}) {
 		c.add(have, want)
 	} else {

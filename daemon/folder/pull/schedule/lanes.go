@@ -2,8 +2,13 @@ package schedule
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"time"
+	"unique"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Lane is a class of jobs with its own limit on concurrency.
@@ -26,11 +31,11 @@ const (
 	maxJobs       = 2
 	maxRecentJobs = 8
 
-	// Entries that arrive together are edits, unless they are more than expressEntries, and except for
-	// those above sizableBytes if there are more than maxSizable of them.
+	// Entries that arrive together are an import if they are more than expressEntries. So are files
+	// above sizableBytes if more than fewFiles of their series are pending.
 	expressEntries = 64
 	sizableBytes   = 256 << 10
-	maxSizable     = 4
+	fewFiles       = 4
 	// expressBytes is the size of the largest download in the Express lane.
 	expressBytes = 1 << 20
 	// bulkBytes is the download size from which a file of an import goes to the Bulk lane.
@@ -38,6 +43,60 @@ const (
 	// stragglerBytes is the size from which a file is likely to be committed after the rest of its import.
 	stragglerBytes = 64 << 20
 )
+
+// A series is a set of files that are probably alike, such as the photos in a directory. An import is
+// committed in parts of any size, together with whatever the user saves meanwhile. Series tell them apart.
+type series struct {
+	dir       unique.Handle[id.Path]
+	extension string
+	isNew     bool
+}
+
+func (it *item) series() series { return series{it.dir, path.Ext(it.name), it.isNew} }
+
+// countSizable adds n to the count of an item's series, if it is sizable.
+func (q *Queue) countSizable(it *item, n int) {
+	if it.bytes <= sizableBytes {
+		return
+	}
+	s := it.series()
+	q.sizable[s] += n
+	if q.sizable[s] == 0 {
+		delete(q.sizable, s)
+	}
+}
+
+// isImported reports whether it is one of many sizable files in its series.
+func (q *Queue) isImported(it *item) bool {
+	return it.bytes > sizableBytes && q.sizable[it.series()] > fewFiles
+}
+
+// A census lists the first downloads of each series among entries that arrive together.
+type census map[series][]entry.ID
+
+func (c census) add(e entry.ID, p id.Path, isNew bool) {
+	if len(c) > expressEntries {
+		return
+	}
+	s := series{unique.Make(p.Dir()), path.Ext(p.Base()), isNew}
+	if len(c[s]) <= fewFiles {
+		c[s] = append(c[s], e)
+	}
+}
+
+// exceptions returns the files that belong to no long series, provided that there are only a few.
+func (c census) exceptions() (ids []entry.ID) {
+	for _, members := range c {
+		if len(members) <= fewFiles {
+			ids = append(ids, members...)
+		}
+	}
+	if len(c) > expressEntries || len(ids) > fewFiles {
+		return nil
+	}
+	slices.SortFunc(ids, func(a, b entry.ID) int { return slices.Compare(a[:], b[:]) })
+	return ids
+}
 
 // hasRoom reports whether a lane can start another job.
 func (q *Queue) hasRoom(lane Lane) bool {
@@ -60,9 +119,9 @@ func (q *Queue) isIdle() bool {
 // can be downloaded, they are an import, so only the newest stay in the lane.
 func (q *Queue) orderRecent() {
 	waiting := q.lanes[Recent]
-	if len(waiting) > maxSizable {
+	if len(waiting) > fewFiles {
 		slices.SortStableFunc(waiting, func(a, b *item) int { return cmp.Compare(a.since, b.since) })
-		older := waiting[:len(waiting)-maxSizable]
+		older := waiting[:len(waiting)-fewFiles]
 		for _, it := range older {
 			it.lane = Normal
 		}

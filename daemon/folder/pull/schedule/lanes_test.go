@@ -13,7 +13,7 @@ import (
 
 const photo = 3 << 20
 
-// save adds a revision with new files of the given sizes in the root.
+// save adds a revision with new files of the given sizes in the root. Those of one size are a series.
 func (r receiver) save(sizes ...int64) {
 	head := r.Head() + 1
 	r.Update(r.state(), head, func(yield func(id.Revision, entry.ID) bool) {
@@ -21,7 +21,7 @@ func (r receiver) save(sizes ...int64) {
 			i := len(r.remote)
 			v := entry.Version{ID: entry.ID{1, byte(i >> 8), byte(i)}, State: entry.Live}
 			v.Kind = entry.File
-			v.Name = fmt.Sprint(i)
+			v.Name = fmt.Sprint(i, ".", size)
 			v.Size = size
 			r.remote[v.ID] = v
 			yield(head, v.ID)
@@ -82,8 +82,18 @@ func TestLargeEditOvertakesPhotosThatCameOneByOne(t *testing.T) {
 		}
 		r.Finish(running[0], []materialize.Result{{State: materialize.Done}})
 	}
-	if running[0].Lane != Recent || photos >= maxJobs+maxSizable {
+	if running[0].Lane != Recent || photos >= maxJobs+fewFiles {
 		t.Errorf("the edit is in lane %d, behind %d urgent photos", running[0].Lane, photos)
+	}
+}
+
+func TestEditIsFoundInPartsOfAnImport(t *testing.T) {
+	for _, photos := range []int{1, 7, 100, 2 * maxItems} {
+		r := newReceiver()
+		r.save(slices.Repeat([]int64{photo}, 10)...)
+		r.startAll()
+		r.save(append(slices.Repeat([]int64{photo}, photos), 400_000)...)
+		r.expectJob(t, Express, 400_000)
 	}
 }
 

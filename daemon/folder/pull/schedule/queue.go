@@ -89,6 +89,8 @@ type Queue struct {
 	stuck  map[entry.ID]*item
 	active map[id.Revision]int
 	bytes  int64
+	// sizable counts the items above sizableBytes.
+	sizable map[series]int
 
 	backlog    backlog
 	lanes      [Bulk + 1][]*item
@@ -113,7 +115,7 @@ type Queue struct {
 // New returns a queue that starts by comparing all entries.
 func New() *Queue {
 	return &Queue{
-		items: map[entry.ID]*item{}, stuck: map[entry.ID]*item{}, active: map[id.Revision]int{},
+		items: map[entry.ID]*item{}, stuck: map[entry.ID]*item{}, active: map[id.Revision]int{}, sizable: map[series]int{},
 		dependents: map[entry.ID]map[*item]bool{}, stages: map[stage]map[*item]bool{}, recheckAll: true,
 	}
 }
@@ -122,6 +124,7 @@ func New() *Queue {
 func (q *Queue) index(it *item) {
 	q.items[it.id] = it
 	q.bytes += it.bytes
+	q.countSizable(it, 1)
 	if it.phase <= running {
 		q.active[it.since]++
 	}
@@ -135,6 +138,7 @@ func (q *Queue) index(it *item) {
 
 func (q *Queue) unindex(it *item) {
 	q.bytes -= it.bytes
+	q.countSizable(it, -1)
 	if it.phase <= running {
 		q.active[it.since]--
 		if q.active[it.since] == 0 {
@@ -298,7 +302,9 @@ func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.Rem
 				it.lane = other
 				q.setPhase(it, queued, reconcile.Wait{})
 			} else {
+				q.unindex(it)
 				it.setPath(op.Path)
+				q.index(it)
 				job.Ops = append(job.Ops, op)
 				job.Bytes += it.bytes
 				q.setPhase(it, running, reconcile.Wait{})
