@@ -14,8 +14,9 @@ import (
 
 const (
 	savesPath = "/v1/saves"
-	// A SaveBatch has at most MaxSaves saves, and gets no further one once it has SaveBatchBytes bytes.
-	MaxSaves       = 512
+	// MaxSaves is the largest number of saves in a SaveBatch.
+	MaxSaves = 512
+	// SaveBatchBytes is the size from which a SaveBatch gets no further save.
 	SaveBatchBytes = 256 << 10
 
 	savesRequestLen = len(id.Folder{}) + 3*8
