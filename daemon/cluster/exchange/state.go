@@ -49,7 +49,8 @@ func (s *Service) lastState(peer id.Node, f id.Folder) (st peers.FolderState, sy
 // for a peer that has a leader.
 type PeerState struct {
 	Node id.Node
-	// HasOurs is true if the peer has the saves in this node's queue, and has stored their content.
+	// HasOurs is true if the peer has the saves in this node's queue, has stored the content of this node's
+	// own, and has tried to store that of the carried ones.
 	HasOurs bool
 	// WeHaveTheirs is true if this node has queued or applied the saves in the peer's queue.
 	WeHaveTheirs bool
