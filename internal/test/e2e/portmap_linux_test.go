@@ -151,8 +151,10 @@ func TestPortMapping(t *testing.T) {
 		nas, router := w.hostAtHome("nas", protocol)
 		laptop := w.hostBehindNAT("laptop")
 		router.start()
-		w.start(nas, laptop)
+		w.start(nas)
 		mapping := w.waitMapping(nas, reason.PortMapped)
+		w.join(laptop, nas)
+		w.checkSync("after joining", nas, laptop)
 		if mapping.Protocol != protocol || !strings.HasPrefix(mapping.Address, "11.77.0.10:") {
 			t.Errorf("got %+v", mapping)
 		}
@@ -170,10 +172,11 @@ func TestPortMapping(t *testing.T) {
 		w.checkSync("after a restart", nas, laptop)
 
 		router.stop()
-		w.checkSays(nas, "doctor", "no router answers")
+		lockstep(t, w.ctx, nas.Node, 0, "doctor") // makes the daemon ask now
 		if got := w.waitMapping(nas, reason.RouterSilent); got.Address != mapping.Address {
 			t.Errorf("the address did not outlast the router's restart: %+v", got)
 		}
+		w.checkSays(nas, "doctor", "no router answers")
 		router.start()
 		w.waitMapping(nas, reason.PortMapped)
 		must(t, laptop.Stop(w.ctx)) // its connection may have survived
@@ -212,8 +215,11 @@ func TestPortMappingFollowsTheNetwork(t *testing.T) {
 		w.ip(nas.namespace, "addr add 192.168.1.3/24 dev eth0")
 		w.ip(nas.namespace, "route replace default via 192.168.1.1")
 		eventually(t, w.ctx, "a mapping to the new address", func() bool { return router.forwards("192.168.1.3") })
-		second := w.waitMapping(nas, reason.PortMapped).Address
-		eventually(t, w.ctx, "the new address to be announced", func() bool { return w.knows(server, second) })
+		var second string
+		eventually(t, w.ctx, "the new address to be announced", func() bool {
+			second = w.waitMapping(nas, reason.PortMapped).Address
+			return w.knows(server, second)
+		})
 
 		router.stop()
 		w.ip(router.namespace, "addr add 192.168.2.1/24 dev lan")
