@@ -1297,6 +1297,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        first_skipped:
+          type: string
         head_revision:
           format: int64
           minimum: 0
@@ -1567,6 +1569,8 @@ components:
           type:
             - array
             - "null"
+        last:
+          type: boolean
         name:
           type: string
         not_archived:
@@ -3349,6 +3353,8 @@ components:
           type: integer
         rev:
           $ref: "#/components/schemas/Rev"
+        save_first:
+          type: boolean
         target:
           $ref: "#/components/schemas/Target"
       type: object
