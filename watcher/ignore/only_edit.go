@@ -22,7 +22,7 @@ func (o *Only) Without(p id.Path) (*Only, error) {
 		return nil, err
 	}
 	rest := o.outside(literal)
-	if rest.Includes(p, true) {
+	if len(rest.rules) > 0 && rest.Includes(p, true) {
 		rest = rest.followedBy("!" + literal)
 	}
 	next, err := rest.parsed()
