@@ -32,6 +32,9 @@ import (
 // ErrCorrupt is wrapped by errors caused by invalid, missing or unreadable store files.
 var ErrCorrupt = errors.New("key-value store is corrupt")
 
+// ErrRemoved is passed to Options.Fatal if the directory of an open store has been deleted or moved.
+var ErrRemoved = errors.New("the key-value store's directory is gone")
+
 // Options configures a store. The zero value enables the WAL and uses small caches.
 type Options struct {
 	// NoWAL disables the write-ahead log, for state that can be replayed from elsewhere.
@@ -68,8 +71,12 @@ func (o Options) reportCorruption(err error) {
 }
 
 // onBackgroundError handles a failed flush or compaction. Pebble retries these in a tight loop,
-// so a full or failing disk is treated as fatal.
-func (o Options) onBackgroundError(err error) {
+// so a full or failing disk is treated as fatal, and so is the loss of the store's directory.
+func (o Options) onBackgroundError(dir string, err error) {
+	if errors.Is(err, fs.ErrNotExist) && o.Fatal != nil && o.isRemoved(dir) {
+		o.Fatal(fmt.Errorf("%w: %s", ErrRemoved, dir))
+		select {}
+	}
 	for _, e := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {
 		if errors.Is(err, e) && o.Fatal != nil {
 			o.Fatal(fmt.Errorf("key-value store: %w", err))
@@ -83,6 +90,15 @@ func (o Options) onBackgroundError(err error) {
 		}
 	}
 	logger{l: o.Log}.Errorf("background error: %v", err)
+}
+
+// isRemoved reports whether dir is known to be missing from the real filesystem.
+func (o Options) isRemoved(dir string) bool {
+	if o.InMemory || o.FS != nil {
+		return false
+	}
+	_, err := vfs.Default.Stat(dir)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // DB is one open store.
@@ -124,7 +140,7 @@ func Open(dir string, o Options) (*DB, error) {
 				}
 				o.reportCorruption(i.Details)
 			},
-			BackgroundError: o.onBackgroundError,
+			BackgroundError: func(err error) { o.onBackgroundError(dir, err) },
 		},
 	}
 	po.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 1 } // see openOnce

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/diskfull"
+	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -92,5 +93,8 @@ func Run(h home.Dir, fn func(fatal func(error)) error) error {
 
 // abortError wraps a store error that makes an orderly shutdown impossible.
 func abortError(h home.Dir, err error) error {
+	if errors.Is(err, kv.ErrRemoved) {
+		return fmt.Errorf("stopped because the home directory %s was deleted or moved; the files in your folders are untouched: %w", h, err)
+	}
 	return fmt.Errorf("stopped immediately, no data was lost: %w; %s", err, hint(h, err))
 }
