@@ -268,7 +268,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 	if t := f.Tentative; t != nil && len(t.Waiting) > 0 {
 		fmt.Fprintf(w, "\nwaiting in %s:\n", f.Name)
 		printPaths(w, t.Waiting)
-		if more := t.EditedOnBothSides + t.GitDirectories - len(t.Waiting); more > 0 {
+		if more := t.WaitingPaths() - len(t.Waiting); more > 0 {
 			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
 		}
 	}

@@ -108,7 +108,11 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 // nodes may still be behind.
 func waitOutcome(f api.WaitFolder, all bool) string {
 	if len(f.Peers) > 0 {
-		return "this machine's saves have reached " + strings.Join(f.Peers, ", ")
+		outcome := "this machine's saves have reached " + strings.Join(f.Peers, ", ")
+		if len(f.Waiting) > 0 {
+			outcome += "; " + render.Text(f.Waiting...)
+		}
+		return outcome
 	}
 	if f.Caveat != nil {
 		return fmt.Sprintf("revision %d is applied on this machine; %s", f.Revision, render.Text(f.Caveat))

@@ -37,6 +37,8 @@ type Replayed struct {
 	Touched, Contested []entry.ID
 	// Known is true if the commit was skipped, because the log or the fork has already applied it.
 	Known bool
+	// FormerAuthor is true if the commit was applied, and its author's key is no longer that of a member.
+	FormerAuthor bool
 	// Refusal is the reason why the commit was refused, or empty. The fork remains usable.
 	Refusal string
 }
@@ -104,7 +106,7 @@ func (f *Fork) Replay(q QueuedCommit) (Replayed, error) {
 			contested = append(contested, x.Copy)
 		}
 	}
-	return Replayed{Touched: sortedIDs(touched), Contested: sortedIDs(contested)}, nil
+	return Replayed{Touched: sortedIDs(touched), Contested: sortedIDs(contested), FormerAuthor: result.late}, nil
 }
 
 func sortedIDs(ids []entry.ID) []entry.ID {

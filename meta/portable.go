@@ -96,8 +96,8 @@ func (v *View) HasCommit(f id.Folder, c CommitID) (bool, error) {
 	return ok, err
 }
 
-// LateRevisions returns the revisions of folder f after the given one whose author had already been
-// removed when they were committed, oldest first.
+// LateRevisions returns the revisions of folder f after the given one whose author's key was no longer
+// that of a member when they were committed, oldest first.
 func (v *View) LateRevisions(f id.Folder, after id.Revision) (out []id.Revision, err error) {
 	err = v.d.each(lateKey(f, after+1), lateKey(f, ^id.Revision(0)), func(key, _ []byte) error {
 		out = append(out, id.Revision(binary.BigEndian.Uint64(key[len(key)-8:])))
@@ -110,7 +110,9 @@ func (v *View) LateRevisions(f id.Folder, after id.Revision) (out []id.Revision,
 type commitResult struct {
 	Outcome
 	// known is true if the commit was a repeat.
-	known     bool
+	known bool
+	// late is true if its author's key is no longer that of a member.
+	late      bool
 	records   []history.Record
 	conflicts []rules.Conflict
 }
@@ -142,7 +144,8 @@ func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err err
 	if cmd.Portable && !result.known {
 		t.set(commitIDKey(cmd.Folder, header.ID), []byte{})
 	}
-	if author.removed && result.Revision != 0 {
+	result.late = author.former
+	if result.late && result.Revision != 0 {
 		t.set(lateKey(cmd.Folder, result.Revision), []byte{})
 	}
 	return result, nil
@@ -179,8 +182,8 @@ func (c *commit) identify(cmd CommitCmd) (carriedAuthor, error) {
 // carriedAuthor is what the state knows about the author of a carried commit.
 type carriedAuthor struct {
 	name string
-	// removed is false for a member, even under a former key, and for a node lost in a recovery.
-	removed bool
+	// former is true if the key is not that of a member: it was removed, replaced or lost in a recovery.
+	former bool
 }
 
 // authorOf refuses an author that has never been a member. It must not read the rows of removals, which
@@ -196,7 +199,7 @@ func (t *txn) authorOf(cmd CommitCmd) (carriedAuthor, error) {
 		return carriedAuthor{}, err
 	}
 	if name, ok := names[cmd.Author]; ok {
-		return carriedAuthor{name: name}, nil
+		return carriedAuthor{name: name, former: true}, nil
 	}
 	former, err := v.FormerNodes()
 	if err != nil {
@@ -210,7 +213,7 @@ func (t *txn) authorOf(cmd CommitCmd) (carriedAuthor, error) {
 		return carriedAuthor{}, refusef("the commit's author has never been a member")
 	}
 	if id.CheckName(cmd.AuthorName) != nil {
-		return carriedAuthor{name: cmd.Author.Short(), removed: true}, nil
+		return carriedAuthor{name: cmd.Author.Short(), former: true}, nil
 	}
-	return carriedAuthor{name: cmd.AuthorName, removed: true}, nil
+	return carriedAuthor{name: cmd.AuthorName, former: true}, nil
 }

@@ -114,7 +114,7 @@ func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
 		late         []id.Revision
 	}{
 		"member":       {func(*world, id.Node) {}, "other", "laptop", nil},
-		"new key":      {replace, "other", "laptop", nil},
+		"new key":      {replace, "other", "laptop", []id.Revision{3}},
 		"removed":      {remove, "other", "other", []id.Revision{3}},
 		"invalid name": {remove, "../x", laptop.Short(), []id.Revision{3}},
 	} {
@@ -126,6 +126,11 @@ func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
 			edit.AuthorName = c.signed
 			w.commit(nodeA, put("f", w.head(), file("theirs")))
 			c.fate(w, laptop)
+			fork, err := w.m.Fork(nodeB, w.folder)
+			w.ok(err)
+			replayed, err := fork.Replay(QueuedCommit{CommitCmd: edit.Signed(key)})
+			w.ok(err, fork.Close())
+			w.equal("former author", replayed.FormerAuthor, c.late != nil)
 			w.must(w.do(nodeB, edit.Signed(key)))
 			w.wantTree("f: theirs", "f (conflict "+c.want+" r3): mine")
 			v := w.m.View()

@@ -370,6 +370,8 @@ type WaitFolder struct {
 	Caveat *reason.Reason `json:"caveat,omitempty"`
 	// Peers names the machines that have this machine's saves. It is set if the request had Peers.
 	Peers []string `json:"peers,omitempty"`
+	// Waiting has a reason for each of Peers that leaves paths as they are until enough machines are back.
+	Waiting []*reason.Reason `json:"waiting,omitempty"`
 	// Replication describes the history up to Revision. It is set if the request had Copies.
 	Replication *Replication `json:"replication,omitempty"`
 }

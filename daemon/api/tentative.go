@@ -21,10 +21,11 @@ type Tentative struct {
 	Peers []TentativePeer `json:"peers,omitempty"`
 	// SyncedWith names those whose files match this machine's. See summary.SyncedWith.
 	SyncedWith []string `json:"synced_with,omitempty"`
-	// EditedOnBothSides and GitDirectories count what stays as it is until enough machines are back.
-	// Waiting lists the first MaxWaitingPaths of these.
+	// EditedOnBothSides, GitDirectories and ByFormerMachines count what stays as it is until enough
+	// machines are back. Waiting lists the first MaxWaitingPaths of these.
 	EditedOnBothSides int           `json:"edited_on_both_sides,omitempty"`
 	GitDirectories    int           `json:"git_directories,omitempty"`
+	ByFormerMachines  int           `json:"by_former_machines,omitempty"`
 	Waiting           []BlockedPath `json:"waiting,omitempty"`
 	// Full is true if so many changes wait that this machine takes no more from others.
 	Full bool `json:"full,omitempty"`
@@ -33,11 +34,18 @@ type Tentative struct {
 // Saves returns the number of saves that wait to be added to history.
 func (t *Tentative) Saves() int { return t.OwnSaves + t.CarriedSaves }
 
+// WaitingPaths returns the number of paths that stay as they are until enough machines are back.
+func (t *Tentative) WaitingPaths() int {
+	return t.EditedOnBothSides + t.GitDirectories + t.ByFormerMachines
+}
+
 // TentativePeer tells how far another machine and this one have exchanged their saves.
 type TentativePeer struct {
 	Name string `json:"name"`
 	// Exchanged is true if each has the other's saves, and that machine has nothing left to install.
 	Exchanged bool `json:"exchanged"`
+	// Waiting counts the paths that stay as they are on that machine until enough machines are back.
+	Waiting int `json:"waiting,omitempty"`
 	// Cause is set if the exchange cannot get further for now.
 	Cause *reason.Reason `json:"cause,omitempty"`
 }

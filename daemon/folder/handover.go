@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // InstallState says whether a folder has installed what other machines have saved. Entries that wait for
@@ -29,6 +30,18 @@ func (e *Engine) InstallState() InstallState {
 		return Stalled
 	}
 	return Installed
+}
+
+// AreInstalled reports for each version whether its entry had that content when it was last installed or
+// saved. Revisions are ignored. It is safe for concurrent use.
+func (e *Engine) AreInstalled(versions []meta.Content) ([]bool, error) {
+	synced := e.ws.Local.Tree(e.ws.ID)
+	installed := make([]bool, len(versions))
+	for i, v := range versions {
+		row := synced.Get(v.ID)
+		installed[i] = row.Exists() && row.Content == v.Content
+	}
+	return installed, synced.Err()
 }
 
 // Unsent returns an error if the disk has changes that Capture does not queue, because they need the user

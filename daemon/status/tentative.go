@@ -21,7 +21,7 @@ func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative 
 		if st.Halted {
 			continue // It is reported with the problems of the other nodes.
 		}
-		t.Peers = append(t.Peers, api.TentativePeer{Name: name, Exchanged: delivered && state.WeHaveTheirs, Cause: obstacle})
+		t.Peers = append(t.Peers, api.TentativePeer{Name: name, Exchanged: delivered && state.WeHaveTheirs, Waiting: state.Waiting, Cause: obstacle})
 	}
 	slices.SortFunc(t.Peers, func(a, b api.TentativePeer) int { return strings.Compare(a.Name, b.Name) })
 
@@ -39,9 +39,12 @@ func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative 
 	}
 	slices.Sort(t.Authors)
 	for _, w := range saves.Waiting {
-		if w.Reason.Is(reason.EditedOnBothSides) {
+		switch w.Reason.Code {
+		case reason.EditedOnBothSides:
 			t.EditedOnBothSides++
-		} else {
+		case reason.ByFormerMachine:
+			t.ByFormerMachines++
+		default:
 			t.GitDirectories++
 		}
 		if len(t.Waiting) < api.MaxWaitingPaths {

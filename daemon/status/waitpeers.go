@@ -76,6 +76,10 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	if err != nil {
 		return err
 	}
+	waiting, err := w.checkInstalled(ctx, f, nodes)
+	if err != nil {
+		return err
+	}
 	info, err := e.Info()
 	if err != nil {
 		return err
@@ -83,12 +87,33 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	name := w.folders.Name(f)
 	local := api.FolderStatus{AppliedRevision: uint64(info.OnDisk), Only: info.Only, Skipped: info.Skipped}
 	res.Folders = append(res.Folders, api.WaitFolder{
-		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped,
+		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped, Waiting: waiting,
 		Caveat: &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
 	})
 	res.Disconnected = append(res.Disconnected, dropped...)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
 	return nil
+}
+
+// checkInstalled fails if one of the nodes, which have installed all that they can, needs its user for the
+// rest. Otherwise it returns a reason for each on which paths wait for a leader.
+func (w *Waiter) checkInstalled(ctx context.Context, f id.Folder, nodes []id.Node) (waiting []*reason.Reason, err error) {
+	c := w.cluster
+	nodes = slices.DeleteFunc(w.syncing(f, nodes), func(n id.Node) bool { return !c.connected(n) })
+	c.Quorum.Poll(ctx, nodes) // A heartbeat may have listed the problems just before the installs ended.
+	for _, n := range nodes {
+		name := c.Members.Name(n)
+		h, _ := c.Peers.Last(n)
+		st, _ := folderState(h, f)
+		peer := peerNode(name, true, st)
+		if obstacles := summary.Obstacles(peer); len(obstacles) > 0 {
+			return nil, waitFailed(w.folders.Name(f), obstacles[0]).WithPaths(peer.Paths)
+		}
+		if st.Saves.Waiting > 0 {
+			waiting = append(waiting, &reason.Reason{Code: reason.PathsWaitOnPeer, Nodes: []string{name}, Count: st.Saves.Waiting})
+		}
+	}
+	return waiting, nil
 }
 
 // waitTaken waits until each pending node has all that is queued here now, or has gone offline. It returns

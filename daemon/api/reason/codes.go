@@ -25,6 +25,8 @@ const (
 	SyncedWith         Code = "synced_with"          // Nodes
 	Exchanging         Code = "exchanging"           // Nodes
 	SomeFilesDiffer    Code = "some_files_differ"    // Nodes
+	FormerMachinesWait Code = "former_machines_wait" // Count
+	PathsWaitOnPeer    Code = "paths_wait_on_peer"   // Nodes, Count
 	BothSidesWait      Code = "both_sides_wait"      // Count
 	GitDirectoriesWait Code = "git_directories_wait" // Count
 	ExchangeFull       Code = "exchange_full"
@@ -226,6 +228,7 @@ const (
 	AwaitingCommit          Code = "awaiting_commit"
 	GitCheckFailed          Code = "git_check_failed" // Cause, Path: the Git directory
 	EditedOnBothSides       Code = "edited_on_both_sides"
+	ByFormerMachine         Code = "by_former_machine"
 	InGitDirectory          Code = "in_git_directory"
 	InGitWorkTree           Code = "in_git_work_tree"
 	AwaitingPull            Code = "awaiting_pull"
@@ -449,6 +452,7 @@ const (
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
 	MachineLeft        Code = "machine_left"        // Detail (its name)
 	RemovedAuthor      Code = "removed_author"      // Folder, Count (of revisions), Revision (the newest)
+	FormerIdentity     Code = "former_identity"     // as RemovedAuthor
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
 	UrgentAlert        Code = "urgent_alert"        // Folder, Cause

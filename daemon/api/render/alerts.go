@@ -57,6 +57,11 @@ var alertMessages = table{
 		text: "{author} removed the machine {detail:quoted} {when}",
 		hint: "if that was not intended, add it again with `lockstep invite`",
 	},
+	reason.FormerIdentity: {
+		text: "{count} saves were added to {folder} under an earlier identity of {author}, the last as revision {revision} {when}",
+		one:  "a save was added to {folder} under an earlier identity of {author}, as revision {revision} {when}",
+		hint: "that is normal soon after a machine has rejoined or the cluster was recovered; otherwise check `lockstep log {folder}`, and take a save back with `lockstep undo {folder}@{revision}`",
+	},
 	reason.RemovedAuthor: {
 		text: "{count} saves by {author} were added to {folder} after that machine had been removed, the last as revision {revision} {when}",
 		one:  "a save by {author} was added to {folder} after that machine had been removed, as revision {revision} {when}",

@@ -87,6 +87,7 @@ var pathMessages = table{
 	reason.AwaitingCommit:          {text: "a change to it is waiting to be committed"},
 	reason.GitCheckFailed:          {text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}"},
 	reason.EditedOnBothSides:       {text: "it was changed on more than one machine, so it stays as it is on each until enough machines are back"},
+	reason.ByFormerMachine:         {text: "it was changed by a machine that has been removed or replaced, so it stays as it is until enough machines are back"},
 	reason.InGitDirectory:          {text: "another machine has changed this Git directory, which is updated when enough machines are back"},
 	reason.InGitWorkTree:           {text: "another machine has changed a branch, so this Git directory and its working tree are updated when enough machines are back"},
 	reason.AwaitingPull:            {text: "it is about to be updated"},

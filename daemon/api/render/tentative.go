@@ -30,6 +30,14 @@ var tentativeMessages = table{
 		text: "{count} Git directories are not updated until then",
 		one:  "1 Git directory is not updated until then",
 	},
+	reason.FormerMachinesWait: {
+		text: "{count} paths were changed by a machine that has been removed or replaced, and are not updated until then",
+		one:  "1 path was changed by a machine that has been removed or replaced, and is not updated until then",
+	},
+	reason.PathsWaitOnPeer: {
+		text: "{count} paths are not updated on {nodes} until enough machines are back",
+		one:  "1 path is not updated on {nodes} until enough machines are back",
+	},
 	reason.ExchangeFull: {
 		text: "exchanging saves has stopped, because too many are waiting to be added to history",
 		hint: "nothing is lost: each machine keeps its saves, and they sync when enough machines are back",

@@ -15,6 +15,9 @@ func SyncedWith(f api.FolderStatus) (names []string) {
 		return nil
 	}
 	for _, p := range t.Peers {
+		if p.Waiting > 0 {
+			continue
+		}
 		if n, ok := exchangedWith(f, p); ok && StateAt(n, f.HeadRevision) == api.SyncCurrent && n.Skipped == 0 {
 			names = append(names, p.Name)
 		}
@@ -31,7 +34,7 @@ func isBusy(f api.FolderStatus) bool {
 // leavesFilesOut reports whether some files on this machine stay different, however long it exchanges saves.
 func leavesFilesOut(f api.FolderStatus) bool {
 	t := f.Tentative
-	waiting := t.Full || t.EditedOnBothSides > 0 || t.GitDirectories > 0
+	waiting := t.Full || t.WaitingPaths() > 0
 	return waiting || f.Skipped > 0 || len(f.Transactions) > 0 || len(Obstacles(LocalNode(f, ""))) > 0
 }
 
@@ -71,6 +74,12 @@ func tentativeActivity(f api.FolderStatus, c api.ClusterStatus) (out reasonList)
 	}
 	out.addCount(reason.BothSidesWait, f.Name, t.EditedOnBothSides)
 	out.addCount(reason.GitDirectoriesWait, f.Name, t.GitDirectories)
+	out.addCount(reason.FormerMachinesWait, f.Name, t.ByFormerMachines)
+	for _, p := range t.Peers {
+		if p.Waiting > t.WaitingPaths() { // Otherwise they are most likely the paths that wait here.
+			out.addOnNode(reason.PathsWaitOnPeer, p.Name, p.Waiting)
+		}
+	}
 	return out
 }
 
@@ -84,7 +93,7 @@ func exchanges(f api.FolderStatus) (out reasonList) {
 		case slices.Contains(synced, p.Name):
 		case p.Cause != nil, f.Tentative.Full:
 			differing = append(differing, p.Name)
-		case exchanged && !isBusy(f) && differs(f, p.Name):
+		case exchanged && !isBusy(f) && differs(f, p):
 			differing = append(differing, p.Name)
 		default:
 			exchanging = append(exchanging, p.Name)
@@ -96,10 +105,10 @@ func exchanges(f api.FolderStatus) (out reasonList) {
 	return out
 }
 
-// differs reports whether this machine or the named one leaves some files out.
-func differs(f api.FolderStatus, name string) bool {
-	return leavesFilesOut(f) || slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool {
-		return n.Name == name && n.Skipped+len(Obstacles(n)) > 0
+// differs reports whether this machine or p leaves some files out.
+func differs(f api.FolderStatus, p api.TentativePeer) bool {
+	return leavesFilesOut(f) || p.Waiting > 0 || slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool {
+		return n.Name == p.Name && n.Skipped+len(Obstacles(n)) > 0
 	})
 }
 

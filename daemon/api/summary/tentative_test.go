@@ -66,6 +66,9 @@ func TestNeverFalselySyncedWith(t *testing.T) {
 		{func(f folder) { f.Transactions = []string{"x"} }, differ},
 		{func(f folder) { f.Tentative.EditedOnBothSides = 1 }, "1 path was changed on more than one machine"},
 		{func(f folder) { f.Tentative.GitDirectories = 2 }, "2 Git directories"},
+		{func(f folder) { f.Tentative.ByFormerMachines = 2 }, "2 paths were changed by a machine that has been removed"},
+		{func(f folder) { f.Tentative.Peers[0].Waiting = 1 }, differ},
+		{func(f folder) { f.Tentative.Peers[0].Waiting = 2 }, `2 paths are not updated on "laptop"`},
 		{func(f folder) { f.Tentative.Full = true }, "nothing is lost"},
 		{func(f folder) {
 			f.Tentative.Peers[0] = api.TentativePeer{Name: "laptop", Cause: &reason.Reason{Code: reason.PeerPaused, Nodes: []string{"laptop"}}}

@@ -3,7 +3,8 @@
 // Heartbeats announce how far each folder's queue has grown (state.go). For each peer and folder, a link
 // pulls what follows its position in that queue, and has the folder's engine carry it (link.go). The
 // peer's side of that is in serve.go. Carried saves join this node's queue, so they travel on to the next
-// peer in the same way. A stocker copies their content into the chunk store (stocker.go).
+// peer in the same way. A stocker copies their content into the chunk store (stocker.go), and a
+// packer does so at once for what gets installed (packer.go).
 //
 // Nothing here is stored. After a restart of either side, or a period with a leader, a link starts again
 // at the beginning of the peer's queue, and the engine skips the saves that it has.
@@ -109,6 +110,7 @@ func (s *Service) QueueGrew(f id.Folder) {
 	s.opts.Peers.Hurry()
 	if x := s.exchanger(f); x != nil {
 		x.stocker.wake()
+		x.packer.wake()
 	}
 }
 
@@ -203,6 +205,7 @@ type exchanger struct {
 	folder  id.Folder
 	engine  *folder.Engine
 	stocker *stocker
+	packer  *packer
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -214,12 +217,14 @@ type exchanger struct {
 
 func newExchanger(ctx context.Context, s *Service, f id.Folder, e *folder.Engine) *exchanger {
 	x := &exchanger{service: s, folder: f, engine: e, stocker: newStocker(s, f, e), links: map[id.Node]*link{}}
+	x.packer = newPacker(x.stocker)
 	x.ctx, x.cancel = context.WithCancel(ctx)
 	return x
 }
 
 func (x *exchanger) start() {
 	x.workers.Go(func() { x.stocker.run(x.ctx) })
+	x.workers.Go(func() { x.packer.run(x.ctx) })
 	x.workers.Go(x.announceInstalls)
 }
 
@@ -228,16 +233,20 @@ func (x *exchanger) stop() {
 	x.workers.Wait()
 }
 
-// announceInstalls tells the peers whenever the engine has installed everything.
+// announceInstalls tells the peers whenever the engine has installed everything, or more or fewer paths wait.
 func (x *exchanger) announceInstalls() {
 	wasInstalled := false
+	waited := 0
 	for {
 		changed := x.engine.Changed()
 		isInstalled := x.engine.InstallState() == folder.Installed
-		if isInstalled && !wasInstalled {
+		hasFinished := isInstalled && !wasInstalled
+		waiting := len(x.engine.Tentative().Waiting)
+		if hasFinished || waiting != waited {
 			x.service.opts.Peers.Kick()
 		}
 		wasInstalled = isInstalled
+		waited = waiting
 		select {
 		case <-x.ctx.Done():
 			return

@@ -47,7 +47,7 @@ func encode(t testing.TB, cmd meta.Command) meta.Body {
 func offer(t *testing.T, take func(local.Item) (bool, error), queue ...meta.Command) int {
 	t.Helper()
 	for i, cmd := range queue {
-		taken, err := take(local.Item{Body: encode(t, cmd).Marshal()})
+		taken, err := take(local.Item{Sequence: id.Sequence(i + 1), Body: encode(t, cmd).Marshal()})
 		if err != nil {
 			t.Fatal(err)
 		}

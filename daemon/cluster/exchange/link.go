@@ -42,8 +42,9 @@ type link struct {
 
 	mu sync.Mutex // guards the fields below
 	// taken, fetched and obstacle are described at peers.SaveState.
-	taken, fetched id.Sequence
-	obstacle       peers.Obstacle
+	taken    position
+	fetched  id.Sequence
+	obstacle peers.Obstacle
 	// unfetched has the positions after fetched that the link has reached, oldest first.
 	unfetched []position
 	// given has the saves that came from the peer, which need not be sent back to it.
@@ -247,15 +248,15 @@ func (l *link) cameFrom(run uint64, c meta.CommitCmd) bool {
 func (l *link) position() id.Sequence {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.taken
+	return l.taken.theirs
 }
 
 // advance records that all saves up to a position in the peer's queue have been taken.
 func (l *link) advance(theirs id.Sequence) {
 	ours := l.service.opts.Proposer.Extent(l.folder).Last
 	l.mu.Lock()
-	l.taken = theirs
-	l.unfetched = append(l.unfetched, position{theirs: theirs, ours: ours})
+	l.taken = position{theirs: theirs, ours: ours}
+	l.unfetched = append(l.unfetched, l.taken)
 	l.mu.Unlock()
 	l.service.progressed()
 }
@@ -281,16 +282,21 @@ func (l *link) setObstacle(obstacle peers.Obstacle, err error) {
 
 // describe fills in what st says about the peer's queue.
 func (l *link) describe(st *peers.SaveState) {
-	stock := l.stocker.progress()
 	st.Of = l.run
-	st.Lacking = stock.lacking[l.peer]
+	l.describeContent(st, l.stocker.progress())
+	// These come after Taken, so that they cover those saves.
+	st.Installed = l.engine.InstallState() == folder.Installed
+	st.Waiting = len(l.engine.Tentative().Waiting)
+}
 
+func (l *link) describeContent(st *peers.SaveState, stock stock) {
 	l.mu.Lock()
 	for len(l.unfetched) > 0 && l.unfetched[0].ours <= stock.tried {
 		l.fetched = l.unfetched[0].theirs
 		l.unfetched = l.unfetched[1:]
 	}
-	st.Taken = l.taken
+	st.Taken = l.taken.theirs
+	st.Lacking = stock.lacks(l.peer, l.taken.ours)
 	st.Fetched = l.fetched
 	st.Obstacle = l.obstacle
 	l.mu.Unlock()
@@ -298,5 +304,4 @@ func (l *link) describe(st *peers.SaveState) {
 	if st.Obstacle == peers.NoObstacle && st.Lacking && stock.noRoom {
 		st.Obstacle = peers.NoRoom
 	}
-	st.Installed = l.engine.InstallState() == folder.Installed // after Taken, so that it covers those saves
 }

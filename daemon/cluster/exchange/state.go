@@ -49,14 +49,15 @@ func (s *Service) lastState(peer id.Node, f id.Folder) (st peers.FolderState, sy
 // for a peer that has a leader.
 type PeerState struct {
 	Node id.Node
-	// HasOurs is true if the peer has the saves in this node's queue, has stored the content of this node's
-	// own, and has tried to store that of the carried ones.
+	// HasOurs is true if the peer has the saves in this node's queue, and has stored their content.
 	HasOurs bool
 	// WeHaveTheirs is true if this node has queued or applied the saves in the peer's queue.
 	WeHaveTheirs bool
 	// Installed is true if the peer has taken this node's saves and has nothing left to install, apart
 	// from entries that wait for a commit or for its user.
 	Installed bool
+	// Waiting counts the paths that the peer leaves as they are until there is a leader.
+	Waiting int
 	// Obstacle is why the peer does not get further with this node's saves.
 	Obstacle peers.Obstacle
 }
@@ -83,6 +84,7 @@ func (s *Service) PeersAt(f id.Folder, end id.Sequence) (states []PeerState) {
 		if theirs.Of == s.run && s.opts.Allowed(n) {
 			state.HasOurs = theirs.Fetched >= end && !theirs.Lacking
 			state.Installed = theirs.Taken >= end && theirs.Installed
+			state.Waiting = max(theirs.Waiting, 0)
 			state.Obstacle = theirs.Obstacle
 		}
 		if l := s.exchanger(f).link(n); l != nil && l.run == theirs.Run && s.opts.Allowed(n) {

@@ -26,8 +26,9 @@ const (
 	// firstRetry and maxRetry bound the delay between attempts at the versions that are missing.
 	firstRetry = time.Second
 	maxRetry   = 15 * time.Minute
-	// lostAfter is the number of attempts after which a missing version counts as lost, if a later
-	// save has replaced it. That happens if a large file is overwritten before its author has packed it.
+	// lostAfter is how often in a row a peer must answer that it lacks a version before that peer is no
+	// longer expected to supply it, if a later save has replaced it. That happens if a large file is
+	// overwritten before its author has packed it.
 	lostAfter = 3
 )
 
@@ -35,21 +36,68 @@ const (
 type version struct {
 	entry   entry.ID
 	content entry.Content
-	author  id.Node
-	// attempts counts how often nobody could supply it.
-	attempts int
+	// position is that of its save in this node's queue.
+	position id.Sequence
+	// denials counts the attempts in a row in which each peer has answered that it lacks the version.
+	denials map[id.Node]int
 	// replaced is true if a later save in the queue gives the entry other content, or deletes it.
 	replaced bool
 }
 
-// stock is how far a stocker has got. Its map is never modified.
+// deniedBy records an attempt that has failed, given the peers that answered it.
+func (v *version) deniedBy(answered []id.Node) {
+	denials := make(map[id.Node]int, len(answered))
+	for _, peer := range answered {
+		denials[peer] = v.denials[peer] + 1
+	}
+	v.denials = denials
+}
+
+// gap is a missing version.
+type gap struct {
+	position id.Sequence
+	// lostOn has the peers that are not expected to supply it. See lostAfter.
+	lostOn []id.Node
+}
+
+// gapsOf describes missing versions, as far as the first that is lost on no peer.
+func gapsOf(missing []*version) (gaps []gap) {
+	for _, v := range missing {
+		g := gap{position: v.position}
+		for peer, count := range v.denials {
+			if v.replaced && count >= lostAfter {
+				g.lostOn = append(g.lostOn, peer)
+			}
+		}
+		gaps = append(gaps, g)
+		if len(g.lostOn) == 0 {
+			break
+		}
+	}
+	return gaps
+}
+
+// stock is how far a stocker has got. What it refers to is never modified.
 type stock struct {
 	// tried is the position in this node's queue up to which every version has been stored or is missing.
 	tried id.Sequence
-	// lacking has the authors of the versions that are missing and not lost.
-	lacking map[id.Node]bool
+	// gaps is in queue order. See gapsOf.
+	gaps []gap
 	// noRoom is true if the latest attempt failed for lack of disk space.
 	noRoom bool
+}
+
+// lacks reports whether a version up to a position is missing, other than those that are lost on a peer.
+func (s stock) lacks(peer id.Node, upTo id.Sequence) bool {
+	return slices.ContainsFunc(s.gaps, func(g gap) bool { return g.position <= upTo && !slices.Contains(g.lostOn, peer) })
+}
+
+// isCompleteUpTo reports whether every version up to a position has been stored.
+func (s stock) isCompleteUpTo(position id.Sequence) bool {
+	if len(s.gaps) > 0 {
+		return position < s.gaps[0].position
+	}
+	return position <= s.tried
 }
 
 // A stocker stores the content of the carried saves in a folder's queue, whether or not this node installs
@@ -63,8 +111,9 @@ type stocker struct {
 
 	// These belong to run.
 	tried   id.Sequence
-	missing []*version
+	missing []*version // in queue order
 	noRoom  bool
+	online  []id.Node // as of the latest news of a peer
 
 	mu        sync.Mutex
 	published stock
@@ -74,9 +123,11 @@ func newStocker(s *Service, f id.Folder, e *folder.Engine) *stocker {
 	return &stocker{service: s, folder: f, engine: e, grown: make(chan struct{}, 1)}
 }
 
-func (s *stocker) wake() {
+func (s *stocker) wake() { signal(s.grown) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case s.grown <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -93,6 +144,7 @@ func (s *stocker) run(ctx context.Context) {
 	ctx = peers.WithPriority(ctx, peers.Background, 0)
 	peerChanged, stop := s.service.opts.Peers.Watch()
 	defer stop()
+	s.online = s.onlinePeers()
 	delay := firstRetry
 	var retry <-chan time.Time // nil unless something is missing
 	for {
@@ -110,6 +162,7 @@ func (s *stocker) run(ctx context.Context) {
 		case <-s.grown:
 			_ = ctxutil.Sleep(ctx, settleDelay) // storeNew notices the end of ctx.
 		case <-peerChanged:
+			s.forgetDisconnected()
 			if delay > firstRetry {
 				delay = firstRetry
 				retry = nil
@@ -120,6 +173,26 @@ func (s *stocker) run(ctx context.Context) {
 			delay = min(2*delay, maxRetry)
 			retry = nil
 		}
+	}
+}
+
+func (s *stocker) onlinePeers() []id.Node {
+	opts := &s.service.opts
+	return slices.DeleteFunc(slices.Clone(opts.Members.Nodes()), func(n id.Node) bool { return !opts.Peers.Online(n) })
+}
+
+// forgetDisconnected drops the denials of the peers that have gone offline, because they may return with more.
+func (s *stocker) forgetDisconnected() {
+	before := s.online
+	s.online = s.onlinePeers()
+	for _, peer := range before {
+		if len(s.missing) == 0 || slices.Contains(s.online, peer) {
+			continue
+		}
+		for _, v := range s.missing {
+			delete(v.denials, peer)
+		}
+		s.publish()
 	}
 }
 
@@ -143,12 +216,13 @@ func (s *stocker) storeNew(ctx context.Context) error {
 }
 
 // store returns the versions that it could not store. It yields to the engine before each batch, which
-// also lets it copy from the installed files instead of downloading them again.
+// also lets it copy from the installed files instead of downloading them again. The packer stores
+// what is installed meanwhile.
 func (s *stocker) store(ctx context.Context, versions []*version) (missing []*version) {
 	for len(versions) > 0 {
 		s.awaitInstalls(ctx)
 		batch := firstBatch(versions)
-		unavailable, err := s.service.opts.Store(ctx, s.folder, batch)
+		unavailable, answered, err := s.attempt(ctx, batch)
 		wasFull := s.noRoom
 		s.noRoom = workspace.IsDiskFull(err)
 		if err != nil {
@@ -158,7 +232,7 @@ func (s *stocker) store(ctx context.Context, versions []*version) (missing []*ve
 			return append(missing, versions...)
 		}
 		for _, i := range unavailable {
-			versions[i].attempts++
+			versions[i].deniedBy(answered)
 			missing = append(missing, versions[i])
 		}
 		versions = versions[len(batch):]
@@ -166,16 +240,37 @@ func (s *stocker) store(ctx context.Context, versions []*version) (missing []*ve
 	return missing
 }
 
-func firstBatch(versions []*version) (batch []meta.Content) {
-	var size int64
-	for _, v := range versions {
-		if len(batch) == batchVersions || size >= batchBytes {
-			break
+// attempt stores a batch. It returns the indexes of the versions that nobody supplied, and the peers that
+// answered all requests for those.
+func (s *stocker) attempt(ctx context.Context, batch []meta.Content) (unavailable []int, answered []id.Node, err error) {
+	asked := s.onlinePeers()
+	ctx, answers := peers.WithAnswers(ctx)
+	unavailable, err = s.service.opts.Store(ctx, s.folder, batch)
+	for _, peer := range asked {
+		if s.service.opts.Peers.Online(peer) && !answers.Unanswered(peer) {
+			answered = append(answered, peer)
 		}
-		batch = append(batch, meta.Content{Position: meta.Position{ID: v.entry}, Content: v.content})
+	}
+	return unavailable, answered, err
+}
+
+func firstBatch(versions []*version) []meta.Content {
+	var size int64
+	for i, v := range versions {
+		if i == batchVersions || size >= batchBytes {
+			return contentsOf(versions[:i])
+		}
 		size += v.content.Size
 	}
-	return batch
+	return contentsOf(versions)
+}
+
+func contentsOf(versions []*version) []meta.Content {
+	contents := make([]meta.Content, len(versions))
+	for i, v := range versions {
+		contents[i] = meta.Content{Position: meta.Position{ID: v.entry}, Content: v.content}
+	}
+	return contents
 }
 
 func (s *stocker) awaitInstalls(ctx context.Context) {
@@ -192,14 +287,9 @@ func (s *stocker) awaitInstalls(ctx context.Context) {
 }
 
 func (s *stocker) publish() {
-	lacking := map[id.Node]bool{}
-	for _, v := range s.missing {
-		if isLost := v.replaced && v.attempts >= lostAfter; !isLost {
-			lacking[v.author] = true
-		}
-	}
+	gaps := gapsOf(s.missing)
 	s.mu.Lock()
-	s.published = stock{tried: s.tried, lacking: lacking, noRoom: s.noRoom}
+	s.published = stock{tried: s.tried, gaps: gaps, noRoom: s.noRoom}
 	s.mu.Unlock()
 	s.service.progressed()
 }
@@ -235,13 +325,13 @@ func (l *versionList) take(it local.Item) (bool, error) {
 	}
 	for _, c := range meta.Edits(commit) {
 		l.changes++
-		l.add(commit.Author, c)
+		l.add(it.Sequence, commit.IsCarried(), c)
 	}
 	return true, nil
 }
 
-// add takes a change. Its author is zero if that is this node, which has stored the content itself.
-func (l *versionList) add(author id.Node, c entry.Change) {
+// add takes a change. Unless it is carried, this node has stored the content itself.
+func (l *versionList) add(position id.Sequence, carried bool, c entry.Change) {
 	if c.New.Content == c.Old.Content {
 		return
 	}
@@ -249,10 +339,10 @@ func (l *versionList) add(author id.Node, c entry.Change) {
 		v.replaced = v.content == c.Old.Content
 		return v.replaced
 	})
-	if author.IsZero() || c.New.Kind != entry.File || c.New.Size == 0 {
+	if !carried || c.New.Kind != entry.File || c.New.Size == 0 {
 		return
 	}
-	v := &version{entry: c.ID, content: c.New.Content, author: author}
+	v := &version{entry: c.ID, content: c.New.Content, position: position}
 	l.found = append(l.found, v)
 	l.follow(v)
 }

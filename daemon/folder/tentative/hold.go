@@ -14,7 +14,7 @@ import (
 )
 
 // Waiting is a path that stays as it is until there is a leader. Its reason is reason.EditedOnBothSides,
-// or for a Git directory reason.InGitDirectory or reason.InGitWorkTree.
+// reason.ByFormerMachine, or for a Git directory reason.InGitDirectory or reason.InGitWorkTree.
 type Waiting struct {
 	Path   id.Path
 	Reason *reason.Reason
@@ -43,9 +43,11 @@ func (b *batch) add(c meta.CommitCmd, result meta.Replayed) {
 // holds has the entries that must not be installed from a fork. They stay held for as long as it exists.
 type holds struct {
 	entries map[entry.ID]struct{}
-	// contested has those that are held because of a conflict, each with the location that its author
-	// gave it. That is zero if no commit names the entry.
+	// contested has those that are held because of a conflict or their author, each with the location
+	// that its author gave it. That is zero if no commit names the entry.
 	contested map[entry.ID]entry.Location
+	// byFormer has those of them that a removed machine or a replaced key has changed.
+	byFormer map[entry.ID]bool
 	// repositories has the Git directories that other nodes have changed, and workTrees the working trees
 	// that wait with them.
 	repositories map[id.Path]reason.Code
@@ -53,7 +55,10 @@ type holds struct {
 }
 
 func newHolds() holds {
-	return holds{entries: map[entry.ID]struct{}{}, contested: map[entry.ID]entry.Location{}, repositories: map[id.Path]reason.Code{}}
+	return holds{
+		entries: map[entry.ID]struct{}{}, contested: map[entry.ID]entry.Location{},
+		byFormer: map[entry.ID]bool{}, repositories: map[id.Path]reason.Code{},
+	}
 }
 
 func (h *holds) has(e entry.ID) bool {
@@ -78,6 +83,9 @@ func (h *holds) afterReplay(remote *history.Tree, c meta.CommitCmd, result meta.
 	for _, e := range result.Contested {
 		h.contest(e)
 	}
+	if result.FormerAuthor {
+		h.contestFormer(c)
+	}
 	if len(result.Touched) > len(c.Changes) {
 		h.contestDiverted(remote, c, result.Touched)
 	}
@@ -92,6 +100,19 @@ func (h *holds) afterReplay(remote *history.Tree, c meta.CommitCmd, result meta.
 		}
 	}
 	return remote.Err()
+}
+
+// contestFormer holds what a commit by a former member changes, other than the times of directories. Its
+// author may be a thief, and no alert is raised until the commit is in history.
+func (h *holds) contestFormer(c meta.CommitCmd) {
+	for i := range c.Changes {
+		change := &c.Changes[i]
+		if entry.OnlyDirTime(change.Old, change.New) {
+			continue
+		}
+		h.contest(change.ID)
+		h.byFormer[change.ID] = true
+	}
 }
 
 // contestDiverted holds both ends of a change that has ended up in another file, such as a conflict copy
@@ -182,7 +203,12 @@ func (h *holds) report(synced reconcile.Synced, remote *history.Tree) (list []Wa
 		default:
 			continue
 		}
-		if repository, _ := gitrepo.Classify(p); repository == "" {
+		if repository, _ := gitrepo.Classify(p); repository != "" {
+			continue
+		}
+		if h.byFormer[e] {
+			codes[p] = reason.ByFormerMachine
+		} else if codes[p] == "" {
 			codes[p] = reason.EditedOnBothSides
 		}
 	}

@@ -96,6 +96,9 @@ func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, re
 			missing = append(missing, i)
 		}
 	}
+	if len(missing) > 0 && !remote {
+		noteAnswers(ctx, l.members)
+	}
 	return missing, nil
 }
 

@@ -38,10 +38,12 @@ type SaveState struct {
 	Taken id.Sequence `json:"taken,omitempty"`
 	// Fetched is the position up to which it has tried to store their content.
 	Fetched id.Sequence `json:"fetched,omitempty"`
-	// Lacking is true if that has failed for a version that the recipient saved.
+	// Lacking is true if that has failed for a version that the node had queued by then, whoever saved it.
 	Lacking bool `json:"lacking,omitempty"`
 	// Installed is true if the node has nothing left to download or install.
 	Installed bool `json:"installed,omitempty"`
+	// Waiting counts the paths that the node leaves as they are until there is a leader.
+	Waiting int `json:"waiting,omitempty"`
 	// Obstacle is why Taken or Fetched does not advance.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 }

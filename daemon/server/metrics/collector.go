@@ -83,7 +83,7 @@ func collectFolderTotals(ch chan<- prometheus.Metric, f api.FolderStatus) {
 		tentative = *f.Tentative
 	}
 	s.gauge("folder_carried_saves", "The number of other nodes' saves that wait here for a quorum.", float64(tentative.CarriedSaves))
-	s.gauge("folder_waiting_paths", "The number of paths that do not sync without a quorum.", float64(tentative.EditedOnBothSides+tentative.GitDirectories))
+	s.gauge("folder_waiting_paths", "The number of paths that do not sync without a quorum.", float64(tentative.WaitingPaths()))
 	s.flag("folder_exchange_full", "Whether exchanging saves has stopped, because too many wait for a quorum.", tentative.Full)
 	s.gauge("folder_pending_files", "The number of files that remain to be pulled.", float64(f.PendingFiles))
 	s.gauge("folder_pending_bytes", "The amount of data that remains to be pulled.", float64(f.PendingBytes))

@@ -65,7 +65,8 @@ func (l *list) add(a alert) {
 		if earlier.Code == reason.HistoryPurged && earlier.Path != a.Cause.Path {
 			earlier.Count++
 		}
-		if earlier.Code == reason.RemovedAuthor && earlier.Revision < a.Cause.Revision {
+		isLateSave := earlier.Code == reason.RemovedAuthor || earlier.Code == reason.FormerIdentity
+		if isLateSave && earlier.Revision < a.Cause.Revision {
 			earlier.Count++
 			earlier.Revision = a.Cause.Revision
 			earlier.Time = a.Cause.Time

@@ -26,3 +26,14 @@ func TestSavesOfRemovedAuthor(t *testing.T) {
 	w.open() // The first one is read again.
 	w.expect(`2 saves by "laptop" were added to docs after that machine had been removed, the last as revision 4`)
 }
+
+func TestSavesUnderReplacedKey(t *testing.T) {
+	w := newWorld(t)
+	_, laptop := historytest.Key("laptop")
+	w.admit(laptop, "laptop")
+	w.open()
+	w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: laptop, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+	w.expect()
+	w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove("d/0") })))
+	w.expect(`a save was added to docs under an earlier identity of "laptop", as revision 2`)
+}

@@ -161,7 +161,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 }
 
 // reportRemovedAuthors reports the revisions after the given one that a member carried for a machine
-// that had been removed.
+// that had been removed, or for a key that had been replaced.
 func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Revision) error {
 	late, err := v.LateRevisions(f.ID, after)
 	if err != nil {
@@ -172,18 +172,35 @@ func (s *Service) reportRemovedAuthors(v *meta.View, f meta.Folder, after id.Rev
 		if err != nil {
 			return err
 		}
-		removal, _, err := v.Removal(commit.Node)
+		code, name, err := formerAuthor(v, commit.Node)
 		if err != nil {
 			return err
 		}
 		s.mu.Lock()
 		s.add(alert{Folder: f.ID, Cause: reason.Reason{
-			Code: reason.RemovedAuthor, Folder: safeName(f.Name), Time: commit.Time, Count: 1, Revision: uint64(revision),
-			Nodes: nameOf(commit.Node, map[id.Node]string{commit.Node: removal.Name}),
+			Code: code, Folder: safeName(f.Name), Time: commit.Time, Count: 1, Revision: uint64(revision),
+			Nodes: nameOf(commit.Node, map[id.Node]string{commit.Node: name}),
 		}})
 		s.mu.Unlock()
 	}
 	return nil
+}
+
+// formerAuthor returns the alert for a late save by a key, and the name of the key's machine if it is known.
+func formerAuthor(v *meta.View, key id.Node) (reason.Code, string, error) {
+	_, isMember, err := v.Node(key) // A removed key can be admitted again.
+	if err != nil {
+		return "", "", err
+	}
+	names, err := v.NodeNames()
+	if err != nil {
+		return "", "", err
+	}
+	if name, ok := names[key]; ok && !isMember {
+		return reason.FormerIdentity, name, nil
+	}
+	removal, _, err := v.Removal(key)
+	return reason.RemovedAuthor, removal.Name, err
 }
 
 // clearRolledBack removes the alerts and bursts of the mass rewrites that a rollback or an undo has mostly taken back.

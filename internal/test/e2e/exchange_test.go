@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -197,4 +198,36 @@ func TestExchangeOfUnpackedVersions(t *testing.T) {
 	handOver(t, ctx, b, c)
 	checkFile(t, c, "film", string(film))
 	checkFile(t, c, "notes", "1")
+}
+
+// Neither status nor wait --peers hides what the other machine has not installed.
+func TestPeerThatLeavesSavesOut(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	cluster := startWithOneVoter(t, ctx, "b", "c")
+	a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
+	writeFile(t, b, "report", []byte("0"))
+	lockstep(t, ctx, b, 0, "wait", "--all")
+	lockstep(t, ctx, c, 0, "folder", "set", folderName, "mode=receive")
+	must(t, a.Stop(ctx))
+	waitOnlyOnline(t, ctx, b, "c")
+
+	must(t, os.MkdirAll(treePath(b, "repo/.git"), 0o755))
+	writeFile(t, b, "repo/.git/HEAD", []byte("ref: refs/heads/main\n"))
+	if out := lockstep(t, ctx, b, 0, "wait", "--peers").Stdout; !strings.Contains(out, `1 path is not updated on "c"`) {
+		t.Errorf("wait --peers printed %q", out)
+	}
+	st, err := api.OpStatus.Call(ctx, b.Client(), api.StatusRequest{})
+	must(t, err)
+	if got := st.Folders[0].Tentative; len(got.SyncedWith) > 0 || got.Peers[0].Waiting != 1 {
+		t.Errorf("status: %+v", got)
+	}
+
+	writeFile(t, c, "report", []byte("in the way"))
+	writeFile(t, b, "report", []byte("1"))
+	r := lockstep(t, ctx, b, 1, "wait", "--peers")
+	if !strings.Contains(r.Stderr, "report") || !strings.Contains(r.Stderr, `"c"`) {
+		t.Errorf("wait --peers printed %q", r.Stderr)
+	}
 }

@@ -181,3 +181,34 @@ func TestDownloadOutlastsFork(t *testing.T) {
 		c.run("sync", "tree f=2; conflicts 0")
 	})
 }
+
+func TestSavesOfRemovedMachineWait(t *testing.T) {
+	withCluster(t, func(c *cluster) {
+		c.run("given f=0 g=0 d/old=0", "a: leaderless", "a: write f=A d/new=A", "a: write e/new=A")
+		a, b := c.node("a"), c.node("b")
+		saves := a.saves()
+		c.run("a: stop")
+		c.administer(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: a.options.Self}})
+		c.run("b: write g=B", "await head keeps B", "b: leaderless")
+		value(b.engine.Carry(t.Context(), saves))
+		b.awaitInstalled(t.Context())
+		c.run("b: tree f=0 g=B d/old=0; waiting d/new e e/new f; why f blocked by_former_machine")
+		c.run("b: online", "b: await tree f=A g=B d/old=0 d/new=A e/new=A; await waiting")
+	})
+}
+
+func TestInstalledVersionsAreRecognized(t *testing.T) {
+	withCluster(t, func(c *cluster) {
+		c.run("given f=0", "a: leaderless", "b: leaderless", "a: write f=1", "a: write f=2", "exchange a b", "b: tree f=2")
+		var versions []meta.Content
+		for _, save := range c.node("a").saves() {
+			for _, change := range save.Changes {
+				if change.New.Name == "f" {
+					versions = append(versions, meta.Content{Position: meta.Position{ID: change.ID}, Content: change.New.Content})
+				}
+			}
+		}
+		installed := value(c.node("b").engine.AreInstalled(versions))
+		require(slices.Equal(installed, []bool{false, true}), "installed: %v", installed)
+	})
+}

@@ -14,12 +14,12 @@ const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) =>
 
 const isRewrite = (alert) => alert.cause.code === "files_rewritten";
 
-const isNews = (alert) => alert.cause.code === "machine_left" && !alert.urgent;
+const isNews = (alert) => ["machine_left", "former_identity"].includes(alert.cause.code) && !alert.urgent;
 
 function Alert({ alert, status }) {
   const { folder, revision } = alert.cause;
   const inCheckpoints = alert.hint.includes("lockstep checkpoints");
-  const isAboutRevisions = isRewrite(alert) || alert.cause.code === "removed_author";
+  const isAboutRevisions = isRewrite(alert) || ["removed_author", "former_identity"].includes(alert.cause.code);
   const hasTimeline = isAboutRevisions && status.folders.some(({ name }) => name === folder);
   const canRollBack = isRewrite(alert) && hasTimeline && !inCheckpoints;
   const rollBack = () => openDialog(RollbackDialog, { folder, to: revision });
