@@ -19,6 +19,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 var (
@@ -103,6 +104,8 @@ func (c *cluster) run(lines ...string) {
 		case line == "requires linux" && runtime.GOOS != "linux", line == "requires non-root" && os.Geteuid() == 0:
 			c.t.Skip(line)
 		case line == "requires linux", line == "requires non-root":
+		case line == "requires extended":
+			testutil.SkipUnlessExtended(c.t)
 		case line != "" && line[0] != '#':
 			err := try(func() { c.runLine(line) })
 			require(err == nil, "\n%s\n^^^ %v", strings.Join(lines[:i+1], "\n"), err)
