@@ -18,7 +18,7 @@ import (
 func waitHistoryWithoutQuorum(t *testing.T, ctx context.Context, n *harness.Node, path, content string) {
 	t.Helper()
 	must(t, harness.Until(ctx, n.Name+" to catch up", func() error {
-		r, err := n.Run(ctx, "cat", folderName+":"+path)
+		r, err := n.Run(ctx, "cat", folderName+":"+path+"@head")
 		if err == nil && r.Stdout != content {
 			err = errors.New(r.Stdout + r.Stderr)
 		}
@@ -35,7 +35,7 @@ func waitHistoryWithoutQuorum(t *testing.T, ctx context.Context, n *harness.Node
 func TestCatchUpWithoutLeader(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := testContext(t, 4*time.Minute)
+	ctx := testContext(t, 2*time.Minute)
 	all := startCluster(t, ctx, 3)
 	a, b, c := all.Nodes[0], all.Nodes[1], all.Nodes[2]
 	lockstep(t, ctx, a, 0, "node", "set", a.Name, "vote=always")
@@ -77,7 +77,7 @@ func TestCatchUpWithoutLeader(t *testing.T) {
 func TestCatchUpFromSnapshotWithoutLeader(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := testContext(t, 4*time.Minute)
+	ctx := testContext(t, 2*time.Minute)
 	all := startCluster(t, ctx, 1)
 	a := all.Nodes[0]
 	writeFile(t, a, "before", []byte("in the snapshot"))
