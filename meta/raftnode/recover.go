@@ -33,7 +33,7 @@ func (m Mark) Less(o Mark) bool {
 
 // Mark returns the node's current mark. The state that it covers is durable.
 func (n *Node) Mark() Mark {
-	m := Mark{Term: n.raft.CurrentTerm(), Index: n.raft.CommitIndex()}
+	m := Mark{Term: n.raft.CurrentTerm(), Index: n.committed()} // a snapshot does not raise the commit index
 	// Uncommitted entries from earlier terms can still be overwritten in this term, so they do
 	// not count.
 	var l raft.Log
