@@ -335,10 +335,12 @@ func (l *versionList) add(position id.Sequence, carried bool, c entry.Change) {
 	if c.New.Content == c.Old.Content {
 		return
 	}
-	l.current[c.ID] = slices.DeleteFunc(l.current[c.ID], func(v *version) bool {
-		v.replaced = v.content == c.Old.Content
-		return v.replaced
-	})
+	if followed, ok := l.current[c.ID]; ok {
+		l.current[c.ID] = slices.DeleteFunc(followed, func(v *version) bool {
+			v.replaced = v.content == c.Old.Content
+			return v.replaced
+		})
+	}
 	if !carried || c.New.Kind != entry.File || c.New.Size == 0 {
 		return
 	}
