@@ -11,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/memfs"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -85,7 +87,7 @@ func (o *outage) look() {
 
 func (o *outage) step() {
 	s := &o.scenario
-	switch m := pick(s, o.w.machines...); o.rng.IntN(30) {
+	switch m := pick(s, o.w.machines...); o.rng.IntN(33) {
 	case 0, 1:
 		mode := pick(s, memfs.Kill, memfs.PowerLoss, memfs.PartialPowerLoss)
 		o.w.logf("%s crashes (mode %d)", m.name, mode)
@@ -107,8 +109,14 @@ func (o *outage) step() {
 		slow := pick(s, 0, time.Millisecond, 20*time.Millisecond, maxDiskLatency)
 		o.w.logf("%s's disk takes up to %s to read or to write", m.name, slow)
 		m.diskLatency.Store(int64(slow))
-	case 9:
+	case 9, 10:
 		o.rewire()
+	case 11:
+		s.flap()
+	case 12:
+		oneIn := pick[int64](s, 0, 5, 20)
+		o.w.logf("the network drops 1 in %d messages (0 means none)", oneIn)
+		o.w.dropOneIn.Store(oneIn)
 	default:
 		o.edit(pick(s, o.w.users...))
 	}
@@ -224,6 +232,8 @@ func (o *outage) reunite() {
 	if o.lost != nil {
 		o.salvage()
 	}
+	// After a power loss, a user may have edited the older version that it left, and so raced with the newer.
+	o.w.raced = slices.ContainsFunc(o.w.users, func(u *user) bool { return u.m.boots > 0 })
 	o.w.converge()
 	o.look()
 	if o.lineage != nil {
@@ -267,6 +277,8 @@ func (o *outage) salvage() {
 // settle leaves the network as it is, and waits until the nodes that have no leader agree with their neighbors.
 func (o *outage) settle() {
 	o.cancelCrashes()
+	o.w.flapping.Wait()
+	o.w.dropOneIn.Store(0)
 	o.sleep(2 * captureTime)
 	o.w.eventually("connected nodes agree", func() error {
 		o.look()
@@ -336,24 +348,46 @@ func (o *outage) compare(a, b *machine) error {
 	}
 	treeA, treeB := a.tree(), b.tree()
 	for _, p := range slices.Concat(slices.Collect(maps.Keys(treeA)), slices.Collect(maps.Keys(treeB))) {
-		if treeA[p] != treeB[p] && !o.isExplained(id.Path(p), infoA) && !o.isExplained(id.Path(p), infoB) {
+		if treeA[p] != treeB[p] && !o.isExplained(id.Path(p), a, infoA) && !o.isExplained(id.Path(p), b, infoB) {
 			return fmt.Errorf("%s differs without a reason: %s has\n%s%+v\nand %s has\n%s%+v", p, a.name, render(treeA), infoA, b.name, render(treeB), infoB)
 		}
 	}
 	return nil
 }
 
-// isExplained reports whether a node gives a valid reason why p may differ from its neighbors.
-func (o *outage) isExplained(p id.Path, in folder.Info) bool {
-	stalled := slices.Concat(in.Blocked, in.Kept, in.Waiting)
+// isExplained reports whether m gives a valid reason why p may differ from its neighbors.
+func (o *outage) isExplained(p id.Path, m *machine, in folder.Info) bool {
+	needsUser := slices.Concat(in.Blocked, in.Kept)
 	if o.lineage == nil { // Moves tie paths together in ways that only the planner knows.
-		return len(stalled)+len(in.Tentative.Waiting) > 0
+		return len(needsUser)+len(in.Waiting)+len(in.Tentative.Waiting) > 0
 	}
-	isSameDocument := func(b folder.Blocked) bool { return documentAt(b.Path) == documentAt(p) }
+	d := documentAt(p)
+	isContested := o.lineage.isContested(d)
+	isSameDocument := func(b folder.Blocked) bool { return documentAt(b.Path) == d }
 	for _, waiting := range in.Tentative.Waiting {
-		if documentAt(waiting.Path) == documentAt(p) {
-			return o.lineage.isContested(documentAt(p))
+		if documentAt(waiting.Path) == d {
+			return isContested
 		}
 	}
-	return slices.ContainsFunc(stalled, isSameDocument)
+	if slices.ContainsFunc(in.Waiting, isSameDocument) {
+		return isContested || o.lacksContent(m, d)
+	}
+	return slices.ContainsFunc(needsUser, isSameDocument)
+}
+
+// lacksContent reports whether a document has a version that neither m nor a neighbor of m can read.
+func (o *outage) lacksContent(m *machine, d document) bool {
+	for _, s := range o.lineage.saves {
+		canSupply := func(source *machine) bool {
+			if !o.w.online(m, source.id) {
+				return false
+			}
+			_, ok := source.running().serve(context.Background(), fetch.Want{Kind: chunks.Chunk, ID: s.sum()})
+			return ok
+		}
+		if s.document == d && !slices.ContainsFunc(o.w.machines, canSupply) {
+			return true
+		}
+	}
+	return false
 }
