@@ -74,6 +74,9 @@ type lineage struct {
 	// document contested until the cluster has converged.
 	actedOn   map[placed]bool
 	contested map[document]bool
+	// renamed has the documents that were renamed since the cluster last converged. untraceable has those
+	// of which an edit may be kept beside the version that it replaced; see docs/reference/limitations.md.
+	renamed, untraceable map[document]bool
 	// vacated has the paths that a user has removed or renamed.
 	vacated map[id.Path]bool
 	disks   map[*machine]map[id.Path]sighting
@@ -85,6 +88,7 @@ type lineage struct {
 func newLineage(w *world) *lineage {
 	return &lineage{
 		w: w, saves: map[string]*save{}, actedOn: map[placed]bool{}, contested: map[document]bool{},
+		renamed: map[document]bool{}, untraceable: map[document]bool{},
 		vacated: map[id.Path]bool{}, disks: map[*machine]map[id.Path]sighting{},
 	}
 }
@@ -96,6 +100,10 @@ func (l *lineage) act(m *machine, p id.Path) *save {
 	torn := exists && state.save == nil
 	if l.actedOn[state] || torn {
 		l.contested[documentAt(p)] = true
+	}
+	if m.interrupted && state.save != nil { // The node may not have recorded that it installed this version.
+		l.contested[documentAt(p)] = true
+		l.untraceable[documentAt(p)] = true
 	}
 	l.actedOn[state] = true
 	return state.save
@@ -115,6 +123,7 @@ func (l *lineage) willVacate(m *machine, p id.Path, moves bool) {
 	l.vacated[p] = true
 	if s := l.act(m, p); s != nil && moves {
 		s.moved = true
+		l.renamed[s.document] = true
 	}
 }
 
@@ -289,13 +298,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 		}
 		previous = current
 	}
-	for newer := range committed {
-		for s, p := range previous {
-			if newer.descendsFrom(s) && !s.moved {
-				w.failf("the head keeps %q at %s, although a user replaced it with %q", s.text, p, newer.text)
-			}
-		}
-	}
+	l.checkReplaced(committed, previous)
 	checked := l.conflicts
 	w.must(v.Conflicts(w.folder, func(x meta.Conflict) error {
 		if x.Number > checked && !l.isContested(documentAt(x.Path)) {
@@ -307,6 +310,24 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.contested)
+	clear(l.renamed)
+}
+
+// checkReplaced verifies that the head has no save that a committed one has replaced. That would be a
+// conflict between edits that were not concurrent.
+func (l *lineage) checkReplaced(committed map[*save]id.Revision, head map[*save]id.Path) {
+	for d := range l.renamed {
+		if l.isContested(d) {
+			l.untraceable[d] = true
+		}
+	}
+	for newer := range committed {
+		for s, p := range head {
+			if newer.descendsFrom(s) && !l.untraceable[s.document] {
+				l.w.failf("the head keeps %q at %s, although a user replaced it with %q", s.text, p, newer.text)
+			}
+		}
+	}
 }
 
 // checkAttribution verifies the author and the time of the commit that brought s into history.
