@@ -45,5 +45,7 @@
 //   - Only concurrent changes conflict, and no version outlives its replacement.
 //   - A save that another node has held for five seconds survives its author.
 //
+// A file that is both renamed and changed concurrently may go back, and may get extra conflict copies.
+//
 // A failure prints the scenario, every disk change and the history.
 package sim

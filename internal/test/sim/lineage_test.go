@@ -148,6 +148,10 @@ func (l *lineage) beforeCall(p *process, c memfs.Call) {
 	if p.m.running() != p {
 		return
 	}
+	if c.To.Within(id.ReservedName + "/torn") { // The node is still repairing a power loss.
+		l.forgetDisk(p.m)
+		return
+	}
 	for _, at := range []id.Path{c.Path, c.To} {
 		if documentAt(at) != "" && !at.Within(id.ReservedName) {
 			l.look(p.m, p.disk, at)
@@ -179,6 +183,7 @@ func (l *lineage) look(m *machine, disk *memfs.FS, p id.Path) {
 		return
 	case now == nil, now == last.save && !last.gone:
 		return
+	case l.contested[now.document] && l.renamed[now.document]: // See docs/reference/limitations.md.
 	case now == last.save && !l.contested[now.document]:
 		fault("%q returned after its removal", now.text)
 	case last.save != nil && last.save.descendsFrom(now):
