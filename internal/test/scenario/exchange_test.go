@@ -193,7 +193,7 @@ func TestSavesOfRemovedMachineWait(t *testing.T) {
 		value(b.engine.Carry(t.Context(), saves))
 		b.awaitInstalled(t.Context())
 		c.run("b: tree f=0 g=B d/old=0; waiting d/new e e/new f; why f blocked by_former_machine")
-		c.run("b: online", "b: await tree f=A g=B d/old=0 d/new=A e/new=A; await waiting")
+		c.run("b: online", "await head keeps A B", "b: await saves 0 0; await waiting")
 	})
 }
 
