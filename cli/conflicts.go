@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
 func newConflictsCommand(a *app) *cobra.Command {
@@ -73,6 +74,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	if err != nil {
 		return err
 	}
+	defer writeComingConflicts(ctx, a.out.stdout, svc, r.Folder)
 	if n == 0 {
 		what := "no open conflicts\n"
 		if r.All {
@@ -93,6 +95,42 @@ resolve: lockstep conflicts resolve ID --keep current|other|both
          (or --merge, --tool or --with FILE)
 `)
 	return err
+}
+
+// writeComingConflicts lists the paths that were changed on both sides without a quorum, in one folder or
+// in all. This only adds to the list of conflicts, so it writes nothing if the status is unavailable.
+func writeComingConflicts(ctx context.Context, w io.Writer, svc api.Service, folder string) {
+	st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+	if err != nil {
+		return
+	}
+	var paths strings.Builder
+	for _, f := range st.Folders {
+		selected := folder == "" || folder == f.Name
+		if !selected || f.Tentative == nil {
+			continue
+		}
+		unlisted := f.Tentative.EditedOnBothSides
+		for _, p := range f.Tentative.Waiting {
+			if p.Cause.Is(reason.EditedOnBothSides) {
+				fmt.Fprintf(&paths, "  %s:%s\n", f.Name, printable(p.Path))
+				unlisted--
+			}
+		}
+		if unlisted > 0 {
+			fmt.Fprintf(&paths, "  and %s more in %s\n", count(uint64(unlisted)), f.Name)
+		}
+	}
+	if paths.Len() == 0 {
+		return
+	}
+	fmt.Fprintf(w, `
+changed on more than one machine, and likely to become conflicts when enough
+machines are back:
+%s
+Until then, the conflict copies that "log" and "ls" show for these are
+provisional, and each machine keeps its own version.
+`, paths.String())
 }
 
 // conflictTable truncates its last column, the path, to fit rows into maxWidth.

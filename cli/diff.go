@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
@@ -102,7 +104,10 @@ func runDiff(ctx context.Context, a *app, r api.DiffRequest, o diffOptions) erro
 	if err != nil {
 		return err
 	}
-	return d.finish(r)
+	if err := d.finish(r); err != nil {
+		return err
+	}
+	return d.unavailableError()
 }
 
 // differ prints one diff.
@@ -119,6 +124,11 @@ type differ struct {
 
 	checkpoint     string // empty for the current history
 	added, removed uint64 // lines
+
+	// unavailable counts the paths for which no reachable machine has a version, and firstUnavailable
+	// explains the first.
+	unavailable      uint64
+	firstUnavailable *api.Error
 }
 
 // diffJSON is one element of `diff --json`.
@@ -266,11 +276,11 @@ func (d *differ) patch(x api.PathChange) (patch, error) {
 	}
 	a, err := d.content(d.info.Folder, oldPath, oldB64, x.Old)
 	if err != nil {
-		return patch{}, err
+		return d.skipUnavailable(oldPath, x.Old, err)
 	}
 	b, err := d.content(d.info.NewFolder, x.Path, x.PathB64, x.New)
 	if err != nil {
-		return patch{}, err
+		return d.skipUnavailable(x.Path, x.New, err)
 	}
 	if !textdiff.IsText(a) || !textdiff.IsText(b) {
 		return patch{reason: "binary"}, nil
@@ -283,6 +293,37 @@ func (d *differ) patch(x api.PathChange) (patch, error) {
 		to = patchLabel("b/", x.Path, x.PathB64)
 	}
 	return patch{text: true, body: textdiff.Unified(from, to, a, b)}, nil
+}
+
+// skipUnavailable lets the diff go on if err means that the content of s is on machines that are off.
+// It returns any other error.
+func (d *differ) skipUnavailable(path string, s *api.PathState, err error) (patch, error) {
+	var e *api.Error
+	if !errors.As(err, &e) {
+		return patch{}, err
+	}
+	if !e.Cause.Is(reason.ContentOnOfflineKeeper) && !e.Cause.Is(reason.AuthorOffline) {
+		return patch{}, err
+	}
+	d.unavailable++
+	if d.firstUnavailable == nil {
+		d.firstUnavailable = api.Errorf(e.Code, "cannot compare %s@%s, because its content is only on machines that are offline",
+			printable(path), api.FormatRevision(s.Revision)).WithHint("%s", e.Hint)
+		d.firstUnavailable.Cause = e.Cause
+	}
+	return patch{reason: "unavailable"}, nil
+}
+
+// unavailableError reports the paths that skipUnavailable has left out. It is nil if there are none.
+func (d *differ) unavailableError() error {
+	if d.unavailable == 0 {
+		return nil
+	}
+	e := *d.firstUnavailable
+	if d.unavailable > 1 {
+		e.Message += fmt.Sprintf(" (and likewise %s)", plural(d.unavailable-1, "other file", "other files"))
+	}
+	return &e
 }
 
 // symlinkTargets formats the old and new targets of a symlink.

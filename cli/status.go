@@ -192,7 +192,8 @@ func showStatus(out *printer, st api.Status) error {
 	return err
 }
 
-func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
+// writeMachines describes this machine, the cluster, its members and its remotes.
+func writeMachines(w *strings.Builder, st api.Status, colour bool) error {
 	fmt.Fprintf(w, "machine  %s  %s  %s  up %s  version %s\n", st.Node.Name, short(st.Node.ID), st.Node.Address,
 		seconds(st.Node.UptimeS), st.Node.Version)
 	if mapping := st.Node.PortMapping; mapping != nil {
@@ -202,17 +203,19 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		wrapPhrase(w, "         ", 9, oneLine(st.Node.Notice))
 	}
 	fmt.Fprintf(w, "cluster  %s  %s\n", short(st.Cluster.ID), render.Message(summary.Tolerance(st.Cluster)))
-	if st.Cluster.Notice != "" {
+	if st.Cluster.Notice != "" && !isExchanging(st) {
 		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}
 	for _, n := range st.Notices {
 		wrapPhrase(w, "         ", 9, oneLine(n))
 	}
 	writeScrub(w, st.Scrub)
-	writeFreshness(w, "         ", st.Freshness)
+	if !isExchanging(st) {
+		writeFreshness(w, "         ", st.Freshness)
+	}
 
 	fmt.Fprintln(w)
-	if err := writeNodes(w, st.Cluster.Nodes, tableStyle{colour: colour}); err != nil {
+	if err := writeNodes(w, st.Cluster.Nodes, tableStyle{colour: colour, brief: isExchanging(st)}); err != nil {
 		return err
 	}
 	if len(st.Remotes) > 0 {
@@ -221,9 +224,11 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 			return err
 		}
 	}
-	if len(st.Folders) == 0 && len(st.Unsubscribed) == 0 {
-		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
-	}
+	return nil
+}
+
+// writeFolders describes each folder, after an empty line.
+func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 	for _, f := range st.Folders {
 		var phrase strings.Builder
 		wrapPhrase(&phrase, "", len(f.Name)+2, printable(f.Summary))
@@ -236,18 +241,34 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 		if st.Cluster.Halted && f.Files == 0 { // A stopped node has not counted its files.
 			fmt.Fprintf(w, "%sat %s\n", indent, printable(f.Path))
 		} else if f.Only != "" {
-			fmt.Fprintf(w, "%s%s, %s in the whole folder; this machine's part is at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
+			fmt.Fprintf(w, "%s%s in the whole folder; this machine's part is at %s\n", indent, folderTotals(f), printable(f.Path))
 		} else {
-			fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
+			fmt.Fprintf(w, "%s%s at %s\n", indent, folderTotals(f), printable(f.Path))
 		}
 		if f.Only != "" {
 			writeLeftOut(w, indent, f)
 		}
-		if f.Replication != nil {
+		if f.Replication != nil && !copiesAwaitMachines(f) {
 			wrapPhrase(w, indent, len(indent), f.Replication.Summary)
 		}
 		writeFolderDetails(w, f)
 		writePeerDetails(w, f)
+	}
+}
+
+func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
+	var machines, folders strings.Builder
+	if err := writeMachines(&machines, st, colour); err != nil {
+		return err
+	}
+	writeFolders(&folders, st, colour)
+	if isExchanging(st) {
+		fmt.Fprintf(w, "%s\n%s", strings.TrimPrefix(folders.String(), "\n"), machines.String())
+	} else {
+		w.WriteString(machines.String() + folders.String())
+	}
+	if len(st.Folders) == 0 && len(st.Unsubscribed) == 0 {
+		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
 	}
 	if len(st.Unsubscribed) > 0 {
 		fmt.Fprintf(w, "\nfolders not on this machine: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Unsubscribed, ", "), st.Unsubscribed[0])
@@ -339,12 +360,16 @@ func writeFreshness(w io.Writer, indent string, f api.Freshness) {
 type tableStyle struct {
 	colour bool
 	roles  bool // say which members vote
+	brief  bool // do not say why members are unreachable
 }
 
 // writeNodes writes the table of members, followed by the last error of each unreachable one.
 func writeNodes(w *strings.Builder, nodes []api.ClusterMember, style tableStyle) error {
 	if err := nodeTable(nodes, style).print(w); err != nil {
 		return err
+	}
+	if style.brief {
+		return nil
 	}
 	separator := "\n"
 	for _, n := range nodes {

@@ -153,13 +153,13 @@ func verifySummary(v api.VerifyResult) string {
 	for _, e := range v.OnPeers {
 		versions := plural(uint64(e.Versions), "old version", "old versions")
 		if e.Online {
-			line("machine %s has %s not fully stored on this machine", e.Node, versions)
+			line("skipped the content of %s from machine %s, which this machine does not keep", versions, e.Node)
 		} else {
-			line("machine %s is offline, but created %s not fully stored on this machine", e.Node, versions)
+			line("skipped the content of %s from machine %s (offline), which this machine does not keep", versions, e.Node)
 		}
 	}
 	if v.InRemotes > 0 {
-		line("a remote has %s not fully stored on this machine", plural(uint64(v.InRemotes), "version", "versions"))
+		line("skipped the content of %s that a remote keeps", plural(uint64(v.InRemotes), "version", "versions"))
 	}
 	if v.Abandoned > 0 {
 		line("no machine has the contents of %s, as permitted by history=thin --accept-loss",

@@ -31,7 +31,7 @@ func TestVerify(t *testing.T) {
 		return res, nil
 	})
 	out := w.run(t, 0, "verify")
-	for _, want := range []string{"checked 2 files (3.0 MiB), 1 pack (9 objects), 4 revisions, 5 versions\n", "skipped 1 file being modified", "machine b has 3 old versions not fully stored on this machine\n",
+	for _, want := range []string{"checked 2 files (3.0 MiB), 1 pack (9 objects), 4 revisions, 5 versions\n", "skipped 1 file being modified", "skipped the content of 3 old versions from machine b, which this machine",
 		"\ndocs: 2 paths not synced yet (not corruption; see `lockstep status`)\n", "\npics: revision 9 not synced yet (not corruption; see `lockstep status`)\n", "no problems found\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in %s", want, out)

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
@@ -44,6 +45,8 @@ type Explanation struct {
 	Reason *reason.Reason // nil if Step says it all
 	Since  time.Time      // zero if unknown
 	Head   meta.Version
+	// Author is set if the path waits for Reason in a save that is carried for that node.
+	Author id.Node
 	// Work is the progress of hashing, receiving or staging.
 	Work progress.Work
 }
@@ -142,6 +145,10 @@ func (e *Engine) queuedPaths(carried bool) map[id.Path]Explanation {
 	v := e.ws.Machine.View()
 	defer v.Close()
 	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
+	if fork := e.tentative.Remote(); fork != nil {
+		remote = fork // It also has the files that only carried saves create.
+	}
+	waiting := e.board.get().tentative.Waiting
 	queued, paths := map[id.Path]Explanation{}, reconcile.SyncedPaths(synced)
 	for c, since := range e.outbox.Changes() {
 		if c.Carried != carried {
@@ -152,10 +159,29 @@ func (e *Engine) queuedPaths(carried bool) map[id.Path]Explanation {
 		} else if c.Path == "" {
 			c.Path = remote.Path(c.ID)
 		}
-		queued[c.Path] = Explanation{Step: Queued, Since: since}
+		x := Explanation{Step: Queued, Since: since}
+		if carried && e.tentative.Pending(c.ID) {
+			if cause := waitingRepository(waiting, c.Path); cause != nil {
+				x = Explanation{Step: Stuck, Reason: cause, Since: since, Author: e.outbox.CarriedBy(c.ID)}
+			}
+		}
+		queued[c.Path] = x
 	}
 	delete(queued, "")
 	return queued
+}
+
+// waitingRepository returns the reason of the Git directory with which p waits, or nil.
+func waitingRepository(waiting []tentative.Waiting, p id.Path) *reason.Reason {
+	for _, w := range waiting {
+		switch {
+		case w.Reason.Is(reason.InGitWorkTree) && p.Within(w.Path.Dir()):
+			return w.Reason
+		case w.Reason.Is(reason.InGitDirectory) && p.Within(w.Path):
+			return w.Reason
+		}
+	}
+	return nil
 }
 
 func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {

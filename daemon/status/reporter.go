@@ -320,6 +320,8 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, s
 		}
 	}
 	switch {
+	case !x.Author.IsZero():
+		w.Cause = &reason.Reason{Code: reason.CarriedSaveWaits, Nodes: []string{r.Cluster.Members.NameInHistory(x.Author)}, Cause: w.Cause}
 	case x.Step == folder.Queued && st.Tentative != nil && !c.Removed:
 		w.Cause = &reason.Reason{Code: reason.PathAwaitsHistory, Cause: summary.QuorumReturn(c)}
 	case x.Step == folder.Queued && !c.HasQuorum:

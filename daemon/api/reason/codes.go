@@ -31,6 +31,8 @@ const (
 	GitDirectoriesWait Code = "git_directories_wait" // Count
 	ExchangeFull       Code = "exchange_full"
 	NotInHistoryYet    Code = "not_in_history_yet"
+	PathWaiting        Code = "path_waiting"       // Cause
+	CarriedSaveWaits   Code = "carried_save_waits" // Nodes: the author, Cause
 
 	// The cause of these is one of the next three.
 	SavesAwaitHistory    Code = "saves_await_history"     // Count, Cause

@@ -89,7 +89,7 @@ var pathMessages = table{
 	reason.EditedOnBothSides:       {text: "it was changed on more than one machine, so it stays as it is on each until enough machines are back"},
 	reason.ByFormerMachine:         {text: "it was changed by a machine that has been removed or replaced, so it stays as it is until enough machines are back"},
 	reason.InGitDirectory:          {text: "another machine has changed this Git directory, which is updated when enough machines are back"},
-	reason.InGitWorkTree:           {text: "another machine has changed a branch, so this Git directory and its working tree are updated when enough machines are back"},
+	reason.InGitWorkTree:           {text: "another machine has made a Git commit or switched branches, so the repository and any working files that have not arrived yet are updated when enough machines are back"},
 	reason.AwaitingPull:            {text: "it is about to be updated"},
 	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},
 	reason.DirectoryNotEmpty:       {text: "the directory is not empty"},

@@ -13,6 +13,8 @@ var tentativeMessages = table{
 	},
 	reason.NewSavesAwaitHistory: {text: "new saves will be added to history when {cause}"},
 	reason.PathAwaitsHistory:    {text: "it will be added to history when {cause}"},
+	reason.PathWaiting:          {text: "waiting: {cause}"},
+	reason.CarriedSaveWaits:     {text: "this machine has a save of it from {nodes}, but {cause}"},
 	reason.VotersBack: {
 		text: "{nodes:all} are back",
 		one:  "{nodes} is back",

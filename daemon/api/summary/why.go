@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -86,7 +87,17 @@ func stepReason(w api.WhyPath) *reason.Reason {
 	case "ignored":
 		return &reason.Reason{Code: reason.PathIgnored, Cause: causeOrText(w.Cause, w.Reason)}
 	case "blocked":
+		if onlyWaits(w.Cause) {
+			return &reason.Reason{Code: reason.PathWaiting, Cause: w.Cause}
+		}
 		return &reason.Reason{Code: reason.PathBlocked, Cause: causeOrText(w.Cause, w.Reason)}
 	}
 	return &reason.Reason{Code: reason.Other, Detail: w.Step}
+}
+
+// onlyWaits reports whether cause, which may be nil, ends by itself when there is a quorum.
+func onlyWaits(cause *reason.Reason) bool {
+	return slices.ContainsFunc([]reason.Code{
+		reason.EditedOnBothSides, reason.ByFormerMachine, reason.InGitDirectory, reason.InGitWorkTree, reason.CarriedSaveWaits,
+	}, cause.Is)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
@@ -21,6 +22,12 @@ func TestExplain(t *testing.T) {
 		},
 		"it exists neither on this machine nor in the folder's history": {
 			Step: "unknown",
+		},
+		"waiting: it was changed on more than one machine, so it stays as it is on each until enough machines are back": {
+			Step: "blocked", Cause: reason.New(reason.EditedOnBothSides),
+		},
+		`waiting: this machine has a save of it from "b", but another machine has changed this Git directory, which is updated when enough machines are back`: {
+			Step: "blocked", Cause: &reason.Reason{Code: reason.CarriedSaveWaits, Nodes: []string{"b"}, Cause: reason.New(reason.InGitDirectory)},
 		},
 		"the change is queued; this started 3 min ago": {
 			Step: "queued", Since: &ago,

@@ -35,8 +35,9 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 	u.see("1 item will sync later")
 	u.see(`Some files differ from those on "travel"`)
 	u.seeNo("Synced")
+	u.see("(not counting queued saves)")
 	u.audit("tentative-waiting")
-	for _, command := range [][]string{{"status"}, {"why", folderName + ":plan.md"}, {"why", folderName + ":tickets.md"}, {"doctor"}} {
+	for _, command := range [][]string{{"status"}, {"why", folderName + ":plan.md"}, {"why", folderName + ":tickets.md"}, {"doctor"}, {"conflicts"}} {
 		r, err := u.laptop.Run(u.ctx, command...)
 		must(t, err)
 		t.Log(r.Stdout)

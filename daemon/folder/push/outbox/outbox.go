@@ -415,3 +415,11 @@ func (o *Outbox) Changes() iter.Seq2[Change, time.Time] {
 		}
 	}
 }
+
+// CarriedBy returns the author of the newest queued change to e, or zero if that is not another node.
+func (o *Outbox) CarriedBy(e entry.ID) id.Node {
+	if p := o.entries[e].any; p != nil {
+		return p.author
+	}
+	return id.Node{}
+}

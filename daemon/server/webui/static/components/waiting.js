@@ -13,3 +13,15 @@ export function Waiting({ status, only }) {
     <//>`;
   });
 }
+
+/** ComingConflicts lists the paths that were changed on both sides while too few machines are online. */
+export function ComingConflicts({ status }) {
+  return status.folders.map(({ name, tentative }) => {
+    if (!tentative?.edited_on_both_sides) return null;
+    const paths = tentative.waiting.filter(({ cause }) => cause?.code === "edited_on_both_sides");
+    return html`<${Notice} key=${name}>
+      <strong>${name}: ${count(tentative.edited_on_both_sides, "item")} may become ${tentative.edited_on_both_sides === 1 ? "a conflict" : "conflicts"}.</strong>
+      <${PathReasons} paths=${paths} />
+    <//>`;
+  });
+}

@@ -75,3 +75,10 @@ export function folderState(folder) {
 }
 
 export const openConflicts = (status) => status.folders.reduce((sum, folder) => sum + folder.conflicts_open, 0);
+
+/** totalsNote follows a folder's number of files and size, which do not include queued saves. */
+export function totalsNote({ state, local_changes, tentative }) {
+  const hasSaves = tentative?.own_saves > 0 || tentative?.carried_saves > 0;
+  const isCutOff = state === "offline" && local_changes > 0;
+  return hasSaves || isCutOff ? " (not counting queued saves)" : "";
+}

@@ -2,6 +2,7 @@ import { Button, notify } from "../components/actions.js";
 import { Card, Empty, Loaded, PageHeader } from "../components/basic.js";
 import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
 import { MergeOffer } from "../components/merge.js";
+import { ComingConflicts } from "../components/waiting.js";
 import { call, download } from "../lib/api.js";
 import { bytes, dateTime } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
@@ -13,6 +14,7 @@ export function Conflicts({ status, query }) {
   const conflicts = useLoad((signal) => call("conflicts", {}, signal), "", version);
   function content({ items, more }) {
     if (items.length === 0) {
+      if (status.folders.some((folder) => folder.tentative?.edited_on_both_sides)) return null;
       return html`<${Card}
         ><${Empty} icon="circle-check" title="No conflicts"
           >If two machines edit the same file at once, both versions appear here.<//
@@ -38,6 +40,7 @@ export function Conflicts({ status, query }) {
     </div>`;
   }
   return html`<${PageHeader} title="Conflicts" subtitle="Merge the edits or choose a version. Both stay in history." />
+    <${ComingConflicts} status=${status} />
     <${Loaded} from=${conflicts}>${content}<//>`;
 }
 

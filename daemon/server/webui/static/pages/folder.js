@@ -8,7 +8,7 @@ import { IgnoredHere, StillSynced } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
-import { folderState } from "../lib/status.js";
+import { folderState, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { Deleted, Files } from "./files.js";
 import { Settings } from "./settings.js";
@@ -33,7 +33,7 @@ export function Folder({ status, folder, tab, path, query }) {
   return html`<${PageHeader}
       title=${folder.name}
       badge=${html`<${Badge} ...${folderState(folder)} />`}
-      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}"
+      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}"
     >
       <${PauseButton} folder=${folder} />
     <//>

@@ -11,7 +11,7 @@ import { StillSynced } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
-import { folderState } from "../lib/status.js";
+import { folderState, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { InviteButton, MachineRow } from "./machines.js";
 
@@ -68,7 +68,7 @@ function FolderRow({ folder, status }) {
         <a class="title" href=${folderURL(name)}>${name}</a><${Badge} ...${folderState(folder)} />
         ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
       </div>
-      <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}</p>
+      <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}</p>
       <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>
       <p class="muted"><${Sentence} text=${replication?.summary} /></p>
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}

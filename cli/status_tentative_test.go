@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+)
+
+// serveExchange makes the fake daemon report a folder that syncs with a laptop while "nas" is off.
+func (w *fixture) serveExchange(change func(*api.Status)) {
+	nas := []string{"nas"}
+	st := api.Status{
+		Cluster: api.ClusterStatus{
+			Nodes:   []api.ClusterMember{{Name: "nas", Role: "voter", Connection: &api.Connection{Route: api.RouteUnreachable}}},
+			Reasons: []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: nas}},
+		},
+		Folders: []api.FolderStatus{{
+			Name: "docs", State: api.StateOffline, Nodes: []api.FolderNode{{Name: "laptop", Online: true}},
+			Tentative: &api.Tentative{OwnSaves: 2, Peers: []api.TentativePeer{{Name: "laptop", Exchanged: true}}},
+			Replication: &api.Replication{Reasons: []*reason.Reason{
+				{Code: reason.UnderReplicated, Revision: 2, Total: 2}, {Code: reason.KeepersOffline, Nodes: nas},
+			}},
+		}},
+	}
+	change(&st)
+	summary.CompleteStatus(&st, time.Now())
+	api.OpStatus.Handle(w.fake, func(context.Context, api.StatusRequest) (api.Status, error) { return st, nil })
+}
+
+func TestStatusLeadsWithExchange(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.serveExchange(func(*api.Status) {})
+	calm := w.run(t, 0, "status")
+	if !strings.HasPrefix(calm, `docs  synced with "laptop"`) || !strings.Contains(calm, "0 B (not counting queued saves) at") {
+		t.Error(calm)
+	}
+	w.serveExchange(func(st *api.Status) { st.Folders[0].Tentative = nil })
+	alone := w.run(t, 0, "status")
+	for _, detail := range []string{"stay queued", "confirmed copies", "is unreachable"} {
+		if strings.Contains(calm, detail) || !strings.Contains(alone, detail) {
+			t.Errorf("%q belongs only in the second:\n%s\n%s", detail, calm, alone)
+		}
+	}
+	w.serveExchange(func(st *api.Status) { st.Folders[0].Replication.Reasons[1].Code = reason.KeepersGone })
+	if out := w.run(t, 0, "status"); !strings.Contains(out, "confirmed copies") {
+		t.Errorf("a lasting lack of copies is hidden:\n%s", out)
+	}
+}
+
+func TestConflictsMentionsEditsOnBothSides(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	api.OpConflicts.Handle(w.fake, func(context.Context, api.ConflictsRequest, func(api.Conflict) error) error { return nil })
+	w.serveExchange(func(st *api.Status) {
+		st.Folders[0].Tentative.EditedOnBothSides = 3
+		st.Folders[0].Tentative.Waiting = []api.BlockedPath{
+			{Path: ".git", Cause: reason.New(reason.InGitDirectory)}, {Path: "both.txt", Cause: reason.New(reason.EditedOnBothSides)},
+		}
+	})
+	if out := w.run(t, 0, "conflicts"); !strings.Contains(out, ":\n  docs:both.txt\n  and 2 more in docs\n") {
+		t.Error(out)
+	}
+	if out := w.run(t, 0, "conflicts", "--folder", "pics"); out != "no open conflicts\n" {
+		t.Error(out)
+	}
+}
+
+func TestDiffContinuesPastOfflineContent(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	api.OpDiff.Handle(w.fake, func(_ context.Context, _ api.DiffRequest, emit func(api.DiffItem) error) error {
+		err := emit(api.DiffItem{Info: &api.DiffInfo{Folder: "docs", NewFolder: "docs"}})
+		for _, path := range []string{"away.txt", "here.txt"} {
+			if err == nil {
+				err = emit(api.DiffItem{Change: &api.PathChange{Path: path, New: &api.PathState{Kind: "file", Revision: 1}}})
+			}
+		}
+		return err
+	})
+	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
+		if r.Target.Rel == "away.txt" {
+			return reason.Errorf(reason.ContentOnOfflineKeeper, "chunk 6aca32e1: no known location").WithDetail("desk").WithNodes("nas")
+		}
+		_, err := io.WriteString(start(api.CatInfo{Size: 2}), "x\n")
+		return err
+	})
+	if out := w.run(t, 1, "diff", "docs:@2", "--stat"); !strings.Contains(out, "unavailable") || !strings.Contains(out, "+1 -0") {
+		t.Error(out)
+	}
+	if got := w.err.String(); !strings.Contains(got, "away.txt@1") || !strings.Contains(got, "nas") || strings.Contains(got, "chunk") {
+		t.Error(got)
+	}
+}
