@@ -299,17 +299,13 @@ func (d *differ) patch(x api.PathChange) (patch, error) {
 // It returns any other error.
 func (d *differ) skipUnavailable(path string, s *api.PathState, err error) (patch, error) {
 	var e *api.Error
-	if !errors.As(err, &e) {
-		return patch{}, err
-	}
-	if !e.Cause.Is(reason.ContentOnOfflineKeeper) && !e.Cause.Is(reason.AuthorOffline) {
+	if !errors.As(err, &e) || !e.Cause.Is(reason.ContentUnavailable) {
 		return patch{}, err
 	}
 	d.unavailable++
 	if d.firstUnavailable == nil {
 		d.firstUnavailable = api.Errorf(e.Code, "cannot compare %s@%s, because its content is only on machines that are offline",
 			printable(path), api.FormatRevision(s.Revision)).WithHint("%s", e.Hint)
-		d.firstUnavailable.Cause = e.Cause
 	}
 	return patch{reason: "unavailable"}, nil
 }
@@ -351,7 +347,7 @@ func (d *differ) content(folder, path, b64 string, s *api.PathState) ([]byte, er
 		Target: api.Target{Folder: folder, Rel: api.RawPath(raw), Checkpoint: d.checkpoint}, Rev: revNumber(s.Revision),
 	}, func(api.CatInfo) io.Writer { return &buf })
 	if err != nil {
-		return nil, fmt.Errorf("read %s@%s: %w", printable(path), api.FormatRevision(s.Revision), err)
+		return nil, fmt.Errorf("read %s@%s: %w", printable(path), api.FormatRevision(s.Revision), api.AsError(err))
 	}
 	return buf.Bytes(), nil
 }

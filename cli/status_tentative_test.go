@@ -86,7 +86,7 @@ func TestDiffContinuesPastOfflineContent(t *testing.T) {
 	})
 	api.OpCat.Handle(w.fake, func(_ context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
 		if r.Target.Rel == "away.txt" {
-			return reason.Errorf(reason.ContentOnOfflineKeeper, "chunk 6aca32e1: no known location").WithDetail("desk").WithNodes("nas")
+			return reason.Because(reason.ContentOnOfflineKeeper, reason.New(reason.ContentUnavailable)).WithDetail("desk").WithNodes("nas")
 		}
 		_, err := io.WriteString(start(api.CatInfo{Size: 2}), "x\n")
 		return err
@@ -94,7 +94,7 @@ func TestDiffContinuesPastOfflineContent(t *testing.T) {
 	if out := w.run(t, 1, "diff", "docs:@2", "--stat"); !strings.Contains(out, "unavailable") || !strings.Contains(out, "+1 -0") {
 		t.Error(out)
 	}
-	if got := w.err.String(); !strings.Contains(got, "away.txt@1") || !strings.Contains(got, "nas") || strings.Contains(got, "chunk") {
+	if got := w.err.String(); !strings.Contains(got, "away.txt@1") || !strings.Contains(got, "nas") {
 		t.Error(got)
 	}
 }

@@ -99,6 +99,9 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 	default:
 		code = reason.AuthorOffline
 	}
-	return reason.Errorf(code, "the content is not available on this machine or any reachable member: %w", err).
-		WithDetail(s.members.Name(author)).WithNodes(offline...)
+	failure := reason.Errorf(code, "the content is not available on this machine or any reachable member: %w", err)
+	if code == reason.ContentOnOfflineKeeper || code == reason.AuthorOffline {
+		failure = reason.Because(code, reason.New(reason.ContentUnavailable)) // Nothing is wrong with the chunks.
+	}
+	return failure.WithDetail(s.members.Name(author)).WithNodes(offline...)
 }

@@ -46,6 +46,11 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 		}
 	}
 
+	u.click("Conflicts")
+	u.see("1 item may become a conflict")
+	u.audit("tentative-conflicts")
+	u.click("Overview")
+
 	must(t, u.desktop.Start(u.ctx))
 	u.see("1 conflict is open")
 	u.seeNo("will sync later")

@@ -68,6 +68,9 @@ func TestThinEvictsOldVersions(t *testing.T) {
 	if !strings.Contains(r.Stderr, "start c ") {
 		t.Errorf("cat does not name the offline keeper: %s", r.Stderr)
 	}
+	if !strings.Contains(r.Stderr, "no online machine has its content") {
+		t.Errorf("cat does not give the cause that diff relies on: %s", r.Stderr)
+	}
 	must(t, b.Start(ctx))
 	must(t, k.Start(ctx))
 	must(t, c.WaitVoters(ctx, 3))
