@@ -593,6 +593,8 @@ components:
     Deletion:
       additionalProperties: false
       properties:
+        carrier:
+          type: string
         last_revision:
           format: int64
           minimum: 0
@@ -1385,9 +1387,17 @@ components:
           format: int64
           minimum: 0
           type: integer
+        tentative:
+          $ref: "#/components/schemas/Tentative"
         transactions:
           items:
             type: string
+          type:
+            - array
+            - "null"
+        transfers:
+          items:
+            $ref: "#/components/schemas/Transfer"
           type:
             - array
             - "null"
@@ -1498,10 +1508,14 @@ components:
     Invite:
       additionalProperties: false
       properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
         expires:
           format: date-time
           type: string
         id:
+          type: string
+        notice:
           type: string
         role:
           type: string
@@ -1620,6 +1634,8 @@ components:
     ListEntry:
       additionalProperties: false
       properties:
+        carrier:
+          type: string
         content:
           type: string
         deleted:
@@ -1796,6 +1812,8 @@ components:
     LogCommit:
       additionalProperties: false
       properties:
+        carrier:
+          type: string
         changes:
           format: int64
           minimum: 0
@@ -1894,6 +1912,8 @@ components:
       additionalProperties: false
       properties:
         action:
+          type: string
+        carrier:
           type: string
         content:
           type: string
@@ -2073,6 +2093,8 @@ components:
         pid:
           format: int64
           type: integer
+        port_mapping:
+          $ref: "#/components/schemas/PortMapping"
         reasons:
           items:
             $ref: "#/components/schemas/Reason"
@@ -2197,6 +2219,22 @@ components:
         size:
           format: int64
           type: integer
+      type: object
+    PortMapping:
+      additionalProperties: false
+      properties:
+        address:
+          type: string
+        cause:
+          anyOf:
+            - $ref: "#/components/schemas/Reason"
+            - type: "null"
+        message:
+          type: string
+        protocol:
+          type: string
+        state:
+          type: string
       type: object
     Purge:
       additionalProperties: false
@@ -2961,6 +2999,8 @@ components:
     ShowCommit:
       additionalProperties: false
       properties:
+        carrier:
+          type: string
         changes:
           format: int64
           minimum: 0
@@ -3255,6 +3295,71 @@ components:
                 - b64
               type: object
       type: object
+    Tentative:
+      additionalProperties: false
+      properties:
+        authors:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        by_former_machines:
+          format: int64
+          type: integer
+        carried_saves:
+          format: int64
+          type: integer
+        edited_on_both_sides:
+          format: int64
+          type: integer
+        full:
+          type: boolean
+        git_directories:
+          format: int64
+          type: integer
+        installing:
+          type: boolean
+        own_saves:
+          format: int64
+          type: integer
+        peers:
+          items:
+            $ref: "#/components/schemas/TentativePeer"
+          type:
+            - array
+            - "null"
+        scanning:
+          type: boolean
+        synced_with:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        unsaved:
+          format: int64
+          type: integer
+        waiting:
+          items:
+            $ref: "#/components/schemas/BlockedPath"
+          type:
+            - array
+            - "null"
+      type: object
+    TentativePeer:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        exchanged:
+          type: boolean
+        name:
+          type: string
+        waiting:
+          format: int64
+          type: integer
+      type: object
     Text:
       additionalProperties: false
       properties:
@@ -3270,6 +3375,20 @@ components:
           contentEncoding: base64
           description: At most 320 pixels wide and high.
           type: string
+      type: object
+    Transfer:
+      additionalProperties: false
+      properties:
+        deleted:
+          type: boolean
+        history:
+          type: boolean
+        node:
+          type: string
+        path:
+          type: string
+        sending:
+          type: boolean
       type: object
     TranslatedRules:
       additionalProperties: false
