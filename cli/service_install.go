@@ -260,7 +260,7 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 		return err
 	}
 	if !hasNode(s.home) {
-		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up --detach PATH`, or select one with --home", s.home)
+		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep up --detach PATH`, or select one with --home", s.home) //nolint:staticcheck // It starts with a name.
 	}
 	if err := node.CheckFormat(s.home); err != nil {
 		return err

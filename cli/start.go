@@ -212,7 +212,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 			return err
 		}
 	} else if !hasNode(home) {
-		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home)
+		return fmt.Errorf("Lockstep is not set up in home directory %q; set it up with `lockstep init` or `lockstep join TOKEN`", home) //nolint:staticcheck // It starts with a name.
 	}
 	parent, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)

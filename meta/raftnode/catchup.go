@@ -172,7 +172,7 @@ func (n *Node) receiveSnapshot(ctx context.Context, r io.Reader, h responseHeade
 	if !n.logHas(req.LastLogIndex, req.LastLogTerm) {
 		fs := n.opts.FS
 		path := fs.PathJoin(n.snaps.dir, tempPrefix+"download-"+rand.Text())
-		defer fs.Remove(path) // openSnapshots removes what is left
+		defer func() { _ = fs.Remove(path) }() // openSnapshots removes what is left
 		f, err := download(fs, path, r, req.Size)
 		if err != nil {
 			return fmt.Errorf("receive snapshot: %w", err)
