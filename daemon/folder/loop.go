@@ -147,16 +147,18 @@ func (t trees) err() error { return errors.Join(t.synced.Err(), t.head.Err(), t.
 
 // withTrees calls fn with the trees for a view. It also fails if fn could not read them.
 func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
-	t := trees{view: view, synced: l.ws.Local.Tree(l.ws.ID), head: view.Entries(l.ws.ID)}
-	t.remote = cmp.Or(l.tentative.Remote(), t.head)
+	head := view.Entries(l.ws.ID)
+	remote := cmp.Or(l.tentative.Remote(), head)
+	t := trees{view: view, synced: l.ws.Local.Tree(l.ws.ID), head: head, remote: remote}
 	t.State = reconcile.State{
 		Synced:       t.synced,
-		Remote:       t.remote,
+		Remote:       l.tentative.ForPlanner(remote),
 		Queued:       l.tentative.Queued,
 		NewID:        l.newID,
 		Now:          time.Now().UnixNano(),
 		Limit:        meta.MaxChanges,
 		Capabilities: l.ws.Capabilities(),
+		Original:     func(e entry.ID) (entry.ID, bool) { return l.tentative.Original(remote, e) },
 		Reserved:     l.reserved,
 		Disturbed:    l.dirTimes.Disturbed,
 		Started:      l.dirTimes.Started(),

@@ -124,6 +124,9 @@ type State struct {
 	Limit int
 	// Capabilities describes the disk. Stats must be normalized with it.
 	Capabilities vfs.Capabilities
+	// Original, if set, returns the entry of which a file is a conflict copy. Queued changes to that entry
+	// may end up in the copy.
+	Original func(entry.ID) (entry.ID, bool)
 	// Reserved subtrees belong to transactions, so plans leave them alone. Within confines PlanLocal to
 	// one subtree. A local move across either boundary is a deletion and a new entry.
 	Reserved Subtrees

@@ -37,7 +37,7 @@ func (op Op) ID() entry.ID { return cmp.Or(op.New.ID, op.Old.ID) }
 // Source returns the path that op's entry has beforehand. It differs from Path only for a Move.
 func (op Op) Source() id.Path { return cmp.Or(op.From, op.Path) }
 
-// Wait is an entry that must be planned again. For a Dependency, that is due when On has changed.
+// Wait is an entry that must be planned again. If On is set, that is due when On has changed.
 type Wait struct {
 	ID, On entry.ID
 	Reason Reason
@@ -148,10 +148,25 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.wait(e, SendOnly)
 	case !wanted:
 		return p.remove(Remove, have)
-	case misplaced:
+	}
+	if original, ok := p.undecidedOriginal(want); ok {
+		p.plan.Waiting = append(p.plan.Waiting, Wait{ID: e, On: original, Reason: Undecided})
+		return waiting
+	}
+	if misplaced {
 		return p.move(have, want.Location)
 	}
 	return p.install(have, want)
+}
+
+// undecidedOriginal returns the entry of which v is a conflict copy, if that has queued changes. The disk
+// may then have a later version of the copy's content, even under the name that the copy is about to take.
+func (p *remotePlanner) undecidedOriginal(v entry.Version) (entry.ID, bool) {
+	if p.Original == nil || v.Kind == entry.Dir {
+		return entry.ID{}, false
+	}
+	original, ok := p.Original(v.ID)
+	return original, ok && p.Queued(original) != QueuedNothing
 }
 
 // inObsoleteDir reports whether r is below an off-disk directory that will be installed somewhere else.

@@ -79,6 +79,7 @@ type fork struct {
 	// entries is nil until it is asked for.
 	entries *history.Tree
 	holds   holds
+	sources sources
 }
 
 // New returns a Tree without a fork. The caller must close it.
@@ -219,7 +220,7 @@ func (t *Tree) openFork() error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	t.fork = &fork{Fork: f, index: index, holds: newHolds()}
+	t.fork = &fork{Fork: f, index: index, holds: newHolds(), sources: sources{}}
 	return nil
 }
 
@@ -261,6 +262,7 @@ func (t *Tree) accept(b *batch, q meta.QueuedCommit, result meta.Replayed) error
 	t.fork.replayed = q.Sequence
 	if !result.Known {
 		t.fork.changes += len(q.Changes)
+		t.fork.sources.afterReplay(t.Remote(), q.CommitCmd)
 	}
 	b.add(q.CommitCmd, result)
 	return t.fork.holds.afterReplay(t.Remote(), q.CommitCmd, result)

@@ -248,6 +248,8 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 	switch name {
 	case "wait":
 		value(n.engine.Wait(ctx))
+	case "attempted":
+		must(n.engine.WaitAttempted(ctx))
 	case "blocked":
 		_, err := n.engine.Wait(ctx)
 		blocked, ok := errors.AsType[*folder.BlockedError](err)

@@ -60,6 +60,7 @@ type link string
 
 const (
 	online     link = "online"
+	unheard    link = "unheard" // receives commits, but its proposals are lost
 	offline    link = "offline"
 	lagging    link = "lagging"    // it proposes, but does not receive the log
 	leaderless link = "leaderless" // it only reaches the content of other nodes
@@ -155,10 +156,11 @@ func (c *cluster) commit(env meta.Envelope, body meta.Body) meta.Outcome {
 	return out
 }
 
-// replicate applies the log on the online nodes. The caller holds mu.
+// replicate applies the log on the nodes that receive it. The caller holds mu.
 func (c *cluster) replicate() {
 	for _, n := range c.nodes {
-		if rest := c.log[n.options.Machine.AppliedIndex():]; n.link == online && len(rest) > 0 {
+		receives := n.link == online || n.link == unheard
+		if rest := c.log[n.options.Machine.AppliedIndex():]; receives && len(rest) > 0 {
 			must(n.options.Machine.ApplyBatch(rest))
 		}
 	}
@@ -347,7 +349,7 @@ func (n *node) adopt(ctx context.Context, prefer string) {
 func (n *node) Propose(_ context.Context, env meta.Envelope, body meta.Body) (out meta.Outcome, err error) {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
-	if n.noLeader.Load() {
+	if n.noLeader.Load() || n.link == unheard {
 		return out, errors.New("there is no leader")
 	}
 	err = try(func() {

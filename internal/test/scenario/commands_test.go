@@ -67,7 +67,7 @@ func (c *cluster) prune() {
 func (n *node) command(ctx context.Context, name string, args []string) {
 	arg := strings.Join(args, " ")
 	switch name {
-	case "online", "offline", "lagging", "leaderless":
+	case "online", "offline", "lagging", "unheard", "leaderless":
 		n.setLink(link(name))
 		n.dirty = true
 	case "nowait":

@@ -1,0 +1,73 @@
+package tentative
+
+import (
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// A queued edit can still lose a conflict and become a copy. The rules send later changes after it if they
+// are based on its version. This file keeps such a series of edits together, in history and on disk.
+
+// sources maps a version of a fork to the one that its content came from, if the author of the former has
+// not seen that content. An example is a rename that is replayed after a concurrent edit.
+type sources map[entry.VersionID]entry.VersionID
+
+func (s sources) of(v entry.VersionID) entry.VersionID {
+	if source, ok := s[v]; ok {
+		return source
+	}
+	return v
+}
+
+// afterReplay adds the versions of a commit. remote includes the commit.
+func (s sources) afterReplay(remote *history.Tree, c meta.CommitCmd) {
+	for i := range c.Changes {
+		change := &c.Changes[i]
+		now := remote.Head(change.ID)
+		if !now.IsLive() || now.Version != change.Version || now.Content == change.New.Content {
+			continue
+		}
+		previous := remote.At(change.ID, remote.Revision(change.ID)-1).Version
+		s[change.Version] = s.of(previous.Version)
+	}
+}
+
+// sourcedTree is a fork in which each entry has the version that its content came from.
+type sourcedTree struct {
+	*history.Tree
+	sources sources
+}
+
+// Head implements reconcile.Remote.
+func (t sourcedTree) Head(e entry.ID) entry.Version {
+	v := t.Tree.Head(e)
+	v.Version = t.sources.of(v.Version)
+	return v
+}
+
+// ForPlanner returns reconcile.State.Remote, given the result of Remote or else the head. Its versions are
+// those on which the next local change must be based.
+func (t *Tree) ForPlanner(remote *history.Tree) reconcile.Remote {
+	if t.fork == nil {
+		return remote
+	}
+	return sourcedTree{remote, t.fork.sources}
+}
+
+// Original implements reconcile.State.Original for a remote tree. It reads nothing if the queue is empty.
+func (t *Tree) Original(remote *history.Tree, e entry.ID) (entry.ID, bool) {
+	if t.outbox.Newest() == 0 {
+		return entry.ID{}, false
+	}
+	for x := range remote.Records(e, remote.Revision(e)) {
+		if x.CopyOf != entry.Root {
+			return x.CopyOf, true
+		}
+		if _, diverted := remote.Alias(x.Version.Version); !diverted {
+			break
+		}
+	}
+	return entry.ID{}, false
+}
