@@ -31,6 +31,11 @@ type save struct {
 	// parent is the save that the user saw and replaced, or nil.
 	parent *save
 	moved  bool
+	// vacated is true if a user has removed or renamed this save or a later one.
+	vacated bool
+	// unrecorded is true if a user changed it on a node that crashed, perhaps before recording its arrival.
+	// The change may then conflict with it; see docs/reference/limitations.md.
+	unrecorded bool
 	// sharedAt is when the text was first seen on another machine, or zero.
 	sharedAt time.Time
 	// held is true if the text stayed on another machine for captureTime. heldAtHead is the oldest head that
@@ -74,9 +79,6 @@ type lineage struct {
 	// document contested until the cluster has converged.
 	actedOn   map[placed]bool
 	contested map[document]bool
-	// renamed has the documents that were renamed since the cluster last converged. untraceable has those
-	// of which an edit may be kept beside the version that it replaced; see docs/reference/limitations.md.
-	renamed, untraceable map[document]bool
 	// vacated has the paths that a user has removed or renamed.
 	vacated map[id.Path]bool
 	disks   map[*machine]map[id.Path]sighting
@@ -88,7 +90,6 @@ type lineage struct {
 func newLineage(w *world) *lineage {
 	return &lineage{
 		w: w, saves: map[string]*save{}, actedOn: map[placed]bool{}, contested: map[document]bool{},
-		renamed: map[document]bool{}, untraceable: map[document]bool{},
 		vacated: map[id.Path]bool{}, disks: map[*machine]map[id.Path]sighting{},
 	}
 }
@@ -101,12 +102,20 @@ func (l *lineage) act(m *machine, p id.Path) *save {
 	if l.actedOn[state] || torn {
 		l.contested[documentAt(p)] = true
 	}
-	if m.interrupted && state.save != nil { // The node may not have recorded that it installed this version.
+	if m.interrupted && l.mayHaveInstalled(m, state.save) {
 		l.contested[documentAt(p)] = true
-		l.untraceable[documentAt(p)] = true
+		state.save.unrecorded = true
 	}
 	l.actedOn[state] = true
 	return state.save
+}
+
+// mayHaveInstalled reports whether m's node, rather than its user, may have put s on the disk.
+func (l *lineage) mayHaveInstalled(m *machine, s *save) bool {
+	if s == nil {
+		return false
+	}
+	return s.author != m || l.contested[s.document]
 }
 
 // willWrite records that m's user is about to write text to p.
@@ -121,9 +130,12 @@ func (l *lineage) willVacate(m *machine, p id.Path, moves bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.vacated[p] = true
-	if s := l.act(m, p); s != nil && moves {
+	s := l.act(m, p)
+	if s != nil && moves {
 		s.moved = true
-		l.renamed[s.document] = true
+	}
+	for ; s != nil; s = s.parent {
+		s.vacated = true
 	}
 }
 
@@ -183,16 +195,21 @@ func (l *lineage) look(m *machine, disk *memfs.FS, p id.Path) {
 		return
 	case now == nil, now == last.save && !last.gone:
 		return
-	case l.contested[now.document] && l.renamed[now.document]: // See docs/reference/limitations.md.
 	case now == last.save && !l.contested[now.document]:
 		fault("%q returned after its removal", now.text)
-	case last.save != nil && last.save.descendsFrom(now):
+	case last.save != nil && last.save.descendsFrom(now) && !l.mayRevive(now, last.save):
 		fault("%q replaced the newer %q", now.text, last.save.text)
 	}
 	l.disks[m][p] = sighting{save: now, since: time.Now()}
 	if now.author != m && now.sharedAt.IsZero() {
 		now.sharedAt = time.Now()
 	}
+}
+
+// mayRevive reports whether a rename of older may have raced with the removal of newer, which brings older
+// back; see docs/reference/limitations.md. A rename can be recorded as a removal.
+func (l *lineage) mayRevive(older, newer *save) bool {
+	return older.moved && newer.vacated && l.contested[older.document]
 }
 
 // lookEverywhere looks at all disks, and fails if a file has gone back. The nodes must be at rest.
@@ -315,20 +332,14 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.contested)
-	clear(l.renamed)
 }
 
 // checkReplaced verifies that the head has no save that a committed one has replaced. That would be a
-// conflict between edits that were not concurrent.
+// conflict between edits that were not concurrent. A rename keeps the save that it moved.
 func (l *lineage) checkReplaced(committed map[*save]id.Revision, head map[*save]id.Path) {
-	for d := range l.renamed {
-		if l.isContested(d) {
-			l.untraceable[d] = true
-		}
-	}
 	for newer := range committed {
 		for s, p := range head {
-			if newer.descendsFrom(s) && !l.untraceable[s.document] {
+			if newer.descendsFrom(s) && !s.moved && !s.unrecorded {
 				l.w.failf("the head keeps %q at %s, although a user replaced it with %q", s.text, p, newer.text)
 			}
 		}
