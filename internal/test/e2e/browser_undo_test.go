@@ -44,7 +44,7 @@ func TestBrowserUndoOfIgnoreRulesWarns(t *testing.T) {
 	before := u.save(u.desktop, "plan.md", "plan")
 	created := u.save(u.desktop, ignore.Name, "*.log\n")
 	extended := u.save(u.desktop, ignore.Name, "*.log\n.env\n")
-	u.click(folderName, "Timeline", fmt.Sprint("Undo revision ", extended))
+	u.click(folderName, "Timeline", fmt.Sprint("Undo the latest change, revision ", extended))
 	u.see("no longer ignored")
 	u.audit("undo-ignore-rules")
 
