@@ -176,11 +176,17 @@ func TestRepairMultipleChunks(t *testing.T) {
 			must(api.OpFolderPause.Call(ctx, b.api(), api.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
 			must(a.waiter.Wait(ctx, api.WaitRequest{}))
-			must(a.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(context.Context, *chunks.Marker) error { return nil }}))
 			for _, e := range b.folders.Engines() {
 				if !complete {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}
+			}
+			// A collection spares the chunks that the keeper looks up meanwhile, so one may not be enough.
+			for packed := int64(len(old)); packed >= int64(len(old)); {
+				must(a.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(context.Context, *chunks.Marker) error { return nil }}))
+				var err error
+				packed, err = a.chunks.PackBytes()
+				must(nil, err)
 			}
 			res, err := api.OpVerify.Call(ctx, a.api(), api.VerifyRequest{Repair: true}, func(api.VerifyItem) error { return nil })
 			if err != nil || (res.Unrepaired == 0) != complete {
