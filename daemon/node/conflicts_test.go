@@ -38,7 +38,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 	h := filepath.Join(base, "home")
 	x := &conflictFixture{T: t, c: api.NewClient(h), root: filepath.Join(base, "docs")}
 	x.must(os.Mkdir(x.root, 0o755))
-	x.must(Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}))
+	x.must(Init(InitOptions{Home: h, Name: "a", Listen: privateLoopback()}))
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	x.ctx = ctx
 	ready, done := make(chan struct{}), make(chan error, 1)

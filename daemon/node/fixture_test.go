@@ -19,7 +19,7 @@ func newHome(t *testing.T) (base, h string) {
 		t.Fatal(err)
 	}
 	h = filepath.Join(base, "home")
-	if err := Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}); err != nil {
+	if err := Init(InitOptions{Home: h, Name: "a", Listen: privateLoopback()}); err != nil {
 		t.Fatal(err)
 	}
 	return base, h
@@ -124,11 +124,11 @@ func voterCluster(b testing.TB, configure ...func(*node)) []*node {
 		h := filepath.Join(dir, fmt.Sprint(i))
 		var err error
 		if i == 0 {
-			err = Init(InitOptions{Home: h, Name: "n0", Listen: "127.0.0.1:0"})
+			err = Init(InitOptions{Home: h, Name: "n0", Listen: privateLoopback()})
 		} else {
 			var inv api.Invite
 			if inv, err = api.OpInvite.Call(ctx, nodes[0].api(), api.InviteRequest{Role: "auto"}); err == nil {
-				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: "127.0.0.1:0"})
+				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: privateLoopback()})
 			}
 		}
 		if err != nil {
