@@ -53,14 +53,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// batchSize is the number of scenarios per batch. The run stops after a batch with a failure.
+// batchSize is the number of scenarios per batch. A resumed run repeats each batch that had a failure.
 const batchSize = 400
 
 // TestSimulation runs LOCKSTEP_CASES random scenarios, starting at LOCKSTEP_SEED. If
 // LOCKSTEP_SIM_LOG names a file, it records progress there and resumes from it.
 func TestSimulation(t *testing.T) { campaign(t, testutil.Scale[uint64](8, 50), runSeeds) }
 
-// campaign calls runSeeds for each batch of the seeds that the environment selects.
+// campaign calls runSeeds for each batch of the seeds that the environment selects. It goes on after a
+// failure, unless -failfast is set, so that one run lists all seeds that fail.
 func campaign(t *testing.T, defaultCases uint64, runSeeds func(t *testing.T, first, end uint64)) {
 	first, cases := envUint(t, "LOCKSTEP_SEED", 1), envUint(t, "LOCKSTEP_CASES", defaultCases)
 	passed, err := openProgress(os.Getenv("LOCKSTEP_SIM_LOG"))
@@ -71,16 +72,20 @@ func campaign(t *testing.T, defaultCases uint64, runSeeds func(t *testing.T, fir
 	seed, end := passed.next(first), first+cases
 	for seed < end {
 		next, batchStart := min(seed+batchSize, end), time.Now()
-		if !t.Run(fmt.Sprint("from ", seed), func(t *testing.T) { runSeeds(t, seed, next) }) {
-			return
-		}
-		if err := passed.add(passedBatch{seed, next - 1, perMinute(next-seed, batchStart)}); err != nil {
-			t.Fatal(err)
+		hasPassed := false
+		t.Run(fmt.Sprint("from ", seed), func(t *testing.T) {
+			t.Cleanup(func() { hasPassed = !t.Failed() }) // Run's result is also true if it skips the batch.
+			runSeeds(t, seed, next)
+		})
+		if hasPassed {
+			if err := passed.add(passedBatch{seed, next - 1, perMinute(next-seed, batchStart)}); err != nil {
+				t.Fatal(err)
+			}
 		}
 		ran += next - seed
 		seed = passed.next(next)
 		if cases > batchSize {
-			fmt.Printf("%d of %d scenarios from seed %d passed, %d per minute\n", min(seed, end)-first, cases, first, perMinute(ran, start))
+			fmt.Printf("%d of %d scenarios from seed %d are done, %d per minute\n", min(seed, end)-first, cases, first, perMinute(ran, start))
 		}
 	}
 }
