@@ -171,8 +171,8 @@ func (t *Tree) discardOutdated(head *meta.View) error {
 	return t.discard()
 }
 
-// hasMetOthers reports whether a fork could differ from what this node has on disk. It never does for a
-// node that has been working alone.
+// hasMetOthers reports whether this node needs a fork to have the same files as its peers. It never does
+// while it works alone.
 func (t *Tree) hasMetOthers(head *meta.View) (bool, error) {
 	if t.outbox.Backlog().Carried > 0 {
 		return true, nil
@@ -181,7 +181,10 @@ func (t *Tree) hasMetOthers(head *meta.View) (bool, error) {
 	if err != nil || overtaken {
 		return overtaken, err
 	}
-	if !t.opts.Pulls.HasUndecided() {
+	// The disk may have lost the changes of an earlier run, as by a power loss. Those entries match the
+	// head again, so the scheduler does not know of them.
+	mayDiffer := t.opts.Pulls.HasUndecided() || t.outbox.HasInherited()
+	if !mayDiffer {
 		return false, nil
 	}
 	if t.ws.Online == nil {

@@ -280,3 +280,46 @@ func TestWrittenTogetherOverADirectory(t *testing.T) {
 		w.converge()
 	})
 }
+
+// A power loss can undo a change on its author's disk after it was queued. That disk then matches the head,
+// but it must get the change back without a quorum, because a neighbor installs it.
+func TestQueuedChangeReturnsAfterPowerLoss(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(u *user) error{
+		"edit":   func(u *user) error { return u.write("f", "newer") },
+		"remove": func(u *user) error { return u.remove("f") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, 1, 5, func(w *world) {
+				author, neighbor := w.machines[0], w.machines[1]
+				u := newUser(author)
+				w.must(u.write("f", "old"))
+				w.converge()
+				time.Sleep(time.Minute)
+				for _, m := range w.machines[1:] {
+					w.crash(m, memfs.Kill, 0)
+				}
+				time.Sleep(time.Minute)
+				before := author.tree()
+				w.must(change(u))
+				want := author.tree()
+				time.Sleep(1500 * time.Millisecond) // The change is queued and packed, but not fsynced.
+				w.crash(author, memfs.PowerLoss, 0)
+				if !maps.Equal(author.tree(), before) {
+					w.failf("the power loss did not undo the change")
+				}
+				author.start()
+				neighbor.start()
+				for _, m := range []*machine{neighbor, author} {
+					w.eventually(m.name+" has the change", func() error {
+						if got := m.tree(); !maps.Equal(got, want) {
+							return fmt.Errorf("it has\n%s", render(got))
+						}
+						return nil
+					})
+				}
+			})
+		})
+	}
+}

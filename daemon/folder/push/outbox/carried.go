@@ -96,6 +96,11 @@ func (o *Outbox) HasDecided(v *meta.View) (bool, error) {
 	return lane.Last >= o.proposals[0].sequence, err
 }
 
+// HasInherited reports whether a proposal of an earlier run is still queued.
+func (o *Outbox) HasInherited() bool {
+	return len(o.proposals) > 0 && o.proposals[0].queuedAt.IsZero()
+}
+
 // WasOvertaken reports whether another node has committed the oldest save that peers can carry.
 func (o *Outbox) WasOvertaken(v *meta.View) (bool, error) {
 	for _, p := range o.proposals {
