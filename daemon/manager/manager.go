@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -267,6 +268,9 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Upload: func() content.Upload {
 			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
+	}
+	if failpoint.Hit("manager/short-queue") != nil {
+		o.QueueLimit = 5 // Tests cannot afford to fill a real one.
 	}
 	return &runner{
 		id: f, options: o, engine: folder.New(o), root: root,

@@ -23,18 +23,25 @@ func startWithOneVoter(t *testing.T, ctx context.Context, others ...string) *har
 	voter, err := c.Add(ctx, "a")
 	must(t, err)
 	for _, name := range others {
-		invite, err := api.OpInvite.Call(ctx, voter.Client(), api.InviteRequest{Role: "learner", TTL: time.Hour})
-		must(t, err)
-		n, err := c.NewNode(name)
-		must(t, err)
-		must(t, n.Init(ctx, "join", invite.Token))
-		must(t, n.Start(ctx))
+		addNonVoter(t, ctx, c, voter, name)
 	}
 	must(t, c.Share(ctx, folderName))
 	for _, n := range c.Nodes {
 		must(t, harness.Until(ctx, "all machines to be online", func() error { return checkOnline(ctx, n, len(c.Nodes)) }))
 	}
 	return c
+}
+
+// addNonVoter starts a node that never votes, and has no folder yet.
+func addNonVoter(t *testing.T, ctx context.Context, c *harness.Cluster, inviter *harness.Node, name string) *harness.Node {
+	t.Helper()
+	invite, err := api.OpInvite.Call(ctx, inviter.Client(), api.InviteRequest{Role: "learner", TTL: time.Hour})
+	must(t, err)
+	n, err := c.NewNode(name)
+	must(t, err)
+	must(t, n.Init(ctx, "join", invite.Token))
+	must(t, n.Start(ctx))
+	return n
 }
 
 // waitOnlyOnline waits until n has no quorum, and the named nodes are its only online peers.
