@@ -160,6 +160,9 @@ func versionRow(v api.LogVersion, withHash bool) []string {
 	if v.Purged {
 		path += " (purged)"
 	}
+	if v.Provisional {
+		path += provisionalNote
+	}
 	kind, length, mode := v.Kind, size(v.Size), v.Mode
 	switch v.Kind {
 	case "absent":

@@ -59,6 +59,9 @@ func formatRevision(c api.LogCommit, withHash bool) string {
 	return sb.String()
 }
 
+// provisionalNote follows the path of a conflict copy that queued saves would create.
+const provisionalNote = " (provisional, not on disk)"
+
 // describeCarrier names the machine that carries a save for its author, or did so.
 func describeCarrier(s api.Save) string {
 	if s.Queued != "" {
@@ -107,6 +110,9 @@ func describeChange(x api.PathChange) string {
 		if what := changeSize(x); what != "" {
 			text += " (" + what + ")"
 		}
+	}
+	if state != nil && state.Provisional {
+		text += provisionalNote
 	}
 	return text
 }

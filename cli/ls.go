@@ -121,6 +121,9 @@ func lsRow(e api.ListEntry) []string {
 	if e.Purged {
 		path += " (purged)"
 	}
+	if e.Provisional {
+		path += provisionalNote
+	}
 	if d := e.Deleted; d != nil {
 		return []string{api.FormatRevision(d.Revision), formatTime(d.Time), d.Node, length, path}
 	}

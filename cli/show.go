@@ -213,6 +213,9 @@ func changePath(x api.PathChange) string {
 	default:
 		s += " (compared with " + printable(x.From) + ")"
 	}
+	if x.New != nil && x.New.Provisional {
+		s += provisionalNote
+	}
 	return s
 }
 

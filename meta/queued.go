@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // QueuedCommit is a commit that a node has proposed, or has yet to. It may be carried.
@@ -21,17 +22,31 @@ func (m *Machine) ViewWith(self id.Node, queue []QueuedCommit) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
+	copies := map[entry.ID]string{}
 	for _, q := range queue {
 		if q.Folder != f.head.Folder {
 			if err := f.selectFolder(q.Folder); err != nil {
 				return nil, errors.Join(err, f.Close())
 			}
 		}
-		if _, err := f.replay(q); err != nil {
+		result, err := f.replay(q)
+		if err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
+		for i := range result.records {
+			if x := &result.records[i]; x.CopyOf != entry.Root {
+				copies[x.ID] = x.Name
+			}
+		}
 	}
-	return &View{d: reader{f.rows}, snap: f.rows, release: f.release, queued: f.queued}, nil
+	return &View{d: reader{f.rows}, snap: f.rows, release: f.release, queued: f.queued, copies: copies}, nil
+}
+
+// IsProvisional reports whether x is a conflict copy that exists only because ViewWith replayed the queue.
+// The final order may give it another name, make it of the other side, or not make it at all.
+func (v *View) IsProvisional(x Version) bool {
+	name, ok := v.copies[x.ID]
+	return ok && name == x.Path.Base()
 }
 
 // Queued returns the revisions that ViewWith or a Fork added to a folder, oldest first. The caller must not

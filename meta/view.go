@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
@@ -20,6 +21,7 @@ type View struct {
 	d          reader
 	snap       readCloser
 	queued     map[id.Folder][]Commit
+	copies     map[entry.ID]string // names of the conflict copies that ViewWith made
 	shares     atomic.Int32
 	release    func()
 	heads      sync.Map // cache: id.Folder -> id.Revision

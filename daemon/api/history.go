@@ -77,6 +77,9 @@ type PathState struct {
 	Xattrs []byte `json:"xattrs,omitempty"`
 	// Purged is true if the content has been erased from history.
 	Purged bool `json:"purged,omitempty"`
+	// Provisional is true for a conflict copy that queued saves would create. It is on no disk yet, and
+	// may get another name or never appear.
+	Provisional bool `json:"provisional,omitempty"`
 	// Revision is the revision that created this version.
 	Revision uint64 `json:"revision"`
 }
@@ -241,6 +244,8 @@ type LogVersion struct {
 	Edited bool `json:"edited,omitempty"`
 	// Purged is true if the content has been erased from history.
 	Purged bool `json:"purged,omitempty"`
+	// Provisional is true for a conflict copy that queued saves would create, as in PathState.
+	Provisional bool `json:"provisional,omitempty"`
 	// To is the destination of a rename. It is set on the last version of the old path.
 	To    string `json:"to,omitempty"`
 	ToB64 string `json:"to_b64,omitempty"`

@@ -1,6 +1,9 @@
 package history
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,5 +43,62 @@ func TestCarriedSave(t *testing.T) {
 		if c.Revision != 2 || c.Node != "laptop" || c.Carrier != "a" || c.Queued != "" {
 			t.Errorf("%s: got %+v, want revision 2 by laptop", rev.Text, c)
 		}
+	}
+}
+
+// A conflict copy is provisional until the save that causes it is committed.
+func TestProvisionalConflictCopy(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	defer fx.Close()
+	fx.Commit("put edited x")
+	saved := fx.Now.Add(time.Minute)
+	var first, second []meta.CommitCmd
+	for _, p := range []id.Path{"edited", "created"} {
+		first = append(first, fx.save(p, 7, saved))
+		second = append(second, fx.save(p, 8, saved))
+	}
+	queue := slices.Concat(first, second)
+	for i, save := range queue {
+		fx.Enqueue(id.Sequence(2+i), save)
+	}
+	fx.checkProvisional(2)
+
+	for _, save := range queue[:3] {
+		fx.Do(save)
+	}
+	fx.checkProvisional(1)
+}
+
+// checkProvisional checks how many paths each kind of listing marks, and that they are conflict copies.
+func (fx *fixture) checkProvisional(want int) {
+	fx.T.Helper()
+	marked := map[string]int{}
+	note := func(listing, path string, provisional bool) {
+		if !provisional {
+			return
+		}
+		marked[listing]++
+		if !strings.Contains(path, "(conflict ") {
+			fx.T.Errorf("%s marks %q as provisional", listing, path)
+		}
+	}
+	page, err := fx.List(fx.T.Context(), api.ListRequest{Target: docs("")})
+	if err != nil {
+		fx.T.Fatal(err)
+	}
+	for _, e := range page.List {
+		note("files", e.Path, e.Provisional)
+	}
+	for _, e := range fx.entries(api.LogRequest{Target: docs(""), Match: []api.RawPath{"*"}}) {
+		note("versions", e.Version.Path, e.Version.Provisional)
+	}
+	for _, e := range fx.entries(api.LogRequest{Target: docs(""), Sample: 5}) {
+		for _, x := range e.Commit.Sample {
+			note("revisions", x.Path, x.New.Provisional)
+		}
+	}
+	if !maps.Equal(marked, map[string]int{"files": want, "versions": want, "revisions": want}) {
+		fx.T.Errorf("provisional paths: %v, want %d of each", marked, want)
 	}
 }

@@ -108,6 +108,7 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 		return nil
 	}
 	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
+	out.Provisional = v.IsProvisional(x)
 	out.User = e.User
 	out.Group = e.Group
 	out.Xattrs = []byte(e.Xattrs)

@@ -287,7 +287,7 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 	out := &api.LogVersion{
 		Revision: publicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
 		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
-		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
+		Mode: fmt.Sprintf("%04o", x.Entry.Mode), Provisional: v.IsProvisional(x),
 	}
 	switch {
 	case lost:

@@ -1657,6 +1657,8 @@ components:
           type: string
         path_b64:
           type: string
+        provisional:
+          type: boolean
         purged:
           type: boolean
         queued:
@@ -1938,6 +1940,8 @@ components:
           type: string
         path_b64:
           type: string
+        provisional:
+          type: boolean
         purged:
           type: boolean
         queued:
@@ -2165,6 +2169,8 @@ components:
           type:
             - string
             - "null"
+        provisional:
+          type: boolean
         purged:
           type: boolean
         revision:

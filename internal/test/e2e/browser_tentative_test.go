@@ -49,6 +49,17 @@ func TestBrowserSyncWithoutQuorum(t *testing.T) {
 	u.click("Conflicts")
 	u.see("1 item may become a conflict")
 	u.audit("tentative-conflicts")
+	for _, command := range [][]string{{"ls", folderName}, {"log", folderName}, {"show", folderName + "@head"}} {
+		if out := lockstep(t, u.ctx, u.laptop, 0, command...).Stdout; strings.Count(out, "(provisional, not on disk)") != 1 {
+			t.Errorf("%v does not mark the conflict copy: %s", command, out)
+		}
+	}
+	u.click("Overview", folderName)
+	for _, page := range []string{"Files", "Timeline"} {
+		u.click(page)
+		u.see("Provisional, not on disk")
+		u.audit("tentative-" + strings.ToLower(page))
+	}
 	u.click("Overview")
 
 	must(t, u.desktop.Start(u.ctx))

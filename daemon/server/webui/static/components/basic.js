@@ -12,6 +12,9 @@ export function Icon({ name }) {
 
 export const Badge = ({ tone = "neutral", label }) => html`<span class="badge ${tone}">${label}</span>`;
 
+/** Provisional marks a conflict copy that queued saves would create. */
+export const Provisional = () => html`<${Badge} tone="warn" label="Provisional, not on disk" />`;
+
 export function ActionBadge({ action, edited, names = actionNames }) {
   const tone = { create: "good", modify: "info", delete: "bad" }[action];
   return html`<${Badge} tone=${tone} label=${edited ? "Renamed and edited" : names[action]} />`;

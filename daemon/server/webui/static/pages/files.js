@@ -1,6 +1,6 @@
 // A folder's files at any revision, and its deleted files.
 import { Button, openDialog } from "../components/actions.js";
-import { Badge, Card, Empty, Icon, Loaded, Notice, Pager, Sentence } from "../components/basic.js";
+import { Badge, Card, Empty, Icon, Loaded, Notice, Pager, Provisional, Sentence } from "../components/basic.js";
 import { BatchDialog } from "../components/batch.js";
 import { Breadcrumbs, historyVersion, TimePicker } from "../components/history.js";
 import { Thumbnail, Viewer } from "../components/photos.js";
@@ -138,7 +138,8 @@ export function Files({ folder, path, query }) {
   function tile(entry, i) {
     const entryPath = pathOf(entry);
     const label = labelWithin(path, entryPath);
-    const caption = html`<span class="caption">${label}</span>${isMarked(entryPath) && html`<small class="caption">Not on this machine</small>`}`;
+    const note = entry.provisional ? "Provisional, not on disk" : isMarked(entryPath) && "Not on this machine";
+    const caption = html`<span class="caption">${label}</span>${note && html`<small class="caption">${note}</small>`}`;
     const open = () => openDialog(Viewer, { folder: name, request, start: { cursors: pages.cursors, page: pages.data, index: i } });
     const content =
       pages.data.images[i] < 0
@@ -290,6 +291,7 @@ export function EntryRow({ entry, label, href, event, select, notHere, children 
         <div>
           <${href ? "a" : "span"} class="entry ${entry.kind}" href=${href}><${Icon} name=${kindIcons[entry.kind]} />${label}<//>
           ${notHere && html`<${NotHere} />`}
+          ${entry.provisional && html`<${Provisional} />`}
           <small class="narrow">${dateTime(event.saved ?? event.time)} · ${event.node}${event.queued && " (queued)"}</small>
         </div>
       </div>

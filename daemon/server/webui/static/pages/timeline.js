@@ -1,5 +1,5 @@
 import { openDialog } from "../components/actions.js";
-import { ActionBadge, Badge, Card, Empty, Loaded, Pager } from "../components/basic.js";
+import { ActionBadge, Badge, Card, Empty, Loaded, Pager, Provisional } from "../components/basic.js";
 import { ActivityChart } from "../components/charts.js";
 import { historyVersion, loadLog, TimePicker } from "../components/history.js";
 import { RollbackDialog } from "../components/restore.js";
@@ -132,6 +132,7 @@ function changeRow(folder, commit, change) {
     <span>
       ${change.action === "rename" && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
       <a href=${href}>${display(path)}${isDirectory && "/"}</a>
+      ${change.new?.provisional && html` <${Provisional} />`}
     </span>
   </li>`;
 }

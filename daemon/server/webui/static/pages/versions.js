@@ -45,6 +45,7 @@ export function Versions({ folder, path, query }) {
         ><span class="title">${revisionTitle(version)}</span><${ActionBadge} action=${version.action} edited=${version.edited}
       /></span>
       <small>${dateTime(version.saved ?? version.time)} · ${version.node}${version.purged && " · purged"}</small>
+      ${version.provisional && html`<small>Provisional, not on disk</small>`}
       ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}
     </a>`;
   return html`<div><${Breadcrumbs} folder=${name} path=${path} /></div>
