@@ -171,12 +171,14 @@ func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 		differ, localOnly = "may be outdated: choose with --prefer", "may have been deleted: upload only with --prefer"
 	}
 	update, remove, download := "update", "delete locally (still available in history)", "download"
+	edited := "upload"
 	switch mode {
 	case "send":
 		const none = "none (this machine only sends)"
 		update, remove, download = none, none, none
 	case "receive":
 		localOnly = "none (this machine only receives)"
+		edited = localOnly
 	}
 	rows := []planRow{
 		{"identical", "none", p.Equal},
@@ -184,6 +186,7 @@ func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 		{"deleted in cluster", remove, p.DeletedRemotely},
 		{"cluster only", download, p.RemoteOnly},
 		{"local only", localOnly, p.LocalOnly},
+		{"edited here", edited, p.Edited},
 		{"different", differ, p.Different},
 		{"not read", "compare later", p.Unreadable},
 	}
@@ -191,7 +194,7 @@ func printPlan(w io.Writer, p api.FolderPlan, mode string, verbose bool) error {
 	t.right = map[int]bool{0: true}
 	rowsAdded := false
 	for _, r := range rows {
-		showIfEmpty := verbose && r.status != "not read"
+		showIfEmpty := verbose && r.status != "not read" && r.status != "edited here"
 		if r.paths.Count > 0 || showIfEmpty {
 			t.add(count(uint64(r.paths.Count)), r.status, r.action)
 			rowsAdded = true

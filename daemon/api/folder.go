@@ -90,6 +90,8 @@ type FolderPlan struct {
 	// RemoteOnly paths will be downloaded, and LocalOnly paths committed.
 	RemoteOnly PlanPaths `json:"remote_only"`
 	LocalOnly  PlanPaths `json:"local_only"`
+	// Edited paths have changed only here since this machine left the cluster, and will be committed.
+	Edited PlanPaths `json:"edited"`
 	// Different paths match no version in history. Prefer decides which side wins.
 	Different PlanPaths `json:"different"`
 	// Unreadable paths were unreadable or changing, and will be compared later.

@@ -439,3 +439,6 @@ func MarkerPath(root string) string { return filepath.Join(root, id.ReservedName
 
 // CheckRoot returns an error unless root exists and has the marker of folder f.
 func CheckRoot(root string, f id.Folder) error { return watcher.CheckMarker(root, f) }
+
+// SaveBases calls adopt.SaveBases. The engine must have stopped.
+func (e *Engine) SaveBases() error { return adopt.SaveBases(e.ws) }

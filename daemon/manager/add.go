@@ -145,7 +145,13 @@ func (s *Service) startAdded(f id.Folder, res api.FolderAddResult, set local.Set
 	if rules != nil {
 		s.manager.opts.Log.Info("translated Syncthing's ignore rules", "folder", res.Name, "rules", rules.Rules, "file", string(rules.file))
 	}
-	return s.manager.add(f, res.Name, res.Path, set)
+	if err := s.manager.add(f, res.Name, res.Path, set); err != nil {
+		return err
+	}
+	if err := adopt.RemoveBases(res.Path); err != nil {
+		s.manager.opts.Log.Warn("cannot remove the record of the files' earlier versions", "folder", res.Name, "error", err)
+	}
+	return nil
 }
 
 // parseOnly normalizes "only" patterns and returns "" if they select everything.
@@ -233,7 +239,11 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res api.FolderAdd
 	if err != nil {
 		return res, fmt.Errorf("add folder: read the ignore rules of %s: %w", res.Path, err)
 	}
-	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsedAfter(kept), KeepDeleted: unrelated, DryRun: res.DryRun})
+	bases, err := adopt.LoadBases(res.Path)
+	if err != nil {
+		s.manager.opts.Log.Warn("cannot read the record of the files' earlier versions; edits become conflicts", "folder", res.Name, "error", err)
+	}
+	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, Private: rules.parsedAfter(kept), KeepDeleted: unrelated, Bases: bases, DryRun: res.DryRun})
 	if err != nil {
 		return res, fmt.Errorf("add folder: compare %s with the folder: %w", res.Path, err)
 	}
@@ -294,7 +304,7 @@ func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Ado
 		}
 		return archived, a.PreferCluster()
 	}
-	return nil, nil // the engine will create conflict copies
+	return nil, a.KeepBoth() // the engine will create conflict copies
 }
 
 // archiveLocal saves the differing local files in history. It commits them under a new
@@ -334,7 +344,7 @@ func planOf(r adopt.Report, prefer string, pruned bool) *api.FolderPlan {
 	out := &api.FolderPlan{
 		Equal: planPaths(r.Equal), Outdated: planPaths(r.Older), DeletedRemotely: planPaths(r.Gone),
 		RemoteOnly: planPaths(r.OnlyThere), LocalOnly: planPaths(r.OnlyHere),
-		Different: planPaths(r.Different), Unreadable: planPaths(r.Unread),
+		Edited: planPaths(r.Edited), Different: planPaths(r.Different), Unreadable: planPaths(r.Unread),
 		Limit: PlanLimit, Prefer: prefer,
 	}
 	out.MayBeOutdated = pruned && out.Different.Count+out.LocalOnly.Count > 0
@@ -362,6 +372,7 @@ func needsPreferenceError(res api.FolderAddResult) error {
 		}
 	}
 	add(p.Different, "differs from every version in history")
+	add(p.Edited, "edited only on this machine")
 	add(p.LocalOnly, "only on this machine")
 	add(p.RemoteOnly, "only in the cluster")
 	add(p.DeletedRemotely, "deleted in the cluster")

@@ -11,13 +11,14 @@ import (
 )
 
 // StoreForArchive stops all folders, and puts into the home the history that is only in their
-// directories, as remove does. The node must stop afterwards. It returns the sorted names of the
-// folders for which that failed, whose directories are therefore still needed.
+// directories, as remove does. It returns the sorted names of the folders for which that failed, whose
+// directories are therefore still needed. It also calls saveBases. The node must stop afterwards.
 func (m *Manager) StoreForArchive(ctx context.Context) (incomplete []string) {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
 	for f, e := range m.Engines() {
 		m.close(f)
+		m.saveBases(e)
 		if err := m.storeInHome(ctx, f, e); err != nil {
 			m.opts.Log.Warn("history remains in a directory that is no longer synced", "root", e.Root(), "error", err)
 			incomplete = append(incomplete, m.Name(f))
@@ -25,6 +26,16 @@ func (m *Manager) StoreForArchive(ctx context.Context) (incomplete []string) {
 	}
 	slices.Sort(incomplete)
 	return incomplete
+}
+
+// saveBases records in a stopped folder's directory which versions it has, in case the machine joins again.
+func (m *Manager) saveBases(e *folder.Engine) {
+	if m.dir(e.Root()).IsReadOnly() {
+		return
+	}
+	if err := e.SaveBases(); err != nil {
+		m.opts.Log.Warn("cannot record the files' versions; after joining again, edits become conflicts", "root", e.Root(), "error", err)
+	}
 }
 
 // storeInHome packs the files of a stopped folder and moves its packs. A failure does not skip the other steps.

@@ -1110,6 +1110,8 @@ components:
           $ref: "#/components/schemas/PlanPaths"
         different:
           $ref: "#/components/schemas/PlanPaths"
+        edited:
+          $ref: "#/components/schemas/PlanPaths"
         equal:
           $ref: "#/components/schemas/PlanPaths"
         limit:

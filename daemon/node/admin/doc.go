@@ -13,5 +13,6 @@
 //     The state machine rejects the removal if there are more by then.
 //
 // A forced removal waits only briefly, and reports what the checks find. A node that leaves
-// sends its changes, and then takes the same steps on itself.
+// sends its changes, and then takes the same steps on itself. For it, files that another keeper
+// holds only in history pass step 1.
 package admin

@@ -61,23 +61,21 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 	}
 
 	removal := api.NodeRemoveRequest{Force: r.Force, DryRun: r.DryRun}
-	if res.FilesAtRisk, err = s.checkFiles(ctx, action, removal, self); err != nil {
-		return err
-	}
 	tellsOthers := !alone && !res.CutOff
 	if tellsOthers && s.opts.Quorum.IsVoter(self.ID) && !s.hasSuccessor(self.ID) {
 		return s.noSuccessorError(action, self.Name)
 	}
-	if r.DryRun || !tellsOthers {
-		res.HistoryAtRisk, err = s.checkHistory(ctx, action, removal, self)
-		return err
-	}
+	removes := tellsOthers && !r.DryRun
 	var removed api.NodeRemoveResult
-	err = s.remove(ctx, action, removal, self, &removed)
+	if removes {
+		err = s.remove(ctx, action, removal, self, &removed)
+	} else {
+		err = s.checkData(ctx, action, removal, self, &removed)
+	}
 	res.FilesAtRisk = removed.FilesAtRisk
 	res.HistoryAtRisk = removed.HistoryAtRisk
 	atRisk := slices.Concat(res.Unsent, res.FilesAtRisk, res.HistoryAtRisk)
-	res.HandedOver = err == nil && len(atRisk) == 0
+	res.HandedOver = removes && err == nil && len(atRisk) == 0
 	return err
 }
 

@@ -116,7 +116,7 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 		return s.opts.Quorum.CommitError(action, err, "")
 	}
 	if !r.Force { // A refusal should not cost the member its vote.
-		if _, err := s.checkHistory(ctx, action, r, rec); err != nil {
+		if err := s.checkData(ctx, action, r, rec, res); err != nil {
 			return err
 		}
 	}
@@ -152,10 +152,7 @@ func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveR
 		if err := failpoint.Hit("node/handover"); err != nil {
 			return 0, err
 		}
-		if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
-			return 0, err
-		}
-		if res.HistoryAtRisk, err = s.checkHistory(ctx, action, r, rec); err != nil {
+		if err := s.checkData(ctx, action, r, rec, res); err != nil {
 			return 0, err
 		}
 		if r.Force {
@@ -170,6 +167,17 @@ func (s *Service) handOver(ctx context.Context, action string, r api.NodeRemoveR
 		}
 	}
 	return 0, stillCommittingError(action, rec.Name)
+}
+
+// checkData runs checkHistory and checkFiles, and puts what they find in res. The files are checked last,
+// when the keepers have caught up, but their error takes precedence because they matter more.
+func (s *Service) checkData(ctx context.Context, action string, r api.NodeRemoveRequest, rec meta.NodeRecord, res *api.NodeRemoveResult) (err error) {
+	var historyErr error
+	res.HistoryAtRisk, historyErr = s.checkHistory(ctx, action, r, rec)
+	if res.FilesAtRisk, err = s.checkFiles(ctx, action, r, rec); err != nil {
+		return err
+	}
+	return historyErr
 }
 
 // checkFiles returns the folders whose latest files may be only on the member. Finding any is an
@@ -241,10 +249,23 @@ func (s *Service) findLost(name string) (meta.NodeRecord, bool, error) {
 
 // unreplicatedFolders returns the names of the folders in which node may have data that no
 // remaining online member has on disk. It waits briefly for members that are catching up.
+//
+// A node that leaves has sent its changes, so for it a copy in another keeper's history is enough.
 func (s *Service) unreplicatedFolders(ctx context.Context, node id.Node) (out []string, err error) {
 	need, err := s.latestRevisions(ctx, node)
 	if err != nil {
 		return nil, err
+	}
+	if node == s.opts.Members.Self() {
+		for f := range need {
+			held, err := s.opts.Keepers.HeldByOthers(ctx, f)
+			if err != nil {
+				return nil, err
+			}
+			if held {
+				delete(need, f)
+			}
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()

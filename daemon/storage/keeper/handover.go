@@ -165,7 +165,32 @@ func (s *Service) hasSoleCopy(ctx context.Context, member id.Node, f id.Folder, 
 	if lane.Last == 0 && len(r.Keepers) == records {
 		return false, nil // It has never synced the folder.
 	}
-	err = v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
+	return s.hasUnheld(ctx, v, f, r)
+}
+
+// HeldByOthers reports whether the reachable keepers of other members hold every version of f that
+// is not lost. It does not wait for them, as HandOver does.
+func (s *Service) HeldByOthers(ctx context.Context, f id.Folder) (bool, error) {
+	reachable := s.reachable()
+	v := s.opts.Machine.View()
+	defer v.Close()
+	r, err := v.Replication(f)
+	if err != nil {
+		return false, err
+	}
+	r.Keepers = slices.DeleteFunc(slices.Clone(r.Keepers), func(k meta.Keeper) bool {
+		return k.Writer == s.self || k.Leaving || !reachable(k)
+	})
+	if len(r.Keepers) == 0 {
+		return false, nil
+	}
+	unheld, err := s.hasUnheld(ctx, v, f, r)
+	return !unheld && err == nil, err
+}
+
+// hasUnheld reports whether a version up to r.Head is neither held by one of r.Keepers nor lost.
+func (s *Service) hasUnheld(ctx context.Context, v *meta.View, f id.Folder, r meta.Replication) (bool, error) {
+	err := v.Contents(f, r.Durable(1), r.Head, func(c meta.Content) error {
 		if r.Covered(c.Position, 1) || s.isLost(ctx, f, c, false) {
 			return nil
 		}

@@ -52,6 +52,7 @@ type Report struct {
 	Equal     Paths // has the current content
 	Older     Paths // has the content of an earlier version
 	Gone      Paths // is a version of something that was deleted or moved
+	Edited    Paths // matches no version, and the head still has the content of its base
 	Different Paths // matches no version, and the name is in use
 	OnlyHere  Paths
 	OnlyThere Paths
@@ -73,6 +74,8 @@ type Options struct {
 	Tracked func(p id.Path, isDir bool) bool
 	// KeepDeleted treats a file as new if its path is gone from the head, even if history has it.
 	KeepDeleted bool
+	// Bases, if set, tells what the files that match no version were edited from.
+	Bases Bases
 	// DryRun stores nothing.
 	DryRun bool
 }
@@ -94,6 +97,7 @@ type Adopter struct {
 	synced    *local.Tree
 	claimed   map[entry.ID]bool
 	unwritten []reconcile.Update
+	edited    []*item
 	differing []*item // parents first
 	report    Report
 }
@@ -107,6 +111,8 @@ type item struct {
 	adopted bool
 	// head is the live entry with this location, if any.
 	head entry.Version
+	// base is the version of that entry from which the item was edited, if that is known.
+	base entry.Version
 	// differs is true if the head has something else here or in the place of an ancestor.
 	differs bool
 	// ignored is true if an ignore file matches it. It is then adopted or left alone, but never stored.
@@ -145,7 +151,8 @@ func Open(o Options) (*Adopter, error) {
 // Close releases the directory and the snapshot.
 func (a *Adopter) Close() error { return errors.Join(a.view.Close(), a.fs.Close()) }
 
-// Compare adopts everything that matches a version in history. Call it once, before other methods.
+// Compare adopts everything that matches a version in history, and the files that were edited only
+// here. Call it once, before other methods.
 func (a *Adopter) Compare(ctx context.Context) (Report, error) {
 	head, err := a.view.Head(a.ws.ID)
 	if err != nil {
@@ -154,7 +161,11 @@ func (a *Adopter) Compare(ctx context.Context) (Report, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(1 + hashWorkers)
 	g.Go(func() error { return a.walk(ctx, g, &item{adopted: true}) })
-	if err := errors.Join(g.Wait(), a.flush()); err != nil {
+	err = g.Wait()
+	for _, it := range a.edited {
+		a.adoptAsEdit(it, it.base)
+	}
+	if err := errors.Join(err, a.flush()); err != nil {
 		return Report{}, err
 	}
 	err = a.view.Tree(a.ws.ID, "", head.Revision, func(v meta.Version) error {
@@ -276,6 +287,11 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	class := a.match(it, versions)
+	if class == nil {
+		if class, err = a.classifyUnmatched(it); err != nil {
+			return err
+		}
+	}
 	isTopDifference := it.differs && !it.parent.differs
 	if it.row.Kind != entry.Dir || isTopDifference {
 		class.add(it.path)
@@ -311,7 +327,7 @@ func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
 	return versions, err
 }
 
-// match adopts an item as the first version with its content, and returns its class.
+// match adopts an item as the first version with its content, and returns its class, or nil if there is none.
 func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 	for _, v := range versions {
 		if v.Hash != it.row.Hash || v.Target != it.row.Target {
@@ -332,14 +348,27 @@ func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 			return &a.report.Older
 		}
 	}
+	return nil
+}
+
+// classifyUnmatched returns the class of an item that matches no version.
+func (a *Adopter) classifyUnmatched(it *item) (class *Paths, err error) {
 	it.differs = it.head.IsLive() || it.parent.differs
 	if !it.differs {
-		return &a.report.OnlyHere
+		return &a.report.OnlyHere, nil
 	}
-	if !it.ignored {
-		a.differing = append(a.differing, it)
+	if it.ignored {
+		return &a.report.Different, nil
 	}
-	return &a.report.Different
+	if it.base, err = a.findBase(it); err != nil {
+		return nil, err
+	}
+	if it.base.Exists() && it.base.Content == it.head.Content {
+		a.edited = append(a.edited, it)
+		return &a.report.Edited, nil
+	}
+	a.differing = append(a.differing, it)
+	return &a.report.Different, nil
 }
 
 // adopt records an item as the entry e. It refuses if e has a row, or is on disk at its current path.

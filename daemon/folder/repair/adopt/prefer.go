@@ -16,17 +16,27 @@ import (
 // PreferMine makes the differing files edits of the head. A difference in kind remains a conflict.
 func (a *Adopter) PreferMine() error {
 	for _, it := range a.differing {
-		a.adoptAsEdit(it)
+		a.adoptAsEdit(it, it.head)
 	}
 	return a.flush()
 }
 
-func (a *Adopter) adoptAsEdit(it *item) {
-	if it.head.Kind == it.row.Kind {
+// KeepBoth makes the differing files edits of their bases, so that their conflicts can be merged. A file
+// without a base is proposed as new, which is a conflict too.
+func (a *Adopter) KeepBoth() error {
+	for _, it := range a.differing {
+		a.adoptAsEdit(it, it.base)
+	}
+	return a.flush()
+}
+
+// adoptAsEdit records an item as a change to base, unless base is zero or of another kind.
+func (a *Adopter) adoptAsEdit(it *item, base entry.Version) {
+	if base.Kind == it.row.Kind {
 		// The row gets a stat that the file does not have, so that the file is read and proposed.
-		it.row.Entry = it.head.Entry
-		it.row.Stat = vfs.Stat{Kind: it.row.Stat.Kind, Mode: it.head.Mode, Size: it.head.Size, MTime: entry.Time{Seconds: it.row.Stat.MTime.Seconds + 1}}
-		a.adopt(it, it.head.ID, it.head.Version)
+		it.row.Entry = base.Entry
+		it.row.Stat = vfs.Stat{Kind: it.row.Stat.Kind, Mode: base.Mode, Size: base.Size, MTime: entry.Time{Seconds: it.row.Stat.MTime.Seconds + 1}}
+		a.adopt(it, base.ID, base.Version)
 	}
 }
 

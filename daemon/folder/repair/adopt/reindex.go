@@ -76,7 +76,7 @@ func (a *Adopter) adoptOwnEdits() error {
 			return err
 		}
 		if own && c.Origin == meta.OriginEdit {
-			a.adoptAsEdit(it)
+			a.adoptAsEdit(it, it.head)
 		}
 	}
 	return a.flush()

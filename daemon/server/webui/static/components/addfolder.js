@@ -53,6 +53,7 @@ const localOutcomes = {
   outdated: "Outdated here, and will be updated",
   deleted_remotely: "Deleted elsewhere, and will be removed here",
   local_only: "Only here, and will be sent to the other machines",
+  edited: "Edited here, and will be sent to the other machines",
   different: "Different on both sides",
   unreadable: "Not readable now, and will be compared later",
 };
@@ -72,7 +73,7 @@ const oneWayOutcomes = {
     deleted_remotely: "Deleted elsewhere, and will stay here",
     remote_only: "Only on the other machines, and will stay there",
   },
-  receive: { local_only: "Only here, and will not be sent" },
+  receive: { local_only: "Only here, and will not be sent", edited: "Edited here, and will not be sent" },
 };
 
 function MergePlan({ name, plan, mode }) {
