@@ -48,6 +48,8 @@ type CommitCmd struct {
 	// Undoes, if not zero, is the revision that the changes take back. Origin must be OriginTransaction.
 	// The commit then has OriginUndo, and reopens conflicts as RollbackCmd.Reopen does.
 	Undoes id.Revision
+	// KeepLastEdit is described at rules.Commit. Commits from before rules version 16 lack it.
+	KeepLastEdit bool
 	// Portable lets any member propose the commit. The state machine records its ID for good, unless it
 	// refuses it, and a repeat is Unchanged. It must not be set on a transaction.
 	Portable bool

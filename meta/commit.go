@@ -24,7 +24,7 @@ import (
 //
 // The exception is an added row that no rule reads and no hash covers, such as recordRemoval's. Nodes
 // may then differ in whether they have it, so its readers must cope with its absence.
-const RulesVersion = 15
+const RulesVersion = 16
 
 // refusalError refuses a command. Any other error stops the state machine.
 type refusalError string
@@ -116,7 +116,7 @@ func (cmd CommitCmd) apply(c *commit) error {
 	if cmd.Origin == OriginTransaction {
 		return cmd.applyTransaction(c)
 	}
-	return c.merge(cmd.Changes)
+	return c.merge(cmd)
 }
 
 func (cmd CommitCmd) applyTransaction(c *commit) error {
@@ -144,7 +144,7 @@ func (cmd CommitCmd) applyUndo(c *commit) error {
 }
 
 // merge applies a node's changes under the conflict rules.
-func (c *commit) merge(changes []entry.Change) error {
+func (c *commit) merge(cmd CommitCmd) error {
 	if c.authorName == "" {
 		author, _, err := reader{c.t}.node(c.header.Node)
 		if err != nil {
@@ -153,14 +153,14 @@ func (c *commit) merge(changes []entry.Change) error {
 		c.authorName = author.Name
 	}
 	result, err := rules.Apply(c.tree, rules.Commit{
-		Changes: changes, Author: c.authorName, Revision: c.header.Revision,
+		Changes: cmd.Changes, Author: c.authorName, Revision: c.header.Revision, KeepLastEdit: cmd.KeepLastEdit,
 		Forget: c.header.Origin == OriginForget, HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
 	})
 	if err != nil {
 		return err
 	}
 	c.conflicts.reported = result.Conflicts
-	c.conflicts.changes = changes
+	c.conflicts.changes = cmd.Changes
 	return c.write(result)
 }
 

@@ -135,7 +135,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 	}
 	return &wireCommit{
 		Folder: putFixed(c.Folder), Origin: uint8(c.Origin), Message: bytesOrNil(c.Message), Changes: changes,
-		Acked: uint64(c.Acked), Undoes: uint64(c.Undoes),
+		Acked: uint64(c.Acked), Undoes: uint64(c.Undoes), KeepLastEdit: c.KeepLastEdit,
 		Portable: c.Portable, Author: putFixed(c.Author), Signature: c.Signature, AuthorName: c.AuthorName,
 	}
 }
@@ -148,6 +148,7 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	}
 	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]entry.Change, n)}
 	c.Undoes = id.Revision(w.Undoes)
+	c.KeepLastEdit = w.KeepLastEdit
 	c.Portable = w.Portable
 	c.Signature = bytesOrNil(string(w.Signature))
 	c.AuthorName = w.AuthorName

@@ -46,6 +46,7 @@ func goldenCommands() []Command {
 		RollbackCmd{Folder: f, Target: 12, TargetHash: h.Prefix(), Reopen: true},
 		CommitCmd{Folder: f, Origin: OriginTransaction, Changes: []entry.Change{}, Undoes: 12},
 		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, Portable: true, Author: nodeB, Signature: []byte{1, 2}, AuthorName: "b"},
+		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, KeepLastEdit: true},
 	}
 }
 

@@ -25,7 +25,7 @@ type CommitID [16]byte
 // IsZero reports whether c is the zero CommitID.
 func (c CommitID) IsZero() bool { return c == CommitID{} }
 
-// ID returns a hash of the commit's folder, origin, message and changes, in their order.
+// ID returns a hash of the commit's folder, origin, message, changes in their order, and KeepLastEdit.
 func (cmd CommitCmd) ID() CommitID { return idOf(cmd.digest()) }
 
 func idOf(digest id.Digest) CommitID { return CommitID(digest[:len(CommitID{})]) }
@@ -42,6 +42,9 @@ func (cmd CommitCmd) digest() id.Digest {
 	for i := range cmd.Changes {
 		b = history.AppendChange(b[:0], &cmd.Changes[i])
 		_, _ = h.Write(b)
+	}
+	if cmd.KeepLastEdit {
+		_, _ = h.Write([]byte{1}) // No change is as short.
 	}
 	return id.Digest(h.Sum(b[:0]))
 }

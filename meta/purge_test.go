@@ -149,3 +149,18 @@ func TestRestoreAndDestroyFolder(t *testing.T) {
 	w.wantRetained()
 	w.equal("restore after destruction", do(FolderRestore, ""), Refused)
 }
+
+// A concurrent rename brings a deleted file back with its last edit, unless that has been purged.
+func TestRenameAfterEditAndDeletion(t *testing.T) {
+	for want, purges := range map[string]bool{"y": false, "x": true} {
+		w := newWorld(t)
+		w.each(put("f", Base{}, file("x")))
+		rename := w.changes(mv("f", "g", w.head()))
+		w.each(put("f", Base{}, file("y")), del("f", Base{}))
+		if purges {
+			w.purge("f")
+		}
+		w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: rename, KeepLastEdit: true}))
+		w.wantTree("g=" + want)
+	}
+}

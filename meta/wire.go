@@ -32,6 +32,8 @@ type wireCommit struct {
 	Acked   uint64 `codec:"a,omitempty"`
 	Undoes  uint64 `codec:"u,omitempty"`
 
+	KeepLastEdit bool `codec:"k,omitempty"`
+
 	Portable   bool   `codec:"p,omitempty"`
 	Author     []byte `codec:"w,omitempty"`
 	Signature  []byte `codec:"s,omitempty"`

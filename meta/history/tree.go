@@ -177,6 +177,16 @@ func (t *Tree) Versions(i entry.ID) iter.Seq[entry.Version] {
 	}
 }
 
+// CanUndelete reports whether an entry is Deleted, and its last content is neither pruned nor purged.
+func (t *Tree) CanUndelete(i entry.ID) bool {
+	head := t.At(i, t.head)
+	if head.State != entry.Deleted {
+		return false
+	}
+	last := t.At(i, head.Revision-1)
+	return last.IsLive() && !last.Purged && last.Content == head.Content
+}
+
 // All yields every stored version, even beyond the head, by ID and then newest first.
 func (t *Tree) All() iter.Seq[Record] {
 	return func(yield func(Record) bool) {

@@ -127,6 +127,10 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 			if n.State != entry.Hidden {
 				d.record(DeleteConflict, n)
 			}
+			if !edits && d.wasEditedBeforeDeletion(n, c) {
+				c.New.Content = n.Content
+				c.New.Attributes = c.New.With(c.Old.Diff(n.Attributes)|entry.ModTime, n.Attributes)
+			}
 			d.put(n, c)
 		}
 		return n
@@ -157,6 +161,25 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 		d.record(AttributeConflict, n)
 	}
 	return n
+}
+
+// wasEditedBeforeDeletion reports whether n was deleted with content that came after the old content of c,
+// and that history still has. If c were first, that edit would apply and the deletion would not.
+func (d *draft) wasEditedBeforeDeletion(n *node, c entry.Change) bool {
+	if !d.commit.KeepLastEdit || n.Content == c.Old.Content || !d.tree.CanUndelete(n.ID) {
+		return false
+	}
+	count := 0
+	for v := range d.tree.Versions(n.ID) {
+		if v.Content == c.Old.Content {
+			return true
+		}
+		count++
+		if count == maxLookback {
+			break
+		}
+	}
+	return false
 }
 
 // bringsContent reports whether c changes the content to one that is new to n.

@@ -8,7 +8,7 @@
 //	The head has, or since had, the new value.   Nothing happens.
 //	The content differs from both.               The change becomes a conflict copy.
 //	The location or an attribute does.           The head stays.
-//	One side deleted, and the other changed.     The entry survives, where that side saw it.
+//	One side deleted, and the other changed.     The entry survives with its last edit, where that side saw it.
 //	The entry or a new entry's parent is unknown.  Nothing happens; the author creates it again.
 //
 // The tree is then repaired (repair.go). Moves that form a cycle are skipped, deleted directories
@@ -47,6 +47,8 @@ type Tree interface {
 	Children(entry.ID) iter.Seq[entry.ID]
 	// Versions yields an entry's retained versions, newest first.
 	Versions(entry.ID) iter.Seq[entry.Version]
+	// CanUndelete reports whether an entry is Deleted, and its last content is neither pruned nor purged.
+	CanUndelete(entry.ID) bool
 	// Alias returns the alias that an earlier Result had for a version.
 	Alias(entry.VersionID) (Alias, bool)
 }
@@ -61,6 +63,9 @@ type Commit struct {
 	Forget bool
 	// HideCopies makes the losing file or symlink of a conflict Hidden, unless it was moved there.
 	HideCopies bool
+	// KeepLastEdit makes a deleted file come back with its last content, rather than with what the author
+	// had, if the change that brings it back is not an edit.
+	KeepLastEdit bool
 }
 
 // Result is what a commit adds to a Tree.

@@ -60,6 +60,7 @@ func (a *author) commit(script string) (c rules.Commit) {
 		c.Changes = append(c.Changes, entry.Change{ID: v.ID, Version: v.Version, Base: old.Version, Old: old.Entry, New: v.Entry})
 	}
 	c.Author = string(a.name)
+	c.KeepLastEdit = true
 	return c
 }
 
@@ -126,6 +127,11 @@ func TestApply(t *testing.T) {
 		{"write f 3", "rm f", "d d/x=2 e f=3", "delete"},
 		{"rm f", "mv f g", "d d/x=2 e g=1", "delete"},
 		{"mv f g", "rm f", "d d/x=2 e g=1", "delete"},
+		{"write f 3; rm f", "mv f g", "d d/x=2 e g=3", "delete"},
+		{"mv f g", "write f 3; rm f", "d d/x=2 e g=3", "delete"},
+		{"write f 3; chmod f 6; rm f", "mv f g", "d d/x=2 e g=3:6", "delete"},
+		{"write f 3; rm f", "chmod f 7", "d d/x=2 e f=3:7", "delete"},
+		{"write f 3; rm f", "write f 4", "d d/x=2 e f=4", "delete"},
 		{"mv f g; rm g", "write f 3", "d d/x=2 e f=3", "delete"},
 		{"write d/y 3", "rm d/x, rm d", "d d/y=3 e f=1", "delete"},
 		{"rm d/x, rm d", "write d/y 3", "d d/y=3 e f=1", "delete"},
@@ -153,6 +159,19 @@ func TestApply(t *testing.T) {
 				t.Errorf("got %q with conflicts %q, want %q with %q", got, conflicts, c.want, c.conflicts)
 			}
 		})
+	}
+}
+
+// Logs from before KeepLastEdit must keep their effect.
+func TestOlderRenameBringsBackItsOwnContent(t *testing.T) {
+	head, a := newAuthor(0).tree, newAuthor('a')
+	apply(t, head, a.commit("write f 3"))
+	apply(t, head, a.commit("rm f"))
+	rename := newAuthor('b').commit("mv f g")
+	rename.KeepLastEdit = false
+	apply(t, head, rename)
+	if got, want := list(head), "d d/x=2 e g=1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -45,8 +45,8 @@
 //   - Only concurrent changes conflict, and no version outlives its replacement.
 //   - A save that another node has held for five seconds survives its author.
 //
-// There are two exceptions. A rename brings its version back if a later one was removed concurrently, and
-// a version that arrived before a crash may conflict with a change that is made before the restart.
+// There is one exception: a version that arrived before a crash may conflict with a change that is made
+// before the restart.
 //
 // A failure prints the scenario, every disk change and the history.
 package sim

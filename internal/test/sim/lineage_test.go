@@ -31,8 +31,6 @@ type save struct {
 	// parent is the save that the user saw and replaced, or nil.
 	parent *save
 	moved  bool
-	// vacated is true if a user has removed or renamed this save or a later one.
-	vacated bool
 	// unrecorded is true if a user changed it on a node that crashed, perhaps before recording its arrival.
 	// The change may then conflict with it; see docs/reference/limitations.md.
 	unrecorded bool
@@ -134,9 +132,6 @@ func (l *lineage) willVacate(m *machine, p id.Path, moves bool) {
 	if s != nil && moves {
 		s.moved = true
 	}
-	for ; s != nil; s = s.parent {
-		s.vacated = true
-	}
 }
 
 func (l *lineage) isContested(d document) bool {
@@ -197,19 +192,13 @@ func (l *lineage) look(m *machine, disk *memfs.FS, p id.Path) {
 		return
 	case now == last.save && !l.contested[now.document]:
 		fault("%q returned after its removal", now.text)
-	case last.save != nil && last.save.descendsFrom(now) && !l.mayRevive(now, last.save):
+	case last.save != nil && last.save.descendsFrom(now):
 		fault("%q replaced the newer %q", now.text, last.save.text)
 	}
 	l.disks[m][p] = sighting{save: now, since: time.Now()}
 	if now.author != m && now.sharedAt.IsZero() {
 		now.sharedAt = time.Now()
 	}
-}
-
-// mayRevive reports whether a rename of older may have raced with the removal of newer, which brings older
-// back; see docs/reference/limitations.md. A rename can be recorded as a removal.
-func (l *lineage) mayRevive(older, newer *save) bool {
-	return older.moved && newer.vacated && l.contested[older.document]
 }
 
 // lookEverywhere looks at all disks, and fails if a file has gone back. The nodes must be at rest.
@@ -314,7 +303,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 			case committed[s] == 0:
 				committed[s] = r
 				l.checkAttribution(s, commit)
-			case previous[s] == "" && !s.moved: // A move survives a concurrent removal.
+			case previous[s] == "" && !s.moved && !l.movedConcurrently(s): // A move survives a concurrent removal.
 				w.failf("%q was committed twice: in revisions %d and %d", s.text, committed[s], r)
 			}
 		}
@@ -332,6 +321,16 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.contested)
+}
+
+// movedConcurrently reports whether a user renamed a save that s descends from, while another changed it.
+func (l *lineage) movedConcurrently(s *save) bool {
+	for older := s.parent; older != nil; older = older.parent {
+		if older.moved {
+			return l.isContested(s.document)
+		}
+	}
+	return false
 }
 
 // checkReplaced verifies that the head has no save that a committed one has replaced. That would be a

@@ -75,6 +75,9 @@ func (t *Tree) Versions(e entry.ID) iter.Seq[entry.Version] {
 	return slices.Values(versions)
 }
 
+// CanUndelete implements rules.Tree.
+func (t *Tree) CanUndelete(e entry.ID) bool { return t.Head(e).State == entry.Deleted }
+
 // Alias implements rules.Tree.
 func (t *Tree) Alias(v entry.VersionID) (rules.Alias, bool) {
 	a, ok := t.aliases[v]

@@ -209,7 +209,8 @@ func (o *Outbox) Record(updates []reconcile.Update, changes []entry.Change, mess
 		b.Discard()
 		return err
 	}
-	if _, err := o.Add(b, meta.CommitCmd{Folder: o.ws.ID, Origin: meta.OriginEdit, Message: message, Changes: changes}); err != nil {
+	cmd := meta.CommitCmd{Folder: o.ws.ID, Origin: meta.OriginEdit, Message: message, Changes: changes, KeepLastEdit: true}
+	if _, err := o.Add(b, cmd); err != nil {
 		return err
 	}
 	tracked := o.proposals[len(o.proposals)-1].changes
