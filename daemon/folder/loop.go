@@ -158,7 +158,7 @@ func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
 		Now:          time.Now().UnixNano(),
 		Limit:        meta.MaxChanges,
 		Capabilities: l.ws.Capabilities(),
-		Original:     func(e entry.ID) (entry.ID, bool) { return l.tentative.Original(remote, e) },
+		Originals:    func(e entry.ID) []entry.ID { return l.tentative.Originals(remote, e) },
 		Reserved:     l.reserved,
 		Disturbed:    l.dirTimes.Disturbed,
 		Started:      l.dirTimes.Started(),

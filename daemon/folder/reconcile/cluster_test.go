@@ -135,7 +135,7 @@ func (n *node) send() bool {
 	if n.sent == len(n.outbox) {
 		return false
 	}
-	result, err := rules.Apply(n.head, rules.Commit{Changes: n.outbox[n.sent], Author: n.name, Revision: id.Revision(len(n.log) + 1)})
+	result, err := rules.Apply(n.head, rules.Commit{Changes: n.outbox[n.sent], Author: n.name, Revision: id.Revision(len(n.log) + 1), KeepLastEdit: true})
 	if err != nil {
 		n.failed("apply a commit of %s: %v", n.name, err)
 	}
@@ -192,6 +192,7 @@ func (n *node) plan() bool {
 	for _, r := range plan.Rebinds {
 		n.logf("rebind %.4s to %.4s", r.From, r.To)
 		n.synced.rebind(r)
+		n.dirty[r.From] = true
 		n.dirty[r.To] = true
 	}
 	for _, w := range plan.Waiting {

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/rules"
 )
 
 // Record is an entry of the synced tree. The zero Record means that there is none.
@@ -99,6 +100,7 @@ type Remote interface {
 	Head(entry.ID) entry.Version
 	Child(entry.Location) (entry.ID, bool)
 	Children(entry.ID) iter.Seq[entry.ID]
+	Alias(entry.VersionID) (rules.Alias, bool)
 }
 
 // Queued says how much of an entry has a queued change that Remote does not reflect yet.
@@ -124,9 +126,9 @@ type State struct {
 	Limit int
 	// Capabilities describes the disk. Stats must be normalized with it.
 	Capabilities vfs.Capabilities
-	// Original, if set, returns the entry of which a file is a conflict copy. Queued changes to that entry
-	// may end up in the copy.
-	Original func(entry.ID) (entry.ID, bool)
+	// Originals, if set, returns the entries of which a file is a conflict copy, or the copy of a copy.
+	// Queued changes to those entries may end up in the file.
+	Originals func(entry.ID) []entry.ID
 	// Reserved subtrees belong to transactions, so plans leave them alone. Within confines PlanLocal to
 	// one subtree. A local move across either boundary is a deletion and a new entry.
 	Reserved Subtrees

@@ -43,7 +43,8 @@ type Wait struct {
 	Reason Reason
 }
 
-// Rebind gives a record, and the parent field of its children, the ID that it was redirected to.
+// Rebind gives a record, and the parent field of its children, the ID that it was redirected to, or that
+// of the conflict copy that it has become. Both entries must be planned again.
 type Rebind struct{ From, To entry.ID }
 
 // RemotePlan is the result of PlanRemote. An entry that is not mentioned needs nothing.
@@ -137,6 +138,13 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.remove(Untrack, have)
 	case want.State == 0:
 		return p.recreate(have)
+	}
+	if misplaced || !wanted {
+		if o, ok := p.keepUnderName(have, want); ok {
+			return o
+		}
+	}
+	switch {
 	case want.State == entry.Redirected && !p.Synced.Get(want.Redirect).Exists():
 		return p.rebind(e, want.Redirect)
 	case want.State == entry.Forgotten, !wanted && !p.includes(p.syncedPaths.Of(have.Location), have.Kind):
@@ -157,16 +165,6 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.move(have, want.Location)
 	}
 	return p.install(have, want)
-}
-
-// undecidedOriginal returns the entry of which v is a conflict copy, if that has queued changes. The disk
-// may then have a later version of the copy's content, even under the name that the copy is about to take.
-func (p *remotePlanner) undecidedOriginal(v entry.Version) (entry.ID, bool) {
-	if p.Original == nil || v.Kind == entry.Dir {
-		return entry.ID{}, false
-	}
-	original, ok := p.Original(v.ID)
-	return original, ok && p.Queued(original) != QueuedNothing
 }
 
 // inObsoleteDir reports whether r is below an off-disk directory that will be installed somewhere else.

@@ -1,6 +1,8 @@
 package tentative
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -56,18 +58,39 @@ func (t *Tree) ForPlanner(remote *history.Tree) reconcile.Remote {
 	return sourcedTree{remote, t.fork.sources}
 }
 
-// Original implements reconcile.State.Original for a remote tree. It reads nothing if the queue is empty.
-func (t *Tree) Original(remote *history.Tree, e entry.ID) (entry.ID, bool) {
+// Originals implements reconcile.State.Originals for a remote tree. It reads nothing if the queue is empty.
+func (t *Tree) Originals(remote *history.Tree, e entry.ID) (originals []entry.ID) {
 	if t.outbox.Newest() == 0 {
-		return entry.ID{}, false
+		return nil
 	}
+	for original := recentOriginal(remote, e); original != entry.Root; original = originalOf(remote, original) {
+		if slices.Contains(originals, original) { // Name conflicts can go both ways.
+			break
+		}
+		originals = append(originals, original)
+	}
+	return originals
+}
+
+// recentOriginal is like originalOf, if all later versions of the copy were meant for another entry.
+func recentOriginal(remote *history.Tree, e entry.ID) entry.ID {
 	for x := range remote.Records(e, remote.Revision(e)) {
 		if x.CopyOf != entry.Root {
-			return x.CopyOf, true
+			return x.CopyOf
 		}
 		if _, diverted := remote.Alias(x.Version.Version); !diverted {
 			break
 		}
 	}
-	return entry.ID{}, false
+	return entry.Root
+}
+
+// originalOf returns the entry of which e is a conflict copy, or else entry.Root.
+func originalOf(remote *history.Tree, e entry.ID) entry.ID {
+	for x := range remote.Records(e, remote.Revision(e)) {
+		if x.CopyOf != entry.Root {
+			return x.CopyOf
+		}
+	}
+	return entry.Root
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/rules"
 )
 
 // syncedTree and remoteTree hold trees in which entries are only ever created.
@@ -26,9 +27,10 @@ func (syncedTree) ByInode(uint64) reconcile.Record    { return reconcile.Record{
 func (syncedTree) Children(entry.ID) iter.Seq[reconcile.Record] {
 	return func(func(reconcile.Record) bool) {}
 }
-func (t remoteTree) Head(e entry.ID) entry.Version       { return t[e] }
-func (remoteTree) Child(entry.Location) (entry.ID, bool) { return entry.ID{}, false }
-func (remoteTree) Children(entry.ID) iter.Seq[entry.ID]  { return func(func(entry.ID) bool) {} }
+func (t remoteTree) Head(e entry.ID) entry.Version           { return t[e] }
+func (remoteTree) Child(entry.Location) (entry.ID, bool)     { return entry.ID{}, false }
+func (remoteTree) Children(entry.ID) iter.Seq[entry.ID]      { return func(func(entry.ID) bool) {} }
+func (remoteTree) Alias(entry.VersionID) (rules.Alias, bool) { return rules.Alias{}, false }
 
 type receiver struct {
 	*Queue

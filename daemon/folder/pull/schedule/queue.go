@@ -315,14 +315,20 @@ func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.Rem
 			q.jobs[lane] = append(q.jobs[lane], job.Bytes)
 		}
 	}
+	for _, r := range plan.Rebinds {
+		if c.head(r.From).IsLive() { // It has lost its file to a conflict copy, and must be installed anew.
+			q.setPhase(get(r.From), queued, reconcile.Wait{})
+			q.wake(r.From)
+			q.Recheck(r.From)
+		} else {
+			q.remove(r.From)
+		}
+		q.Recheck(r.To)
+	}
 	for _, e := range ids {
 		if !mentioned[e] {
 			q.remove(e)
 		}
-	}
-	for _, r := range plan.Rebinds {
-		q.remove(r.From)
-		q.Recheck(r.To)
 	}
 	return jobs
 }
