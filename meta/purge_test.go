@@ -161,6 +161,6 @@ func TestRenameAfterEditAndDeletion(t *testing.T) {
 			w.purge("f")
 		}
 		w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: rename, KeepLastEdit: true}))
-		w.wantTree("g=" + want)
+		w.wantTree("g: " + want)
 	}
 }
