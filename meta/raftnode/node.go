@@ -153,6 +153,8 @@ type Node struct {
 	large   chan struct{} // semaphore for validating large bodies
 	nudges  chan uint64   // from onApplied to nudgeLoop
 
+	appending appending // see awaitPredecessor
+
 	// started is set to raft once it exists. Request handlers use it because they can run
 	// earlier.
 	started atomic.Pointer[raft.Raft]

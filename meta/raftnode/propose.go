@@ -49,11 +49,14 @@ func (e *NotLeaderError) Error() string {
 // brief outcome. A Refused outcome is not an error. Errors include *NotLeaderError, ErrUnknown
 // and ErrStopped.
 //
-// Concurrent calls share log writes and are appended in the order they arrive. A caller that
-// pipelines the proposals of one lane must start them in sequence.
+// Concurrent calls share log writes. A proposal that arrives before its predecessor in the lane
+// waits briefly for it.
 func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
 	if !n.IsLeader() {
 		return meta.Outcome{}, n.notLeader()
+	}
+	if err := n.awaitPredecessor(ctx, env); err != nil {
+		return meta.Outcome{}, fmt.Errorf("propose: %w", err)
 	}
 	select {
 	case n.slots <- struct{}{}:
@@ -67,9 +70,14 @@ func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (
 	if err != nil {
 		return meta.Outcome{}, fmt.Errorf("propose: %w", err)
 	}
+	defer n.appending.remove(env)
 	var index uint64
 	for i, data := range entries {
-		wait := i == len(entries)-1 || i%partsInFlight == partsInFlight-1
+		isLast := i == len(entries)-1
+		if isLast {
+			n.appending.add(env)
+		}
+		wait := isLast || i%partsInFlight == partsInFlight-1
 		if index, err = n.append(ctx, data, wait); err != nil {
 			// Parts that were already appended have no effect without the last one.
 			return meta.Outcome{}, fmt.Errorf("propose: %w", err)

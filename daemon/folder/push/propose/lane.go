@@ -139,8 +139,8 @@ func (l *Lane) syncLoop(ctx context.Context) error {
 const (
 	// maxInFlight is the number of proposals of up to pipelineBytes that may await a response.
 	maxInFlight, pipelineBytes = 8, 16 << 10
-	// headStart makes it unlikely that a proposal overtakes its predecessor. If it does, the state
-	// machine refuses it, and it is sent again.
+	// headStart makes it unlikely that a proposal overtakes its predecessor. If it does, the leader
+	// holds it back for a while. After that the state machine refuses it, and it is sent again.
 	headStart = 2 * time.Millisecond
 )
 
