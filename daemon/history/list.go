@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
@@ -67,6 +68,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 
 	search := strings.ToLower(r.Search)
 	scanned := 0
+	origins := make(map[id.Revision]origin)
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
 			page.Next = formatCursor(page.Revision, after)
@@ -77,7 +79,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		if r.Deleted != (x.Entry.Kind == entry.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
 			return nil
 		}
-		e, ok, err := s.listEntry(v, f.ID, x)
+		e, ok, err := s.listEntry(v, f.ID, x, origins)
 		if err != nil {
 			return err
 		}
@@ -96,8 +98,16 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	return page, ignoreStop(err)
 }
 
-// listEntry describes x. It reports false if x is absent and cannot be undeleted.
-func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.ListEntry, ok bool, err error) {
+// origin says when and where a revision was made.
+type origin struct {
+	time time.Time
+	node string
+	save api.Save
+}
+
+// listEntry describes x. It reports false if x is absent and cannot be undeleted. It adds to origins, because
+// the entries of a large directory share few revisions.
+func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version, origins map[id.Revision]origin) (e api.ListEntry, ok bool, err error) {
 	if x.Entry.Kind == entry.Absent {
 		d, ok, err := deletionOf(v, f, x)
 		if err != nil {
@@ -112,15 +122,20 @@ func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version) (e api.Lis
 		}
 		x = d.last
 	}
-	c, _, err := v.Commit(f, x.Revision)
-	if err != nil {
-		return e, false, err
+	o, known := origins[x.Revision]
+	if !known {
+		c, _, err := v.Commit(f, x.Revision)
+		if err != nil {
+			return e, false, err
+		}
+		o = origin{time: c.Time, node: s.source.nodeName(c.Node), save: s.saveOf(v, c)}
+		origins[x.Revision] = o
 	}
 	e.Path, e.PathB64 = api.EncodePath(string(x.Path))
 	e.PathState = *pathState(v, f, x)
-	e.Time = c.Time
-	e.Node = s.source.nodeName(c.Node)
-	e.Save = s.saveOf(v, c)
+	e.Time = o.time
+	e.Node = o.node
+	e.Save = o.save
 	return e, true, nil
 }
 
