@@ -17,7 +17,7 @@ readonly E2E=./internal/test/e2e
 
 # The extended end-to-end tests that .ci/run runs. .ci/soak runs the others.
 readonly GATE_TESTS=(
-  TestBrowserSetup TestBrowserHistory TestBrowserFiles TestFreeAndKeep TestBrowserAttacks
+  TestBrowserManageFoldersAndMachines TestBrowserHistory TestBrowserFiles TestFreeAndKeep TestBrowserAttacks
   TestKillLoop TestProposalIsAppliedOnceWhenTheLeaderDies TestKillDuringGC
   TestMergeText TestLaggingNodePreservesLocalWrites
   TestQuorumLossAndReturn TestRemovedNodeLosesAccess TestRecover TestBackupAndRestore TestUpgradeToNewRules

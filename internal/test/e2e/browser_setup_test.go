@@ -13,7 +13,7 @@ import (
 
 // A new machine joins by pasting an invite, picks an existing folder, leaves and begins afresh,
 // all in one tab.
-func TestBrowserSetUp(t *testing.T) {
+func TestBrowserJoinAndLeave(t *testing.T) {
 	ctx := testContext(t, 10*time.Minute)
 	b := newBrowser(t, ctx)
 	c := startCluster(t, ctx, 1, withoutProxies)

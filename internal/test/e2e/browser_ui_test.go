@@ -112,7 +112,7 @@ func TestBrowserOffline(t *testing.T) {
 	waitContent(t, u.ctx, treePath(u.laptop, "plan.md"), "oops")
 }
 
-func TestBrowserSetup(t *testing.T) {
+func TestBrowserManageFoldersAndMachines(t *testing.T) {
 	u := newUITest(t)
 	u.signIn(u.desktop)
 	u.see("No folders yet")
