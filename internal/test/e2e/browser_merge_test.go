@@ -3,6 +3,8 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 )
 
 // conflict makes both machines write a file at once. The laptop's version wins.
@@ -25,7 +27,22 @@ func TestBrowserMerge(t *testing.T) {
 	// Edits that do not overlap take one click.
 	u.save(u.desktop, "plan.md", tripPlan("Monday"))
 	u.conflict("plan.md", byBus("Monday"), tripPlan("Friday"))
+	u.see("1 conflict is open")
+	u.audit("overview-conflict")
+
+	// On a phone, the short banner has the action.
+	u.do(chromedp.EmulateViewport(375, 667))
+	u.until("a short header", `() => {
+		const {bottom} = document.querySelector(".banners").getBoundingClientRect();
+		return bottom < innerHeight / 3 || bottom;
+	}`)
+	u.until("an action that nothing covers", `() => {
+		const action = `+findControl+`("Resolve");
+		const {top, right} = action.getBoundingClientRect();
+		return document.elementFromPoint(right - 5, top + 15) === action;
+	}`)
 	u.click("Resolve")
+	u.do(chromedp.EmulateViewport(1280, 800))
 	u.see("What this machine changed")
 	u.see("What laptop changed")
 	u.until("each machine's own edit", `() => [...document.querySelectorAll(".line.insert .text")].map((e) => e.innerText).join("|") ===

@@ -1,6 +1,9 @@
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
 
-/** Banners holds a page's notices. A phone shows only the start of the first until the user asks for all. */
+/**
+ * Banners holds a page's notices. Until the user asks for all, a phone shows only the start of the first, and its action
+ * if that has the class "shortcut".
+ */
 export function Banners({ children }) {
   const box = useRef();
   const [open, setOpen] = useState(false);

@@ -133,7 +133,7 @@ function remedy(problem, status) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
     case "conflicts_open":
-      return { hint: "Both versions are kept until you choose", actions: link("#/conflicts", "Resolve") };
+      return { hint: "Both versions are kept until you choose", actions: html`<a class="button shortcut" href="#/conflicts">Resolve</a>` };
     case "deletions_held":
       return { hint: "Revert to bring the files back, or approve to delete them on every machine", actions: decide };
     case "suspect_files":
@@ -231,6 +231,7 @@ function remedy(problem, status) {
 export function Problems({ status, only }) {
   return status.problems.map((problem, i) => {
     if (problem.code === "urgent_alert") return null; // See Alerts.
+    if (problem.cause?.code === "files_stranded") return null; // See Stranded.
     if (only && problem.folder && problem.folder !== only) return null;
     const { message, hint, actions, paths, tone = "warn" } = { ...status.messages.problems[i], ...remedy(problem, status) };
     return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone=${tone} actions=${actions}>

@@ -74,6 +74,7 @@ function FolderRow({ folder, status }) {
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
     </div>
     <div class="inline">
+      ${folder.conflicts_open > 0 && html`<a class="button" href="#/conflicts">Resolve conflicts</a>`}
       <a class="button" href=${folderURL(name, "timeline")}><${Icon} name="clock" />History</a>
       <${PauseButton} folder=${folder} />
     </div>
