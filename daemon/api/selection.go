@@ -114,4 +114,7 @@ type Stranded struct {
 	// Path is the freed or excluded path that has the first of them.
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
+	// Unsent is true if the files are new or changed, in a place that the folder has or had. They then
+	// count as blocked, and leftover copies and files in other places are not described.
+	Unsent bool `json:"unsent,omitempty"`
 }

@@ -173,7 +173,7 @@ type Engine struct {
 
 	transactions *Transactions
 	stillSynced  *stillSynced
-	stranded     strandedSearch
+	stranded     *strandedSearch
 	// selection is Options.Only without what the local ignore rules match, once start has read them.
 	selection atomic.Pointer[ignore.Only]
 
@@ -218,7 +218,7 @@ func New(o Options) *Engine {
 	e.selection.Store(o.Only)
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
 	e.stillSynced = newStillSynced()
-	e.stranded.requests = make(chan chan struct{})
+	e.stranded = newStrandedSearch()
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.includes, ReceiveOnly: e.policy.ReceiveOnly,

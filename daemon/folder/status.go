@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
+	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -47,8 +48,9 @@ type snapshot struct {
 	reserved   []id.Path
 	// undiscarded has the reserved subtrees whose transactions cannot be discarded.
 	undiscarded []Blocked
-	// stillSynced and ignoredHere are described at Info.
+	// stillSynced, ignoredHere and stranded are described at Info.
 	stillSynced, ignoredHere int
+	stranded                 vacate.Stranded
 	// changed is closed when there is a newer snapshot.
 	changed chan struct{}
 }
@@ -208,6 +210,8 @@ type Info struct {
 	StillSynced int
 	// IgnoredHere counts the paths of the head that this node's own ignore rules leave out. It lags too.
 	IgnoredHere int
+	// Stranded is the result of the last search of the excluded places. See RefreshStranded.
+	Stranded vacate.Stranded
 }
 
 // Info returns the folder's state without waiting for the engine.
@@ -227,7 +231,7 @@ func (e *Engine) Info() (Info, error) {
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
 		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced, IgnoredHere: s.ignoredHere,
-		FirstSkipped: s.pulls.FirstSkipped,
+		FirstSkipped: s.pulls.FirstSkipped, Stranded: s.stranded,
 	}
 	if info.Held = e.deletes.Held(); info.Held != nil {
 		info.LocalChanges += info.Held.Deletes
@@ -292,6 +296,10 @@ func (e *Engine) Problems(limit int) Problems {
 		} else {
 			out.Blocked++
 		}
+	}
+	if s.stranded.Unsent {
+		out.Blocked += s.stranded.Files
+		sample(Blocked{s.stranded.Path, strandedReason(s.stranded)})
 	}
 	for p, cause := range s.local.LocalOnly {
 		sample(Blocked{p, cause})

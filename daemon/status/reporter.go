@@ -88,6 +88,9 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		return api.Status{}, err
 	}
 	r.Folders.WaitKnown(ctx)
+	for _, e := range r.Folders.Engines() {
+		e.RefreshStranded()
+	}
 	r.Cluster.Interruptions.tick() // the process may have only just resumed
 	// Read the counter before the state, so that a concurrent change wakes the next request.
 	change, _ := r.Changes.current()
@@ -123,10 +126,6 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 			return st, err
 		}
 		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
-		if found := e.Stranded(); found.Files > 0 { // Not in folderStatus, which also runs unasked.
-			fst.Stranded = &api.Stranded{Files: found.Files}
-			fst.Stranded.Path, fst.Stranded.PathB64 = api.EncodePath(string(found.Path))
-		}
 		st.Folders = append(st.Folders, fst)
 	}
 	slices.SortFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -196,6 +195,10 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		FirstSkipped:  string(info.FirstSkipped),
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
 	}
+	if found := info.Stranded; found.Files > 0 {
+		st.Stranded = &api.Stranded{Files: found.Files, Unsent: found.Unsent}
+		st.Stranded.Path, st.Stranded.PathB64 = api.EncodePath(string(found.Path))
+	}
 	if time.Since(watch.LastOverflow) < noticePeriod {
 		st.EventsLost = watch.LastOverflow
 		st.Rescanning = watch.RescanPending
@@ -256,6 +259,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		return res, notLocalError(rec.Name)
 	}
 	r.Folders.WaitKnown(ctx)
+	e.RefreshStranded()
 	v := r.Machine.View()
 	defer v.Close()
 	c := r.Cluster.snapshot()

@@ -174,6 +174,9 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	if err != nil {
 		return err
 	}
+	if err := e.CheckStranded(ctx); err != nil {
+		return err
+	}
 	if len(nodes) > 0 {
 		dropped, err := w.waitPeers(ctx, f, rev, nodes)
 		if err != nil {
@@ -293,6 +296,9 @@ func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
 	if blocked, ok := errors.AsType[*folder.BlockedError](err); ok {
 		cause := &reason.Reason{Code: reason.PathsBlocked, Count: len(blocked.Paths)}
 		return waitFailed(name, cause).WithPaths(qualifiedPaths(name, blocked.Paths))
+	}
+	if stranded, ok := errors.AsType[*folder.StrandedError](err); ok {
+		return waitFailed(name, stranded.Reason())
 	}
 	if unstored, ok := errors.AsType[*content.UnstoredError](err); ok {
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -72,6 +72,9 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	if err := e.Unsent(); err != nil {
 		return err
 	}
+	if err := e.CheckStranded(ctx); err != nil {
+		return err
+	}
 	dropped, err := w.waitTaken(ctx, f, nodes)
 	if err != nil {
 		return err

@@ -101,7 +101,7 @@ var folderMessages = table{
 	reason.FilesStranded: {
 		text: "{count} files on this machine do not sync, because they are in freed or excluded places such as {path}",
 		one:  "1 file on this machine does not sync, because {path} is freed or excluded",
-		hint: "to sync that again, run `lockstep folder keep {folder}:{path}`",
+		hint: "move or ignore what you saved there, or sync that place again with `lockstep folder keep {folder}:{path}`",
 	},
 	reason.Unwatched: {
 		text: "{count} directories cannot be watched and are scanned periodically",

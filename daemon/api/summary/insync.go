@@ -52,9 +52,17 @@ func LocalNode(f api.FolderStatus, name string) api.FolderNode {
 	return api.FolderNode{
 		Name: name, Self: true, Online: true, AppliedRevision: f.AppliedRevision,
 		Paused: f.State == api.StatePaused, Halted: f.State == api.StateHalted, Partial: f.Only != "",
-		Blocked: len(f.Blocked) - neverSynced, NeverSynced: neverSynced,
+		Blocked: len(f.Blocked) - neverSynced + unsentStranded(f), NeverSynced: neverSynced,
 		Held: heldDeletions(f), LocalOnly: len(f.LocalOnly), Skipped: f.Skipped,
 	}
+}
+
+// unsentStranded counts the files in freed or excluded places that keep the folder out of sync.
+func unsentStranded(f api.FolderStatus) int {
+	if f.Stranded == nil || !f.Stranded.Unsent {
+		return 0
+	}
+	return f.Stranded.Files
 }
 
 func neverSyncedPaths(f api.FolderStatus) (n int) {

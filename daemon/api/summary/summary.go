@@ -168,8 +168,8 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	if slices.ContainsFunc(f.Blocked, func(b api.BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
-	if s := f.Stranded; s != nil {
-		out.add(reason.Reason{Code: reason.FilesStranded, Folder: f.Name, Path: s.Path, Count: s.Files})
+	if f.Stranded != nil {
+		out.add(strandedReason(f))
 	}
 	out.addCount(reason.StillSynced, f.Name, f.StillSynced)
 	out.addCount(reason.IgnoredHere, f.Name, f.IgnoredHere)
@@ -310,6 +310,9 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 			out = append(out, b.Cause)
 		}
 	}
+	if unsentStranded(f) > 0 {
+		out.add(strandedReason(f))
+	}
 	for _, h := range f.Held {
 		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
 	}
@@ -329,6 +332,10 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 		}
 	}
 	return out
+}
+
+func strandedReason(f api.FolderStatus) reason.Reason {
+	return reason.Reason{Code: reason.FilesStranded, Folder: f.Name, Path: f.Stranded.Path, Count: f.Stranded.Files}
 }
 
 func haltReason(f api.FolderStatus) *reason.Reason {

@@ -89,16 +89,34 @@ func TestCachesGoWithTheirDirectory(t *testing.T) {
 }
 
 func TestFindStranded(t *testing.T) {
-	foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
-		f.Edit("write .lockstepignore=x a=1 d/a=1 d/e/.lockstepignore=y d/e/.DS_Store=1 d/e/x=1 d/e/y/z=1 d/e/sub/work=1 d/e/work=1")
-		only, err := ignore.ParseOnly("*,!/d/e")
-		f.Must(err)
-		disk, err := f.Workspace.Open()
-		f.Must(err)
-		defer disk.Close()
-		want := vacate.Stranded{Files: 2, Path: "d/e"}
-		if got := vacate.FindStranded(t.Context(), disk, only, nil); got != want {
-			t.Errorf("got %+v, want %+v", got, want)
-		}
-	})
+	for _, test := range []struct {
+		name, only, edit string
+		want             vacate.Stranded
+	}{
+		{"leftover copy", "*,!/d", "write a=2", vacate.Stranded{Files: 1, Path: "d"}},
+		{"copy with another time", "*,!/d", "write d/a=1", vacate.Stranded{Files: 1, Path: "d"}},
+		{"edit", "*,!/d", "write d/a=22", vacate.Stranded{Files: 1, Path: "d", Unsent: true}},
+		{"edit of the same size", "*,!/d", "write d/a=2", vacate.Stranded{Files: 1, Path: "d", Unsent: true}},
+		{"new files", "*,!/d", "write d/b=1 d/sub/c=1", vacate.Stranded{Files: 2, Path: "d", Unsent: true}},
+		{"place that never synced", "*,!*.iso", "write d/b.iso=1", vacate.Stranded{Files: 1, Path: "d/b.iso"}},
+		{
+			"ignored files", "*,!/d/e",
+			"write .lockstepignore=x d/e/.lockstepignore=y d/e/.DS_Store=1 d/e/x=1 d/e/y/z=1 d/e/sub/work=1 d/e/work=1",
+			vacate.Stranded{Files: 2, Path: "d/e"},
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			foldertest.Run(t, func(t *testing.T, f *foldertest.Folder) {
+				given(f, "write a=1 d/a=1")
+				f.Edit(test.edit)
+				only, err := ignore.ParseOnly(test.only)
+				f.Must(err)
+				got, err := vacate.FindStranded(t.Context(), f.Workspace, only, nil)
+				f.Must(err)
+				if got != test.want {
+					t.Errorf("got %+v, want %+v", got, test.want)
+				}
+			})
+		})
+	}
 }

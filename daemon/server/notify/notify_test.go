@@ -119,3 +119,15 @@ func TestCommandFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkInFreedPlaceIsReported(t *testing.T) {
+	now := time.Now()
+	st := api.Status{Folders: []api.FolderStatus{{Name: "docs", Stranded: &api.Stranded{Files: 1, Path: "videos", Unsent: true}}}}
+	st.Problems = summary.Problems(st, now)
+	var conditions tracker
+	conditions.update(st, now)
+	due := conditions.update(st, now.Add(errorDelay))[kindError]
+	if len(due) != 1 || !due[0].Cause.Is(reason.FilesStranded) {
+		t.Errorf("got %+v, want an error about the file", due)
+	}
+}

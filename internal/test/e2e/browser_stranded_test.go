@@ -24,6 +24,7 @@ func TestBrowserJoinPartAndSaveOutsideIt(t *testing.T) {
 
 	writeFile(t, u.laptop, "videos/script", []byte("work"))
 	u.see("1 file on this machine does not sync")
+	u.see("Out of sync")
 	u.audit("stranded")
 	file := folderName + ":videos/script"
 	for _, command := range [][]string{{"status"}, {"why", file}} {
@@ -36,4 +37,5 @@ func TestBrowserJoinPartAndSaveOutsideIt(t *testing.T) {
 	lockstep(t, u.ctx, u.laptop, 0, "folder", "keep", file)
 	u.expect("videos/script", "work")
 	u.seeNo("does not sync")
+	u.see("In sync")
 }

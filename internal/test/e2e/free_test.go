@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -201,6 +203,49 @@ func TestFreeAgainAfterCrash(t *testing.T) {
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	checkOnDisk(t, b, false, "videos")
 	checkOnDisk(t, a, true, "videos/film", "videos/2026/clip")
+}
+
+func TestWorkInFreedDirectoryIsNotInSync(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startWithVideos(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	awaitInSync := func(want bool) {
+		t.Helper()
+		for _, n := range []*harness.Node{a, b} {
+			must(t, harness.Until(ctx, "the state on "+n.Name, func() error {
+				f, err := n.Folder(ctx, folderName)
+				if err != nil {
+					return err
+				}
+				isOutOfSync := f.Reasons[0].Is(reason.OutOfSync)
+				if f.InSync != want || isOutOfSync == want {
+					return errors.New(f.Summary)
+				}
+				return nil
+			}))
+		}
+	}
+	lockstep(t, ctx, b, 0, "folder", "free", folderName+":videos", "--yes")
+	lockstep(t, ctx, b, 0, "wait", "--all")
+	lockstep(t, ctx, b, 0, "status", "--check")
+
+	writeFile(t, b, "videos/script", []byte("work"))
+	advice := "lockstep folder keep " + folderName + `:"videos"`
+	checkFails(t, ctx, b, 1, []string{advice}, "wait")
+	checkFails(t, ctx, b, 1, []string{advice}, "wait", "--peers")
+	awaitInSync(false)
+	for _, n := range c.Nodes {
+		res := lockstep(t, ctx, n, 5, "status", "--check")
+		t.Log(res.Stdout, res.Stderr)
+	}
+
+	// The other machine sees the remedy without a command on this one.
+	must(t, os.Rename(treePath(b, "videos/script"), treePath(b, "script")))
+	awaitInSync(true)
+	lockstep(t, ctx, b, 0, "wait", "--all")
+	lockstep(t, ctx, b, 0, "status", "--check")
 }
 
 func TestFreeLeavesLocallyIgnoredFiles(t *testing.T) {

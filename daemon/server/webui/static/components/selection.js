@@ -144,10 +144,10 @@ export function Stranded({ status, only }) {
     if (only && name !== only) return null;
     const path = pathOf(stranded);
     const actions = html`<${Button} action=${() => keep(name, path)}>Keep on this machine<//>`;
-    return html`<${Notice} key=${name} tone="warn" actions=${actions}>
+    return html`<${Notice} key=${name} tone=${stranded.unsent ? "warn" : "info"} actions=${actions}>
       <strong>${!only && `${name}: `}${count(stranded.files, "file")} on this machine ${stranded.files === 1 ? "does" : "do"} not sync</strong>
       <p>
-        What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other machines. Move it, or
+        What is saved in a freed or excluded place, such as <code>${display(path)}</code>, is not sent to your other machines. Move or ignore it, or
         sync that place again here or with <code>lockstep folder keep</code>.
       </p>
     <//>`;
