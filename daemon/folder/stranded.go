@@ -20,8 +20,10 @@ const (
 	strandedPatience = 500 * time.Millisecond
 	// quickStrandedSearch is the duration up to which a search is repeated for every request.
 	quickStrandedSearch = 100 * time.Millisecond
-	// maxStrandedRest limits the pause after a slower search.
-	maxStrandedRest = time.Minute
+	// strandedRestFactor is how many times its duration a slower search is followed by a pause.
+	strandedRestFactor = 20
+	// maxStrandedRest limits that pause.
+	maxStrandedRest = 15 * time.Second
 	// strandedRecheck is how often the search is repeated while there are unsent files. Peers would
 	// otherwise keep reporting files that the user has moved.
 	strandedRecheck = 2 * time.Second
@@ -99,7 +101,7 @@ func (e *Engine) runStranded(ctx context.Context) error {
 		close(done)
 		if took := time.Since(start); took > quickStrandedSearch {
 			e.stranded.resting.Store(true)
-			if ctxutil.Sleep(ctx, min(recountRestFactor*took, maxStrandedRest)) != nil {
+			if ctxutil.Sleep(ctx, min(strandedRestFactor*took, maxStrandedRest)) != nil {
 				return nil
 			}
 			e.stranded.resting.Store(false)

@@ -3242,6 +3242,8 @@ components:
           type: string
         path_b64:
           type: string
+        unsent:
+          type: boolean
       type: object
     Tag:
       additionalProperties: false
