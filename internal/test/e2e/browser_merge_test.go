@@ -36,6 +36,7 @@ func TestBrowserMerge(t *testing.T) {
 		const {bottom} = document.querySelector(".banners").getBoundingClientRect();
 		return bottom < innerHeight / 3 || bottom;
 	}`)
+	u.until("room for the message", `() => document.querySelector(".banners .grow").clientWidth > 100`)
 	u.until("an action that nothing covers", `() => {
 		const action = `+findControl+`("Resolve");
 		const {top, right} = action.getBoundingClientRect();
