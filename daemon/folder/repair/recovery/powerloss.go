@@ -22,6 +22,7 @@ import (
 //	It is a database with a log.      SQLite recovers it, so the row stays.
 //	It is in an earlier state.        The row goes back to that state, even if it was deleted.
 //	It has any other content.         The file goes to tornDir, and the row is marked as lost.
+//	It is intact under a new name.    The user renamed it, so the row stays.
 //	It is missing.                    The row is marked as lost.
 type check struct {
 	ws   *workspace.Workspace
@@ -38,6 +39,8 @@ type check struct {
 	found map[entry.ID]local.Row
 	// replaced has the locations at which the user has put another kind of entry.
 	replaced map[entry.Location]bool
+	// renamed has the files at risk that the user has moved, and that still have their content.
+	renamed map[entry.ID]bool
 	// undeleted has the entries whose deletion the disk lost, if their rows can return by themselves.
 	undeleted map[entry.ID]bool
 	// rewound is true if the disk lost a move or any other deletion.
@@ -71,7 +74,7 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 		ws: ws, fs: f, rows: ws.Local.Tree(ws.ID), states: map[entry.ID][]local.Row{},
 		byInode: map[uint64][]local.Row{}, byLocation: map[entry.Location][]local.Row{},
 		found: map[entry.ID]local.Row{}, replaced: map[entry.Location]bool{}, held: map[uint64]int64{},
-		undeleted: map[entry.ID]bool{},
+		renamed: map[entry.ID]bool{}, undeleted: map[entry.ID]bool{},
 	}
 	if err := c.load(state.Durable); err != nil {
 		return err
@@ -137,12 +140,29 @@ func (c *check) walk(ctx context.Context) error {
 			c.pending[level+1] = append(c.pending[level+1], s)
 		case changeTime(s.stat) > c.latest:
 			c.replaced[s.Location] = true
+			c.noteRenamed(ctx, s)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// noteRenamed checks whether a file that the user has put at s is an entry at risk. Its content must match,
+// because the inode may have been reused and the file may be damaged.
+func (c *check) noteRenamed(ctx context.Context, s sighting) {
+	if s.stat.Kind != vfs.File || s.stat.Ino == 0 || s.stat.Nlink > 1 {
+		return
+	}
+	r := c.rows.ByInode(s.stat.Ino)
+	if c.states[r.ID] == nil || r.Stat.MTime != s.stat.MTime {
+		return
+	}
+	content, err := readContent(ctx, c.fs, s.path, s.stat)
+	if err == nil && sameContent(r.Content, content) {
+		c.renamed[r.ID] = true
+	}
 }
 
 // list queues the names in a directory. The scanner reports those that cannot be examined.
@@ -331,7 +351,7 @@ func (c *check) record(b *local.Batch) {
 				continue
 			case drop:
 				update(c.ws, b, r, local.Row{})
-			case lost, c.states[r.ID] != nil && !c.replaced[r.Location]:
+			case lost, c.states[r.ID] != nil && !c.replaced[r.Location] && !c.renamed[r.ID]:
 				update(c.ws, b, r, asLost(r))
 			default:
 				continue

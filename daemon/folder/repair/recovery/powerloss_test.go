@@ -93,6 +93,7 @@ func TestEditsAroundPowerLossAreCommitted(t *testing.T) {
 		"edit of a durable file": {after: "write safe=mine", want: "risky=new safe=mine"},
 		"deleted durable file":   {after: "rm safe", want: "risky=new"},
 		"renamed durable file":   {after: "mv safe moved", want: "moved=1 risky=new"},
+		"renamed file at risk":   {before: "fsync risky", after: "mv risky moved", want: "moved=new safe=1"},
 		"new empty file":         {after: "write empty=", want: "empty= risky=new safe=1"},
 	} {
 		t.Run(name, func(t *testing.T) {
