@@ -11,6 +11,7 @@ import (
 var groups = []string{
 	"node",    // the process and its wiring
 	"server",  // what clients talk to
+	"share",   // sharing one folder with a guest
 	"status",  // observing and diagnosing
 	"storage", // where history is kept
 	"history", // reading and rewinding history

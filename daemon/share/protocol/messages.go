@@ -1,0 +1,207 @@
+// Package protocol defines what a guest and a member say to each other. It has its own version, and
+// contains nothing of the owner's log, rows, packs or conflict rules, so the two can be upgraded separately.
+//
+// Both ends are untrusted. Every message is bounded in size and is checked before it is used.
+package protocol
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Owner is the owner's cluster, as one guest sees it through one member. A member implements it for each
+// guest, and Client implements it over the network. An error that is not a *Refusal is temporary, and
+// every call is safe to repeat. It is safe for concurrent use.
+type Owner interface {
+	// Accept redeems an invitation for the caller's key. It is the only call that a stranger may make.
+	Accept(ctx context.Context, secret Secret) (Grant, error)
+	// Follow passes the feed after the cursor to emit, and then waits for more, until ctx is done or
+	// emit fails. The first item is a Grant.
+	Follow(ctx context.Context, after Cursor, emit func(Item) error) error
+	// Read passes parts of visible versions to got, with their indexes in parts. data is valid only
+	// during the call, and is not verified. Parts that cannot be supplied now are left out.
+	Read(ctx context.Context, parts []Part, got func(i int, data []byte) error) error
+	// Commit uploads the content that a save needs and commits it, once however often it is called. content
+	// has one file for each change with Upload set, in order, as written by FileWriter.
+	Commit(ctx context.Context, save Save, content io.Reader) (Receipt, error)
+}
+
+// Secret is the single-use secret of an invitation. The owner stores only its hash.
+type Secret [32]byte
+
+// Contact says where to reach a member.
+type Contact struct {
+	Key       id.Node
+	Addresses []string
+}
+
+// Grant describes a share to its guest. The feed repeats it whenever it changes.
+type Grant struct {
+	// Folder is the folder's name at the owner, and Guest is the name under which the guest's changes appear.
+	Folder, Guest string
+	// Owner is the name of the machine that created the share.
+	Owner string
+	Write bool
+	// Expires is zero if the share does not expire.
+	Expires time.Time
+	// Quota and Used are in bytes. A Quota of 0 is unlimited.
+	Quota, Used int64
+	// Members lists all members that can be dialed.
+	Members []Contact
+}
+
+// Cursor is a position in the owner's history of the folder. The zero Cursor is before the first batch.
+type Cursor struct {
+	Revision uint64
+	Hash     [8]byte
+}
+
+// Item is one message of the feed. Exactly one field is set.
+type Item struct {
+	Grant *Grant
+	Batch *Batch
+	// Purged lists visible versions whose content the owner has erased.
+	Purged []VersionRef
+	// CaughtUp means that the guest has everything that this member knows of.
+	CaughtUp *CaughtUp
+}
+
+// CaughtUp ends a run of batches.
+type CaughtUp struct {
+	// Current is false if the member is cut off from its cluster, so that it may be behind and cannot commit.
+	Current bool
+}
+
+// Batch is one revision, or a page of one. The first revision of a feed has the entries that were live at
+// the grant, or at the next revision that is retained. Pruned revisions are merged into the next one.
+type Batch struct {
+	// More is true on all pages but the last. A revision is published as a whole, with the header of its last page.
+	More     bool
+	Versions []Version
+
+	Cursor     Cursor
+	Author     id.Node
+	AuthorName string
+	Time       time.Time
+	// Conflicts lists the conflicts that the revision opened, and Closed the copies of those that it closed.
+	Conflicts []Conflict
+	Closed    []entry.ID
+}
+
+// Value is the state of a file, directory or symlink. The zero Value means that there is none. Owners,
+// extended attributes and all permissions but Executable are never sent.
+type Value struct {
+	Kind   entry.Kind
+	Parent entry.ID
+	Name   string
+	// Size and Hash are a file's length and BLAKE3-256.
+	Size int64
+	Hash id.Digest
+	// Tree is the root of the file's chunk tree. Only the feed sets it.
+	Tree       id.Digest
+	Target     string
+	Executable bool
+	ModTime    entry.Time
+}
+
+// Version is what a revision made of an entry. Value is zero if the guest may not see it.
+type Version struct {
+	Entry   entry.ID
+	Version entry.VersionID
+	State   entry.State
+	Value   Value
+	// Redirect is the surviving entry if State is entry.Redirected.
+	Redirect entry.ID
+	// CopyOf is the entry that won, if this version creates a conflict copy.
+	CopyOf entry.ID
+	Saved  entry.Time
+	Purged bool
+}
+
+// VersionRef names a version.
+type VersionRef struct {
+	Entry   entry.ID
+	Version entry.VersionID
+}
+
+// Conflict is an open conflict between two visible entries.
+type Conflict struct {
+	Entry, Copy entry.ID
+	// Kind is a word such as "edit/edit". A guest must accept words that it does not know.
+	Kind string
+	// Base is the version that both sides started from, or zero if there is none or it is not visible.
+	Base entry.VersionID
+}
+
+// Part selects a chunk of a version, or a node of its chunk tree, by position and never by hash.
+type Part struct {
+	Of VersionRef
+	// Offset is the position in the file at which the chunk or node begins.
+	Offset int64
+	// Node is true for a node of the tree. Depth is then its distance from the root.
+	Node  bool
+	Depth int
+}
+
+// Save is an atomic set of a guest's changes.
+type Save struct {
+	// ID is the same for every attempt, and differs between saves.
+	ID      [16]byte
+	Changes []Change
+}
+
+// Change is like entry.Change.
+type Change struct {
+	Entry         entry.ID
+	Version, Base entry.VersionID
+	Old, New      Value
+	// Upload is true if the content of New follows. Otherwise a file must keep the content of Old, or
+	// take that of the version Source.
+	Upload bool
+	Source VersionRef
+}
+
+// Receipt means that a save is committed, and that a member holds its content durably.
+type Receipt struct {
+	// Revision is the owner's revision from which on the save is part of the feed.
+	Revision uint64
+}
+
+// Refusal is a final answer. Repeating the call is useless until the Grant changes.
+type Refusal struct {
+	Code Code
+	// Path is the path concerned, if there is one.
+	Path string
+}
+
+// Error implements error.
+func (r *Refusal) Error() string { return "the owner's machine refused: " + string(r.Code) }
+
+// Code says why a call was refused. A guest must accept codes that it does not know, and never
+// shows text that the owner has chosen in place of its own explanation.
+type Code string
+
+// Codes.
+const (
+	// UnknownGuest means that this member knows neither the key nor the secret. It may be behind, so
+	// another member may answer differently.
+	UnknownGuest Code = "unknown_guest"
+	// Used means that the invitation was accepted with another key.
+	Used      Code = "used"
+	Revoked   Code = "revoked"
+	Expired   Code = "expired"
+	Suspended Code = "suspended"
+	// Diverged means that the cursor is not in the owner's history, so the guest must start again.
+	Diverged  Code = "diverged"
+	ReadOnly  Code = "read_only"
+	OverQuota Code = "over_quota"
+	// Forbidden means that a save changes a symlink, an ignore file or a Git directory.
+	Forbidden Code = "forbidden"
+	// NotVisible means that a request names a version or content that the guest cannot see or that is gone.
+	NotVisible Code = "not_visible"
+	Invalid    Code = "invalid"
+)
