@@ -64,8 +64,11 @@ type Cursor struct {
 type Item struct {
 	Grant *Grant
 	Batch *Batch
-	// Purged lists visible versions whose content the owner has erased.
+	// Purged lists visible versions whose content the owner has erased, along with that of the earlier
+	// versions of their entries.
 	Purged []VersionRef
+	// Conflicts is sent when the open conflicts may have changed, which takes no revision.
+	Conflicts *Conflicts
 	// CaughtUp means that the guest has everything that this member knows of.
 	CaughtUp *CaughtUp
 }
@@ -79,17 +82,23 @@ type CaughtUp struct {
 // Batch is one revision, or a page of one. The first revision of a feed has the entries that were live at
 // the grant, or at the next revision that is retained. Pruned revisions are merged into the next one.
 type Batch struct {
+	// Page counts the pages of the revision from 0. Page 0 abandons a revision that is unfinished.
+	Page int
 	// More is true on all pages but the last. A revision is published as a whole, with the header of its last page.
 	More     bool
 	Versions []Version
 
+	// After is the position that the revision follows, and Cursor is that of the revision.
+	After      Cursor
 	Cursor     Cursor
 	Author     id.Node
 	AuthorName string
 	Time       time.Time
-	// Conflicts lists the conflicts that the revision opened, and Closed the copies of those that it closed.
-	Conflicts []Conflict
-	Closed    []entry.ID
+}
+
+// Conflicts has the open conflicts as of the last batch. Any other conflict is closed.
+type Conflicts struct {
+	Open []Conflict
 }
 
 // Value is the state of a file, directory or symlink. The zero Value means that there is none. Owners,
