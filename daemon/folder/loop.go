@@ -305,6 +305,7 @@ func (l *loop) follow(t trees) error {
 	previous := l.pulls.Head()
 	if head.Revision != previous {
 		l.noteAuthor(head.Node)
+		l.noteAuthor(head.Proposer()) // Only the carrier can supply what a guest has saved.
 		l.cancelDeleted(t)
 	}
 	arrived := func(p id.Path) {

@@ -51,6 +51,10 @@ type Want struct {
 	Len int
 	// Entry is the file that needs the object, or zero. It only serves to describe a Transfer.
 	Entry entry.ID
+	// File is content that includes the object, or zero if none is known. Offset is a chunk's position in it.
+	// Members ignore both. A guest needs them, because it cannot ask for an object by its ID.
+	File   chunks.File
+	Offset int64
 }
 
 // maxLen returns an upper bound on the object's length.

@@ -69,7 +69,7 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 			return []id.Node{c.Node, c.Proposer()}
 		}
 		nodes := func(ctx context.Context, ids []id.Digest) error {
-			return fetch.PullNodes(ctx, g.s.chunks, g.s.puller, g.folder.ID, author(), ids)
+			return fetch.PullNodes(ctx, g.s.chunks, g.s.puller, g.folder.ID, author(), fetch.Nodes(x.ID, workspace.FileOf(e.Content), ids...))
 		}
 		err := g.packs.Missing(ctx, workspace.FileOf(e.Content), nodes, func(k chunks.Kind, d id.Digest, length int) error {
 			return g.object(ctx, name, peers.Want{Kind: k, ID: d, Len: length})

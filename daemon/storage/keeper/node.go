@@ -80,25 +80,26 @@ type copier struct {
 }
 
 func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
-	pullNodes := func(ctx context.Context, ids []id.Digest) error {
-		return fetch.PullNodes(ctx, c.store, c.puller, c.folder, nil, ids)
-	}
-	var roots []id.Digest
+	var roots []fetch.Want
 	for _, x := range batch {
 		if !x.Manifest.IsZero() && !c.store.HasKind(chunks.Node, []id.Digest{x.Manifest})[0] {
-			roots = append(roots, x.Manifest)
+			roots = append(roots, fetch.Nodes(x.ID, workspace.FileOf(x.Content), x.Manifest)...)
 		}
 	}
-	if err := pullNodes(ctx, roots); err != nil {
+	if err := fetch.PullNodes(ctx, c.store, c.puller, c.folder, nil, roots); err != nil {
 		return err
 	}
 	for i, x := range batch {
-		for row, err := range c.store.Rows(ctx, workspace.FileOf(x.Content), pullNodes) {
+		file := workspace.FileOf(x.Content)
+		pullNodes := func(ctx context.Context, ids []id.Digest) error {
+			return fetch.PullNodes(ctx, c.store, c.puller, c.folder, nil, fetch.Nodes(x.ID, file, ids...))
+		}
+		for row, err := range c.store.Rows(ctx, file, pullNodes) {
 			if errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt) {
 				c.missing[i] = true
 				err = nil
 			} else if err == nil && !chunks.IsZero(row.ID, row.Len) {
-				err = c.add(ctx, i, x.ID, row)
+				err = c.add(ctx, i, x.ID, file, row)
 			}
 			if err != nil {
 				return err
@@ -108,9 +109,9 @@ func (c *copier) copyAll(ctx context.Context, batch []meta.Content) error {
 	return c.flush(ctx)
 }
 
-func (c *copier) add(ctx context.Context, version int, e entry.ID, row chunks.Row) error {
+func (c *copier) add(ctx context.Context, version int, e entry.ID, file chunks.File, row chunks.Row) error {
 	if c.users[row.ID] == nil {
-		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len, Entry: e})
+		c.window = append(c.window, fetch.Want{Kind: chunks.Chunk, ID: row.ID, Len: row.Len, Entry: e, File: file, Offset: row.Offset})
 	}
 	c.users[row.ID] = append(c.users[row.ID], version)
 	c.size += row.Len

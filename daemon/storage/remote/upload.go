@@ -76,7 +76,7 @@ func unusable(err error) bool {
 
 func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Object, length int) error {
 	if ids := []id.Digest{o.ID}; o.Kind == chunks.Node && !u.Chunks.HasKind(o.Kind, ids)[0] { // Walk reads it next.
-		if err := fetch.PullNodes(ctx, u.Chunks, u.Peers, u.folder, nil, ids); err != nil {
+		if err := fetch.PullNodes(ctx, u.Chunks, u.Peers, u.folder, nil, fetch.Nodes(version.ID, chunks.File{}, ids...)); err != nil {
 			return err
 		}
 	}

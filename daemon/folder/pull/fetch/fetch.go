@@ -174,14 +174,16 @@ func (r *fill) failed(i int) bool {
 // prefetchManifests pulls the root nodes of several files in one round trip. fillFile tries again for
 // those that are still missing, and reports any error.
 func (r *fill) prefetchManifests(ctx context.Context) {
-	var roots []id.Digest
+	var roots []Want
 	for _, req := range r.reqs {
-		if d := req.File.Manifest; !d.IsZero() && !slices.Contains(roots, d) && !r.filler.Store.HasKind(chunks.Node, []id.Digest{d})[0] {
-			roots = append(roots, d)
+		d := req.File.Manifest
+		listed := func(w Want) bool { return w.ID == d }
+		if !d.IsZero() && !slices.ContainsFunc(roots, listed) && !r.filler.Store.HasKind(chunks.Node, []id.Digest{d})[0] {
+			roots = append(roots, Want{Kind: chunks.Node, ID: d, Entry: req.Entry, File: req.File})
 		}
 	}
 	if len(roots) > 1 {
-		_ = r.fetchNodes(ctx, roots)
+		_ = PullNodes(ctx, r.filler.Store, r.filler.Peers, r.filler.Folder, r.prefer(), roots)
 	}
 }
 
@@ -200,7 +202,10 @@ func (r *fill) fillFile(ctx context.Context, g *errgroup.Group, i int) error {
 	}
 	local := &localCopier{fill: r, req: i, pull: func(p chunks.Piece) { r.pull(ctx, g, i, p) }}
 	defer local.wait()
-	for p, err := range r.filler.Store.Assemble(ctx, req.File, r.fetchNodes) {
+	nodes := func(ctx context.Context, ids []id.Digest) error {
+		return PullNodes(ctx, r.filler.Store, r.filler.Peers, r.filler.Folder, r.prefer(), Nodes(req.Entry, req.File, ids...))
+	}
+	for p, err := range r.filler.Store.Assemble(ctx, req.File, nodes) {
 		switch {
 		case err != nil:
 			return err
@@ -222,7 +227,7 @@ func (r *fill) fillFile(ctx context.Context, g *errgroup.Group, i int) error {
 
 // pull adds a chunk to the window and flushes the window if it is full.
 func (r *fill) pull(ctx context.Context, g *errgroup.Group, i int, p chunks.Piece) {
-	r.win.add(i, r.reqs[i].Entry, p)
+	r.win.add(i, r.reqs[i].Entry, r.reqs[i].File, p)
 	if m := r.reqs[i].Meter; m != nil {
 		m.Want(p.Len)
 	}
@@ -241,7 +246,7 @@ func (r *fill) progress(i, n int, pulled bool) {
 	}
 }
 
-func (w *window) add(req int, e entry.ID, p chunks.Piece) {
+func (w *window) add(req int, e entry.ID, file chunks.File, p chunks.Piece) {
 	if w.index == nil {
 		w.index = make(map[id.Digest]int)
 	}
@@ -249,7 +254,7 @@ func (w *window) add(req int, e entry.ID, p chunks.Piece) {
 	if !ok {
 		k = len(w.want)
 		w.index[p.ID] = k
-		w.want = append(w.want, Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len, Entry: e})
+		w.want = append(w.want, Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len, Entry: e, File: file, Offset: p.Offset})
 		w.dest = append(w.dest, nil)
 		w.bytes += p.Len
 	}
@@ -317,17 +322,17 @@ func (r *fill) prefer() []id.Node {
 	return r.filler.Prefer()
 }
 
-// fetchNodes is a chunks.Fetch that pulls from peers.
-func (r *fill) fetchNodes(ctx context.Context, ids []id.Digest) error {
-	return PullNodes(ctx, r.filler.Store, r.filler.Peers, r.filler.Folder, r.prefer(), ids)
+// Nodes describes manifest nodes of a file. e is as in Request, and may be zero.
+func Nodes(e entry.ID, file chunks.File, ids ...id.Digest) []Want {
+	want := make([]Want, len(ids))
+	for i, d := range ids {
+		want[i] = Want{Kind: chunks.Node, ID: d, Entry: e, File: file} // length unknown
+	}
+	return want
 }
 
 // PullNodes pulls manifest nodes into the store. It skips nodes that no peer has.
-func PullNodes(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, ids []id.Digest) error {
-	want := make([]Want, len(ids))
-	for i, d := range ids {
-		want[i] = Want{Kind: chunks.Node, ID: d} // length unknown
-	}
+func PullNodes(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, want []Want) error {
 	_, err := p.Pull(ctx, folder, prefer, want, func(i int, data []byte) error {
 		return s.Put(ctx, chunks.Node, want[i].ID, data)
 	})
@@ -386,7 +391,7 @@ func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 	var buf []byte
 	var ahead []chunks.Piece
 	flush := func() error {
-		pulled, err := pullPieces(ctx, p, folder, prefer, ahead)
+		pulled, err := pullPieces(ctx, p, folder, prefer, file, ahead)
 		if err != nil {
 			return err
 		}
@@ -395,7 +400,7 @@ func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 			if data == nil {
 				data, err = s.Get(ctx, piece.ID, chunks.Chunk, buf)
 				if errors.Is(err, chunks.ErrMissing) && piece.Local { // The local copy is corrupt or has changed.
-					data, err = pullOne(ctx, p, folder, prefer, piece)
+					data, err = pullOne(ctx, p, folder, prefer, file, piece)
 				}
 				buf = data[:0]
 			}
@@ -409,7 +414,9 @@ func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 		ahead = ahead[:0]
 		return nil
 	}
-	nodes := func(ctx context.Context, ids []id.Digest) error { return PullNodes(ctx, s, p, folder, prefer, ids) }
+	nodes := func(ctx context.Context, ids []id.Digest) error {
+		return PullNodes(ctx, s, p, folder, prefer, Nodes(entry.ID{}, file, ids...))
+	}
 	for piece, err := range s.Assemble(ctx, file, nodes) {
 		if err != nil {
 			return err
@@ -425,11 +432,11 @@ func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 }
 
 // pullPieces returns the content of the pieces that are not local, as far as it is available.
-func pullPieces(ctx context.Context, p Puller, folder id.Folder, prefer []id.Node, pieces []chunks.Piece) (map[id.Digest][]byte, error) {
+func pullPieces(ctx context.Context, p Puller, folder id.Folder, prefer []id.Node, file chunks.File, pieces []chunks.Piece) (map[id.Digest][]byte, error) {
 	var w window
 	for _, piece := range pieces {
 		if !piece.Local {
-			w.add(0, entry.ID{}, piece)
+			w.add(0, entry.ID{}, file, piece)
 		}
 	}
 	if len(w.want) == 0 {
@@ -446,8 +453,8 @@ func pullPieces(ctx context.Context, p Puller, folder id.Folder, prefer []id.Nod
 	return pulled, err
 }
 
-func pullOne(ctx context.Context, p Puller, folder id.Folder, prefer []id.Node, piece chunks.Piece) (data []byte, err error) {
-	want := []Want{{Kind: chunks.Chunk, ID: piece.ID, Len: piece.Len}}
+func pullOne(ctx context.Context, p Puller, folder id.Folder, prefer []id.Node, file chunks.File, piece chunks.Piece) (data []byte, err error) {
+	want := []Want{{Kind: chunks.Chunk, ID: piece.ID, Len: piece.Len, File: file, Offset: piece.Offset}}
 	missing, err := p.Pull(ctx, folder, prefer, want, func(_ int, b []byte) error {
 		data = append([]byte(nil), b...)
 		return nil

@@ -278,21 +278,40 @@ func (p *Proposer) envelope(lane id.Folder, seq id.Sequence) meta.Envelope {
 // applied it. Without a quorum it blocks until ctx is done, and the command may still be
 // committed later.
 func (p *Proposer) Do(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
+	seq, err := p.Submit(ctx, cmd)
+	if err != nil {
+		return meta.Outcome{}, err
+	}
+	return p.Outcome(ctx, seq)
+}
+
+// Submit is the first half of Do. It returns once cmd is in the queue, which protects its content from
+// garbage collection.
+func (p *Proposer) Submit(ctx context.Context, cmd meta.Command) (id.Sequence, error) {
 	l, err := p.lane(id.Folder{})
 	if err != nil {
-		return meta.Outcome{}, err
+		return 0, err
 	}
 	if err := p.waitForSession(ctx); err != nil {
-		return meta.Outcome{}, err
+		return 0, err
 	}
 	p.clusterMu.Lock()
+	defer p.clusterMu.Unlock()
 	tx := l.Begin()
-	err = tx.Commit(p.opts.Local.NewBatch(), cmd)
-	p.clusterMu.Unlock()
-	if err != nil {
-		return meta.Outcome{}, err
+	if err := tx.Commit(p.opts.Local.NewBatch(), cmd); err != nil {
+		return 0, err
 	}
-	return p.waitForOutcome(ctx, id.Folder{}, tx.Sequence())
+	return tx.Sequence(), nil
+}
+
+// Outcome is the second half of Do. It must follow Submit at once, because old outcomes are deleted.
+func (p *Proposer) Outcome(ctx context.Context, seq id.Sequence) (meta.Outcome, error) {
+	return p.waitForOutcome(ctx, id.Folder{}, seq)
+}
+
+// WaitApplied waits until the local state machine has applied a command that Submit queued at any time.
+func (p *Proposer) WaitApplied(ctx context.Context, seq id.Sequence) error {
+	return p.waitForApplied(ctx, id.Folder{}, seq)
 }
 
 // waitForSession waits until the local state machine has a session for this node. A node that
