@@ -9,6 +9,10 @@ import (
 // kilobytes could make the decoder allocate 16 million structs.
 const maxElements = 1 << 18
 
+// Prescan guards a msgpack decoder of another package against input that would make it allocate
+// far more than the input's size. limit applies to each array, and to the keys and values of each map.
+func Prescan(b []byte, limit int) error { return prescan(b, limit) }
+
 // prescan checks, without decoding b, that it contains all the data that its msgpack headers
 // declare, and that no array or map has more than limit elements.
 func prescan(b []byte, limit int) error {

@@ -19,6 +19,8 @@ import (
 const (
 	// TokenPrefix begins every token. The digit is the format's version.
 	TokenPrefix = "lockstep1-"
+	// ShareTokenFamily begins every version of an invitation to a shared folder, which is another kind of token.
+	ShareTokenFamily = "lockstep-share"
 	// MaxAddresses limits the number of addresses per member in a token.
 	MaxAddresses = addrbook.MaxAddresses
 	// MaxOthers limits Token.Others.
@@ -34,6 +36,9 @@ const checksumDomain = "lockstep 2026 join token v1\x00"
 
 // ErrBadToken means that a token is truncated, mistyped or in an unsupported format.
 var ErrBadToken = errors.New("not a valid join token")
+
+// ErrShareToken means that a token invites to a shared folder instead. It matches ErrBadToken.
+var ErrShareToken = fmt.Errorf("%w: it is an invitation to one shared folder", ErrBadToken)
 
 // Secret is a token's single-use secret. It is redacted in logs, and the cluster stores only
 // its hash.
@@ -136,6 +141,9 @@ func (t Token) LogValue() slog.Value {
 // ParseToken decodes a token, ignoring surrounding white space. All errors match ErrBadToken.
 func ParseToken(s string) (Token, error) {
 	s = strings.TrimSpace(s)
+	if strings.HasPrefix(s, ShareTokenFamily) {
+		return Token{}, ErrShareToken
+	}
 	if len(s) > maxToken {
 		return Token{}, fmt.Errorf("%w: too long", ErrBadToken)
 	}

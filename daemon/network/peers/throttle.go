@@ -74,6 +74,25 @@ func (t *throttle) wait(ctx context.Context, n int) error {
 	return ctx.Err()
 }
 
+// Limit is one direction of the node's bandwidth limit, for content that travels by another protocol.
+// The zero Limit is unlimited.
+type Limit struct{ throttle *throttle }
+
+// Limits returns Options.LimitUp and Options.LimitDown. What passes through them counts towards the totals.
+func (p *Peers) Limits() (up, down Limit) { return Limit{p.up}, Limit{p.down} }
+
+// NewLimit returns a limit of its own in bytes per second. Zero is unlimited.
+func NewLimit(bytesPerSecond int64) Limit { return Limit{newUpload(bytesPerSecond)} }
+
+// Take blocks until some of n bytes may be transferred, and returns how many. It fails only if ctx is done.
+func (l Limit) Take(ctx context.Context, n int) (int, error) {
+	if l.throttle == nil {
+		return n, nil
+	}
+	n = min(n, l.throttle.piece)
+	return n, l.throttle.wait(ctx, n)
+}
+
 // turn acquires one of t.turns, which the caller must release. It returns false after
 // turnTimeout.
 func (t *throttle) turn(ctx context.Context) bool {

@@ -80,7 +80,21 @@ func (t *Transport) serveTCP(raw net.Conn) error {
 		t.closeOnError(c, t.joinListener.enqueue(c))
 		return nil
 	}
+	if proto == ProtoGuest {
+		return t.serveGuest(c)
+	}
 	return t.serveMember(c, id.Node{}, arrived)
+}
+
+// serveGuest hands c to the guest listener. Unknown keys are limited apart from guests and from
+// joining machines, so that a flood of them displaces neither.
+func (t *Transport) serveGuest(c *Conn) error {
+	if t.isGuest == nil || !t.isGuest(c.node) {
+		t.invitees.add(c)
+		c.onClose(func() { t.invitees.remove(c) })
+	}
+	t.closeOnError(c, t.guestListener.enqueue(c))
+	return nil
 }
 
 // serverHandshake authenticates the client on raw.
@@ -108,7 +122,7 @@ func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
 
 // admit returns an error unless node may use proto.
 func (t *Transport) admit(node id.Node, proto Proto) error {
-	if proto == ProtoJoin || proto == ProtoMeet {
+	if proto == ProtoJoin || proto == ProtoMeet || proto == ProtoGuest {
 		return nil
 	}
 	if node == t.Self() || !t.members.IsMember(node) {

@@ -24,9 +24,10 @@
 //
 // The certificate also states the node's rules version, as the organizational unit "rules N". If the
 // two differ, both sides close the connection right after the handshake; see [RulesError].
+// Guests are exempt.
 //
-// ALPN selects the [Proto]. Only the join and meet protocols are open to non-members, and they are
-// never relayed. Membership is checked during the handshake and again on every read.
+// ALPN selects the [Proto]. Only the join, meet and guest protocols are open to non-members, and
+// they are never relayed. Membership is checked during the handshake and again on every read.
 //
 // # Meeting
 //
@@ -59,8 +60,9 @@
 // # Limits
 //
 //   - A handshake may take 10 seconds, and a certificate may be 2 KiB.
-//   - At most 128 inbound handshakes are pending, and 32 join connections are open. A further one
-//     evicts the oldest from the IPv4 address or IPv6 /64 that has the most.
+//   - At most 128 inbound handshakes are pending, and 32 join connections and 32 guest connections
+//     of unknown keys are open. A further one evicts the oldest from the IPv4 address or IPv6 /64
+//     that has the most.
 //   - A session has at most 192 streams with a window of 256 KiB each. A peer that exceeds this or
 //     floods the session with pings loses the session.
 //   - A session has at most 128 bulk connections.

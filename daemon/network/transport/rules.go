@@ -59,7 +59,11 @@ func rulesOf(cert *x509.Certificate) (int, error) {
 
 // checkRules returns a *RulesError if the remote node has other rules than i. The handshake must
 // be complete. Only then has the remote node proven its key, and seen the certificate of this one.
+// Guests never apply the log, so their rules do not matter.
 func (i *Identity) checkRules(cs tls.ConnectionState) error {
+	if Proto(cs.NegotiatedProtocol) == ProtoGuest {
+		return nil
+	}
 	remote, err := rulesOf(cs.PeerCertificates[0])
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ const (
 	ProtoMember Proto = "lockstep-member/2"
 	ProtoJoin   Proto = "lockstep-join/2"
 	ProtoMeet   Proto = "lockstep-meet/1"
+	ProtoGuest  Proto = "lockstep-guest/1"
 )
 
 var (
@@ -79,7 +80,7 @@ func baseConfig(i *Identity) *tls.Config {
 // client gets an alert before any of its application data is parsed.
 func serverConfig(i *Identity, admit func(id.Node, Proto) error) *tls.Config {
 	c := baseConfig(i)
-	c.NextProtos = []string{string(ProtoMember), string(ProtoJoin), string(ProtoMeet)}
+	c.NextProtos = []string{string(ProtoMember), string(ProtoJoin), string(ProtoMeet), string(ProtoGuest)}
 	c.ClientAuth = tls.RequireAnyClientCert
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		node, proto, err := peerOf(cs)
@@ -129,7 +130,7 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 		return id.Node{}, "", fmt.Errorf("%w: zero key", ErrBadPeer)
 	}
 	p := Proto(cs.NegotiatedProtocol)
-	if p != ProtoMember && p != ProtoJoin && p != ProtoMeet {
+	if p != ProtoMember && p != ProtoJoin && p != ProtoMeet && p != ProtoGuest {
 		return id.Node{}, "", fmt.Errorf("%w: no protocol was negotiated", ErrBadPeer)
 	}
 	return id.Node(key), p, nil

@@ -24,6 +24,7 @@ const (
 	handshakeTimeout = 10 * time.Second
 	maxHandshakes    = 128
 	maxJoins         = 32
+	maxInvitees      = 32
 )
 
 // Members is this node's view of the cluster membership. It must be safe for concurrent use.
@@ -43,6 +44,9 @@ type Options struct {
 	Members  Members
 	// Proofs lets members that have never met accept each other. It may be nil.
 	Proofs Proofs
+	// IsGuest reports whether a key belongs to a guest whose share is in force. Other keys on
+	// GuestListener count as strangers. It may be nil.
+	IsGuest func(id.Node) bool
 	// Addresses provides the addresses to dial and those to announce for this node. The transport
 	// adds the ones that it learns. The default is an empty book.
 	Addresses *addrbook.Book
@@ -59,6 +63,7 @@ type Transport struct {
 	listener net.Listener
 	members  Members
 	proofs   Proofs
+	isGuest  func(id.Node) bool
 	book     *addrbook.Book
 	log      *slog.Logger
 	server   *tls.Config
@@ -66,13 +71,14 @@ type Transport struct {
 
 	links             *linkTable
 	handshakes, joins connLimiter
+	invitees          connLimiter // strangers that speak the guest protocol
 	circuits          circuitLimiter
 	sent, received    atomic.Uint64
 
 	meetings  *rate.Limiter // see Meet
 	strangers chan string   // addresses from Meet
 
-	raftListener, peerListener, joinListener *queueListener
+	raftListener, peerListener, joinListener, guestListener *queueListener
 
 	ctx     context.Context // canceled when Run shuts down
 	cancel  context.CancelCauseFunc
@@ -83,20 +89,23 @@ type Transport struct {
 func New(o Options) *Transport {
 	self := o.Identity.ID()
 	t := &Transport{
-		identity:     o.Identity,
-		listener:     o.Listener,
-		members:      o.Members,
-		proofs:       o.Proofs,
-		meetings:     rate.NewLimiter(meetRate, meetBurst),
-		strangers:    make(chan string, meetBurst),
-		book:         cmp.Or(o.Addresses, addrbook.New()),
-		log:          cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
-		timeout:      cmp.Or(o.HandshakeTimeout, handshakeTimeout),
-		handshakes:   connLimiter{limit: cmp.Or(o.MaxHandshakes, maxHandshakes)},
-		joins:        connLimiter{limit: maxJoins},
-		raftListener: newQueueListener(self),
-		peerListener: newQueueListener(self),
-		joinListener: newQueueListener(self),
+		identity:      o.Identity,
+		listener:      o.Listener,
+		members:       o.Members,
+		proofs:        o.Proofs,
+		isGuest:       o.IsGuest,
+		meetings:      rate.NewLimiter(meetRate, meetBurst),
+		strangers:     make(chan string, meetBurst),
+		book:          cmp.Or(o.Addresses, addrbook.New()),
+		log:           cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "transport"),
+		timeout:       cmp.Or(o.HandshakeTimeout, handshakeTimeout),
+		handshakes:    connLimiter{limit: cmp.Or(o.MaxHandshakes, maxHandshakes)},
+		joins:         connLimiter{limit: maxJoins},
+		invitees:      connLimiter{limit: maxInvitees},
+		raftListener:  newQueueListener(self),
+		peerListener:  newQueueListener(self),
+		joinListener:  newQueueListener(self),
+		guestListener: newQueueListener(self),
 	}
 	if t.proofs == nil {
 		t.proofs = noProofs{}
@@ -122,11 +131,12 @@ func (t *Transport) Run(ctx context.Context) error {
 	t.cancel(net.ErrClosed)
 	_ = t.listener.Close()
 	t.handshakes.closeAll()
-	for _, l := range []*queueListener{t.raftListener, t.peerListener, t.joinListener} {
+	for _, l := range []*queueListener{t.raftListener, t.peerListener, t.joinListener, t.guestListener} {
 		_ = l.Close()
 	}
 	t.workers.Wait()
 	t.joins.closeAll()
+	t.invitees.closeAll()
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -213,6 +223,10 @@ func (t *Transport) PeerListener() net.Listener { return t.peerListener }
 // JoinListener returns the listener for join requests. Callers have proven that they own their
 // key but need not be members.
 func (t *Transport) JoinListener() net.Listener { return t.joinListener }
+
+// GuestListener returns the listener for the guest protocol. Callers have proven that they own their
+// key, which may be any key. The receiver must limit and close the connections of guests.
+func (t *Transport) GuestListener() net.Listener { return t.guestListener }
 
 // Traffic returns the bytes sent and received on all connections since New, including TLS
 // overhead, failed handshakes and relayed data.

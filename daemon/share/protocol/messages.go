@@ -2,6 +2,9 @@
 // contains nothing of the owner's log, rows, packs or conflict rules, so the two can be upgraded separately.
 //
 // Both ends are untrusted. Every message is bounded in size and is checked before it is used.
+//
+// The field tags are the wire format. A field may be added if the other end can safely ignore it.
+// See docs/design/sharing.md for the frames and calls.
 package protocol
 
 import (
@@ -35,29 +38,31 @@ type Secret [32]byte
 
 // Contact says where to reach a member.
 type Contact struct {
-	Key       id.Node
-	Addresses []string
+	Key       id.Node  `codec:"key,omitempty"`
+	Addresses []string `codec:"addresses,omitempty"`
 }
 
 // Grant describes a share to its guest. The feed repeats it whenever it changes.
 type Grant struct {
 	// Folder is the folder's name at the owner, and Guest is the name under which the guest's changes appear.
-	Folder, Guest string
+	Folder string `codec:"folder,omitempty"`
+	Guest  string `codec:"guest,omitempty"`
 	// Owner is the name of the machine that created the share.
-	Owner string
-	Write bool
+	Owner string `codec:"owner,omitempty"`
+	Write bool   `codec:"write,omitempty"`
 	// Expires is zero if the share does not expire.
-	Expires time.Time
+	Expires time.Time `codec:"expires,omitempty"`
 	// Quota and Used are in bytes. A Quota of 0 is unlimited.
-	Quota, Used int64
+	Quota int64 `codec:"quota,omitempty"`
+	Used  int64 `codec:"used,omitempty"`
 	// Members lists all members that can be dialed.
-	Members []Contact
+	Members []Contact `codec:"members,omitempty"`
 }
 
 // Cursor is a position in the owner's history of the folder. The zero Cursor is before the first batch.
 type Cursor struct {
-	Revision uint64
-	Hash     [8]byte
+	Revision uint64  `codec:"revision,omitempty"`
+	Hash     [8]byte `codec:"hash,omitempty"`
 }
 
 // Item is one message of the feed. Exactly one field is set.
@@ -76,115 +81,118 @@ type Item struct {
 // CaughtUp ends a run of batches.
 type CaughtUp struct {
 	// Current is false if the member is cut off from its cluster, so that it may be behind and cannot commit.
-	Current bool
+	Current bool `codec:"current,omitempty"`
 }
 
 // Batch is one revision, or a page of one. The first revision of a feed has the entries that were live at
 // the grant, or at the next revision that is retained. Pruned revisions are merged into the next one.
 type Batch struct {
 	// Page counts the pages of the revision from 0. Page 0 abandons a revision that is unfinished.
-	Page int
+	Page int `codec:"page,omitempty"`
 	// More is true on all pages but the last. A revision is published as a whole, with the header of its last page.
-	More     bool
-	Versions []Version
+	More     bool      `codec:"more,omitempty"`
+	Versions []Version `codec:"versions,omitempty"`
 
 	// After is the position that the revision follows, and Cursor is that of the revision.
-	After      Cursor
-	Cursor     Cursor
-	Author     id.Node
-	AuthorName string
-	Time       time.Time
+	After      Cursor    `codec:"after,omitempty"`
+	Cursor     Cursor    `codec:"cursor,omitempty"`
+	Author     id.Node   `codec:"author,omitempty"`
+	AuthorName string    `codec:"author_name,omitempty"`
+	Time       time.Time `codec:"time,omitempty"`
 }
 
 // Conflicts has the open conflicts as of the last batch. Any other conflict is closed.
 type Conflicts struct {
-	Open []Conflict
+	Open []Conflict `codec:"open,omitempty"`
 }
 
 // Value is the state of a file, directory or symlink. The zero Value means that there is none. Owners,
 // extended attributes and all permissions but Executable are never sent.
 type Value struct {
-	Kind   entry.Kind
-	Parent entry.ID
-	Name   string
+	Kind   entry.Kind `codec:"kind,omitempty"`
+	Parent entry.ID   `codec:"parent,omitempty"`
+	Name   string     `codec:"name,omitempty"`
 	// Size and Hash are a file's length and BLAKE3-256.
-	Size int64
-	Hash id.Digest
+	Size int64     `codec:"size,omitempty"`
+	Hash id.Digest `codec:"hash,omitempty"`
 	// Tree is the root of the file's chunk tree. Only the feed sets it.
-	Tree       id.Digest
-	Target     string
-	Executable bool
-	ModTime    entry.Time
+	Tree       id.Digest  `codec:"tree,omitempty"`
+	Target     string     `codec:"target,omitempty"`
+	Executable bool       `codec:"executable,omitempty"`
+	ModTime    entry.Time `codec:"mod_time,omitempty"`
 }
 
 // Version is what a revision made of an entry. Value is zero if the guest may not see it.
 type Version struct {
-	Entry   entry.ID
-	Version entry.VersionID
-	State   entry.State
-	Value   Value
+	Entry   entry.ID        `codec:"entry,omitempty"`
+	Version entry.VersionID `codec:"version,omitempty"`
+	State   entry.State     `codec:"state,omitempty"`
+	Value   Value           `codec:"value,omitempty"`
 	// Redirect is the surviving entry if State is entry.Redirected.
-	Redirect entry.ID
+	Redirect entry.ID `codec:"redirect,omitempty"`
 	// CopyOf is the entry that won, if this version creates a conflict copy.
-	CopyOf entry.ID
-	Saved  entry.Time
-	Purged bool
+	CopyOf entry.ID   `codec:"copy_of,omitempty"`
+	Saved  entry.Time `codec:"saved,omitempty"`
+	Purged bool       `codec:"purged,omitempty"`
 }
 
 // VersionRef names a version.
 type VersionRef struct {
-	Entry   entry.ID
-	Version entry.VersionID
+	Entry   entry.ID        `codec:"entry,omitempty"`
+	Version entry.VersionID `codec:"version,omitempty"`
 }
 
 // Conflict is an open conflict between two visible entries.
 type Conflict struct {
-	Entry, Copy entry.ID
+	Entry entry.ID `codec:"entry,omitempty"`
+	Copy  entry.ID `codec:"copy,omitempty"`
 	// Kind is a word such as "edit/edit". A guest must accept words that it does not know.
-	Kind string
+	Kind string `codec:"kind,omitempty"`
 	// Base is the version that both sides started from, or zero if there is none or it is not visible.
-	Base entry.VersionID
+	Base entry.VersionID `codec:"base,omitempty"`
 }
 
 // Part selects a chunk of a version, or a node of its chunk tree, by position and never by hash.
 type Part struct {
-	Of VersionRef
+	Of VersionRef `codec:"of,omitempty"`
 	// Offset is the position in the file at which the chunk or node begins.
-	Offset int64
+	Offset int64 `codec:"offset,omitempty"`
 	// Node is true for a node of the tree. Depth is then its distance from the root.
-	Node  bool
-	Depth int
+	Node  bool `codec:"node,omitempty"`
+	Depth int  `codec:"depth,omitempty"`
 }
 
 // Save is an atomic set of a guest's changes.
 type Save struct {
 	// ID is the same for every attempt, and differs between saves.
-	ID      [16]byte
-	Changes []Change
+	ID      [16]byte `codec:"id,omitempty"`
+	Changes []Change `codec:"changes,omitempty"`
 }
 
 // Change is like entry.Change.
 type Change struct {
-	Entry         entry.ID
-	Version, Base entry.VersionID
-	Old, New      Value
+	Entry   entry.ID        `codec:"entry,omitempty"`
+	Version entry.VersionID `codec:"version,omitempty"`
+	Base    entry.VersionID `codec:"base,omitempty"`
+	Old     Value           `codec:"old,omitempty"`
+	New     Value           `codec:"new,omitempty"`
 	// Upload is true if the content of New follows. Otherwise a file must keep the content of Old, or
 	// take that of the version Source.
-	Upload bool
-	Source VersionRef
+	Upload bool       `codec:"upload,omitempty"`
+	Source VersionRef `codec:"source,omitempty"`
 }
 
 // Receipt means that a save is committed, and that a member holds its content durably.
 type Receipt struct {
 	// Revision is the owner's revision from which on the save is part of the feed.
-	Revision uint64
+	Revision uint64 `codec:"revision,omitempty"`
 }
 
 // Refusal is a final answer. Repeating the call is useless until the Grant changes.
 type Refusal struct {
-	Code Code
+	Code Code `codec:"code,omitempty"`
 	// Path is the path concerned, if there is one.
-	Path string
+	Path string `codec:"path,omitempty"`
 }
 
 // Error implements error.
@@ -213,4 +221,6 @@ const (
 	// NotVisible means that a request names a version or content that the guest cannot see or that is gone.
 	NotVisible Code = "not_visible"
 	Invalid    Code = "invalid"
+	// Unsupported means that the member does not know the call.
+	Unsupported Code = "unsupported"
 )

@@ -1,0 +1,123 @@
+package protocol
+
+import (
+	"encoding/binary"
+	"fmt"
+	"runtime"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// kind says what a frame contains. The values are part of the protocol.
+type kind byte
+
+const (
+	// kindPing is empty. Either end sends it at any time.
+	kindPing kind = 0
+
+	// A guest begins a call with a request, whose kind is from 1 to lastRequest.
+	kindAccept  kind = 1
+	kindFollow  kind = 2
+	kindRead    kind = 3
+	kindCommit  kind = 4
+	lastRequest kind = 31
+
+	// kindContent is a piece of the content that follows a commit. An empty one ends it.
+	kindContent kind = 32
+
+	// A member sends any number of these, and ends the call with kindResult.
+	kindResult    kind = 64
+	kindPart      kind = 65 // data, and then the index of the part in 16 bits
+	kindGrant     kind = 66
+	kindBatch     kind = 67
+	kindPurged    kind = 68
+	kindCaughtUp  kind = 69
+	kindConflicts kind = 70
+)
+
+// Limits on payloads in bytes, before and after compression.
+const (
+	maxSmall   = 4 << 10
+	maxMedium  = 256 << 10
+	maxContent = 256 << 10
+	maxPart    = 4<<20 + indexSize
+	maxBatch   = 16 << 20
+	maxSave    = 24 << 20
+
+	indexSize = 2
+)
+
+// limit returns the size limit of a payload, and whether this version knows the kind.
+func (k kind) limit() (int, bool) {
+	switch k {
+	case kindPing:
+		return 0, true
+	case kindAccept, kindFollow, kindCaughtUp:
+		return maxSmall, true
+	case kindRead, kindResult, kindGrant:
+		return maxMedium, true
+	case kindContent:
+		return maxContent, true
+	case kindPart:
+		return maxPart, true
+	case kindBatch, kindPurged, kindConflicts:
+		return maxBatch, true
+	case kindCommit:
+		return maxSave, true
+	}
+	return maxBatch, false
+}
+
+func (k kind) isRequest() bool { return k != kindPing && k <= lastRequest }
+
+// isContent reports whether the payload counts towards the bandwidth limits.
+func (k kind) isContent() bool { return k == kindContent || k == kindPart }
+
+func unexpected(k kind) error { return fmt.Errorf("%w: unexpected frame of kind %d", ErrMalformed, k) }
+
+const headerSize = 9
+
+// header begins a frame: the kind, and then both lengths as big-endian 32-bit numbers.
+type header struct {
+	kind kind
+	// sent is the length of the payload that follows. If it is less than size, the payload is a zstd
+	// frame that expands to size bytes.
+	sent, size int
+}
+
+func (h header) appendTo(b []byte) []byte {
+	b = append(b, byte(h.kind))
+	b = binary.BigEndian.AppendUint32(b, uint32(h.sent))
+	return binary.BigEndian.AppendUint32(b, uint32(h.size))
+}
+
+func decodeHeader(b [headerSize]byte) (header, error) {
+	k := kind(b[0])
+	sent := binary.BigEndian.Uint32(b[1:])
+	size := binary.BigEndian.Uint32(b[5:])
+	limit, _ := k.limit()
+	if sent > size || size > uint32(limit) {
+		return header{}, fmt.Errorf("%w: frame of kind %d with %d bytes", ErrMalformed, k, max(sent, size))
+	}
+	return header{kind: k, sent: int(sent), size: int(size)}, nil
+}
+
+var unzipper = sync.OnceValue(func() *zstd.Decoder {
+	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(min(runtime.GOMAXPROCS(0), 4)), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxMemory(maxSave), zstd.WithDecodeAllCapLimit(true))
+	if err != nil {
+		panic(err) // the options are valid
+	}
+	return d
+})
+
+// unpackPayload expands packed into all of out, and never allocates more, whatever packed claims.
+func unpackPayload(out, packed []byte) error {
+	got, err := unzipper().DecodeAll(packed, out[:0:len(out)])
+	if err != nil || len(got) != len(out) {
+		return fmt.Errorf("%w: compressed payload", ErrMalformed)
+	}
+	copy(out, got) // in case the decoder has moved it
+	return nil
+}

@@ -1,0 +1,275 @@
+package protocol
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+)
+
+const (
+	// pingInterval is fixed, so that pings reveal nothing about what else a machine does.
+	pingInterval = 10 * time.Second
+	// idleTimeout ends a connection on which nothing arrives.
+	idleTimeout = 35 * time.Second
+	// stallTimeout ends one whose other end pings, but does not take writePiece bytes.
+	stallTimeout = 5 * time.Minute
+	writePiece   = 64 << 10
+	// recordSize is the most that fits in one TLS record.
+	recordSize = 16 << 10
+)
+
+// Limits holds the bandwidth limits for content. The zero value is unlimited.
+type Limits struct{ Up, Down peers.Limit }
+
+// link is one end of a connection. It sends pings, and notices when the other end is gone. One
+// goroutine at a time may receive, and any number may send.
+type link struct {
+	conn net.Conn
+	// ctx ends when the link is closed, with the reason as its cause.
+	ctx     context.Context
+	close   context.CancelCauseFunc
+	workers sync.WaitGroup
+
+	// in belongs to the receiver from when it takes a header until it signals consumed.
+	in       *bufio.Reader
+	headers  chan header
+	consumed chan struct{}
+
+	mu    sync.Mutex // guards the fields below
+	out   *bufio.Writer
+	speed speedometer
+}
+
+// newLink takes over conn until ctx is done or the link is closed. It reads at most budget bytes.
+func newLink(ctx context.Context, conn net.Conn, budget int64) *link {
+	l := &link{
+		conn:     conn,
+		in:       bufio.NewReader(io.LimitReader(timedConn{conn}, budget)),
+		out:      bufio.NewWriterSize(timedConn{conn}, recordSize),
+		headers:  make(chan header),
+		consumed: make(chan struct{}, 1),
+	}
+	l.ctx, l.close = context.WithCancelCause(ctx)
+	context.AfterFunc(l.ctx, func() { _ = conn.Close() })
+	l.workers.Go(func() { l.close(l.readHeaders()) })
+	l.workers.Go(func() { l.close(l.ping()) })
+	return l
+}
+
+// err returns why the link was closed, or nil.
+func (l *link) err() error { return context.Cause(l.ctx) }
+
+func (l *link) ping() error {
+	tick := time.NewTicker(pingInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-l.ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if err := l.send(kindPing, nil); err != nil {
+			return err
+		}
+	}
+}
+
+// readHeaders offers the header of each frame to the receiver. It skips pings, and frames of unknown
+// kinds other than requests.
+func (l *link) readHeaders() error {
+	var b [headerSize]byte
+	for {
+		if _, err := io.ReadFull(l.in, b[:]); err != nil {
+			return lost(err)
+		}
+		h, err := decodeHeader(b)
+		if err != nil {
+			return err
+		}
+		_, known := h.kind.limit()
+		ignored := !known && !h.kind.isRequest()
+		if ignored || h.kind == kindPing {
+			if _, err := l.in.Discard(h.sent); err != nil {
+				return lost(err)
+			}
+			continue
+		}
+		select {
+		case l.headers <- h:
+		case <-l.ctx.Done():
+			return nil
+		}
+		select {
+		case <-l.consumed:
+		case <-l.ctx.Done():
+			return nil
+		}
+	}
+}
+
+// lost describes a failed read. The result never matches io.EOF, which would pass for the end of an upload.
+func lost(err error) error {
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	return fmt.Errorf("connection lost: %w", err)
+}
+
+// next waits for a frame. The caller must pass its header to payload or skip, or close the link.
+func (l *link) next(ctx context.Context) (header, error) {
+	select {
+	case h := <-l.headers:
+		return h, nil
+	case <-l.ctx.Done():
+		return header{}, l.err()
+	case <-ctx.Done():
+		return header{}, context.Cause(ctx)
+	}
+}
+
+// payload returns the payload of h, in buf if it fits. It closes the link if it fails.
+func (l *link) payload(h header, buf []byte, down peers.Limit) ([]byte, error) {
+	if cap(buf) < h.size {
+		buf = make([]byte, h.size)
+	}
+	buf = buf[:h.size]
+	if !h.kind.isContent() {
+		down = peers.Limit{}
+	}
+	if err := l.readPayload(h, buf, down); err != nil {
+		l.close(err)
+		return nil, l.err()
+	}
+	l.consumed <- struct{}{}
+	return buf, nil
+}
+
+func (l *link) readPayload(h header, out []byte, down peers.Limit) error {
+	if h.sent == h.size {
+		return l.fill(out, down)
+	}
+	packed := make([]byte, h.sent)
+	if err := l.fill(packed, down); err != nil {
+		return err
+	}
+	return unpackPayload(out, packed)
+}
+
+func (l *link) fill(b []byte, down peers.Limit) error {
+	for len(b) > 0 {
+		n, err := down.Take(l.ctx, len(b))
+		if err != nil {
+			return err
+		}
+		if _, err := io.ReadFull(l.in, b[:n]); err != nil {
+			return lost(err)
+		}
+		b = b[n:]
+	}
+	return nil
+}
+
+// skip discards the payload of h.
+func (l *link) skip(h header) error {
+	if _, err := l.in.Discard(h.sent); err != nil {
+		l.close(lost(err))
+		return l.err()
+	}
+	l.consumed <- struct{}{}
+	return nil
+}
+
+// send writes a frame that is not content, and everything that was queued before.
+func (l *link) send(k kind, payload []byte) error {
+	if err := l.queue(k, payload, peers.Limit{}); err != nil {
+		return err
+	}
+	return l.flush()
+}
+
+func (l *link) flush() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.out.Flush()
+}
+
+// queue writes a frame, whose end may stay in a buffer until the next send or flush.
+func (l *link) queue(k kind, payload []byte, up peers.Limit) error {
+	if limit, _ := k.limit(); len(payload) > limit {
+		return fmt.Errorf("frame of kind %d is too large: %d bytes", k, len(payload))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	h := header{kind: k, size: len(payload)}
+	if !l.speed.fast && !chunks.LooksIncompressible(payload) {
+		if packed, ok := chunks.Compress(payload); ok {
+			payload = packed
+		}
+	}
+	h.sent = len(payload)
+	started := time.Now()
+	if _, err := l.out.Write(h.appendTo(l.out.AvailableBuffer())); err != nil {
+		return err
+	}
+	for len(payload) > 0 {
+		n, err := up.Take(l.ctx, min(len(payload), writePiece))
+		if err != nil {
+			return err
+		}
+		if _, err := l.out.Write(payload[:n]); err != nil {
+			return err
+		}
+		if up != (peers.Limit{}) { // at a low limit, filling the buffer would look like silence
+			if err := l.out.Flush(); err != nil {
+				return err
+			}
+		}
+		payload = payload[n:]
+	}
+	l.speed.add(h.sent, time.Since(started))
+	return nil
+}
+
+const (
+	// speedWindow is large enough to fill the socket's buffer on a slow link.
+	speedWindow = 4 << 20
+	// fastLink is the rate in bytes per second above which compressing takes longer than sending.
+	fastLink = 100 << 20
+)
+
+// speedometer tells from the time that writes take whether compression is worth its time.
+type speedometer struct {
+	fast  bool
+	bytes int
+	took  time.Duration
+}
+
+func (s *speedometer) add(bytes int, took time.Duration) {
+	s.bytes += bytes
+	s.took += took
+	slow := s.took.Seconds() > float64(speedWindow)/fastLink
+	if slow || s.bytes >= speedWindow {
+		*s = speedometer{fast: float64(s.bytes) > fastLink*s.took.Seconds()}
+	}
+}
+
+// timedConn renews the deadline for each read and write, so that only a lack of progress is a timeout.
+type timedConn struct{ conn net.Conn }
+
+func (c timedConn) Read(b []byte) (int, error) {
+	_ = c.conn.SetReadDeadline(time.Now().Add(idleTimeout))
+	return c.conn.Read(b)
+}
+
+func (c timedConn) Write(b []byte) (int, error) {
+	_ = c.conn.SetWriteDeadline(time.Now().Add(stallTimeout))
+	return c.conn.Write(b)
+}

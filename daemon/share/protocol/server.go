@@ -1,0 +1,332 @@
+package protocol
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// A stranger has strangerWait to send its request, and strangerTime in all. Of its strangerBytes,
+	// only an invitation is decoded. The rest lets it finish writing a request that is refused.
+	strangerWait  = 10 * time.Second
+	strangerTime  = 30 * time.Second
+	strangerBytes = 64 << 10
+	// lingerTime is how long a connection outlasts a final answer, so that a TCP reset does not discard it.
+	lingerTime = 2 * time.Second
+)
+
+// ServeOptions configures Serve. The zero value treats every key as a guest.
+type ServeOptions struct {
+	// Admit is asked about each connection. For a guest, it returns a context that ends when the guest
+	// loses its access, with the error to tell it as the cause. For anyone else, it returns that error,
+	// and the connection is good for one Accept at most.
+	Admit  func(key id.Node) (context.Context, error)
+	Limits Limits
+	// Failed is told of each call that fails, and of each guest that breaks the protocol. It may be nil.
+	Failed func(key id.Node, err error)
+}
+
+// Serve answers the calls on a transport's guest listener with what owner returns for the caller's key.
+// A guest learns of an error only the *Refusal in it, or else ErrUnavailable. Serve closes the listener and
+// returns nil when ctx is done and all calls have returned.
+func Serve(ctx context.Context, listener net.Listener, owner func(guest id.Node) Owner, o ServeOptions) error {
+	s := &server{opts: o, owner: owner, room: newRoom()}
+	var connections sync.WaitGroup
+	defer connections.Wait()
+	serving, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(serving, func() { _ = listener.Close() })
+	for {
+		conn, err := listener.Accept()
+		if err != nil && ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("serve guests: %w", err)
+		}
+		key, ok := transport.NodeOf(conn)
+		if !ok {
+			_ = conn.Close()
+			continue
+		}
+		connections.Go(func() { s.serve(serving, conn, key) })
+	}
+}
+
+type server struct {
+	opts  ServeOptions
+	owner func(id.Node) Owner
+	room  *room
+}
+
+func (s *server) admit(key id.Node) (context.Context, error) {
+	if s.opts.Admit == nil {
+		return context.Background(), nil
+	}
+	return s.opts.Admit(key)
+}
+
+func (s *server) report(key id.Node, err error) {
+	if s.opts.Failed != nil {
+		s.opts.Failed(key, err)
+	}
+}
+
+func (s *server) serve(ctx context.Context, conn net.Conn, key id.Node) {
+	c := &caller{server: s, key: key}
+	access, err := s.admit(key)
+	if err == nil {
+		c.link = newLink(ctx, conn, math.MaxInt64)
+		err = c.serveGuest(access)
+	} else {
+		c.link = newLink(ctx, conn, strangerBytes)
+		err = c.serveStranger(err)
+	}
+	if errors.Is(err, ErrMalformed) {
+		s.report(key, err)
+	}
+	c.link.close(net.ErrClosed)
+	c.link.workers.Wait()
+}
+
+// caller is the member's end of one connection.
+type caller struct {
+	server *server
+	key    id.Node
+	link   *link
+}
+
+// closeAfter closes the link in d, unless the timer is stopped.
+func (c *caller) closeAfter(d time.Duration) *time.Timer {
+	return time.AfterFunc(d, func() { c.link.close(context.DeadlineExceeded) })
+}
+
+// serveStranger answers one request. All but an invitation get the error why.
+func (c *caller) serveStranger(why error) error {
+	defer c.closeAfter(strangerTime).Stop()
+	waiting := c.closeAfter(strangerWait)
+	defer waiting.Stop()
+	h, err := c.link.next(c.link.ctx)
+	if err != nil {
+		return err
+	}
+	if h.kind == kindAccept {
+		var request acceptRequest
+		if err := c.readRequest(h, &request); err != nil {
+			return err
+		}
+		waiting.Stop()
+		err = c.answer(c.accept(c.link.ctx, request))
+	} else {
+		err = c.link.send(kindResult, encode(failure(why)))
+		defer c.closeAfter(lingerTime).Stop()
+		_ = c.link.skip(h)
+	}
+	c.linger()
+	return err
+}
+
+// linger discards what arrives until the other end hangs up, or for lingerTime.
+func (c *caller) linger() {
+	defer c.closeAfter(lingerTime).Stop()
+	for {
+		h, err := c.link.next(c.link.ctx)
+		if err != nil || c.link.skip(h) != nil {
+			return
+		}
+	}
+}
+
+// serveGuest answers one call after another, until the connection or the guest's access ends.
+func (c *caller) serveGuest(access context.Context) error {
+	seat := c.server.room.enter(c.key, c.link)
+	defer seat.leave()
+	ctx, cancel := context.WithCancelCause(c.link.ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(access, func() {
+		cancel(context.Cause(access))
+		c.closeAfter(lingerTime) // also ends a call that waits for the guest to read or write
+	})()
+	for {
+		h, err := c.link.next(c.link.ctx)
+		switch {
+		case err != nil:
+		case h.kind.isRequest():
+			err = c.serveCall(ctx, seat, h)
+		case h.kind == kindContent: // of a commit that has been answered
+			err = c.link.skip(h)
+		default:
+			err = unexpected(h.kind)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// serveCall answers the request that h begins. An error ends the connection.
+func (c *caller) serveCall(ctx context.Context, seat *seat, h header) error {
+	r, err := c.run(ctx, seat, h)
+	if err := c.link.err(); err != nil {
+		return err
+	}
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return c.answer(r, err)
+}
+
+func (c *caller) answer(r result, err error) error {
+	if err != nil {
+		c.server.report(c.key, err)
+		r = failure(err)
+	}
+	return c.link.send(kindResult, encode(r))
+}
+
+// run waits until there is room for a call, reads its request and makes it.
+func (c *caller) run(ctx context.Context, seat *seat, h header) (result, error) {
+	release, err := seat.reserve(ctx, h)
+	if err != nil {
+		_ = c.link.skip(h)
+		return result{}, err
+	}
+	defer release()
+	switch h.kind {
+	case kindAccept:
+		var request acceptRequest
+		if err := c.readRequest(h, &request); err != nil {
+			return result{}, err
+		}
+		return c.accept(ctx, request)
+	case kindFollow:
+		return result{}, c.follow(ctx, h)
+	case kindRead:
+		return result{}, c.read(ctx, h)
+	case kindCommit:
+		return c.commit(ctx, h)
+	}
+	_ = c.link.skip(h)
+	return result{}, &Refusal{Code: Unsupported}
+}
+
+// readRequest decodes the payload of h into request.
+func (c *caller) readRequest(h header, request any) error {
+	payload, err := c.link.payload(h, nil, c.server.opts.Limits.Down)
+	if err != nil {
+		return err
+	}
+	maxList := maxShortList
+	if h.kind == kindCommit {
+		maxList = MaxList
+	}
+	if err := decode(payload, request, maxList); err != nil {
+		return fmt.Errorf("%w: %w", err, &Refusal{Code: Invalid})
+	}
+	return nil
+}
+
+func (c *caller) accept(ctx context.Context, request acceptRequest) (result, error) {
+	grant, err := c.server.owner(c.key).Accept(ctx, request.Secret)
+	return result{Grant: &grant}, err
+}
+
+func (c *caller) follow(ctx context.Context, h header) error {
+	var request followRequest
+	if err := c.readRequest(h, &request); err != nil {
+		return err
+	}
+	return c.server.owner(c.key).Follow(ctx, request.After, func(item Item) error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		return c.link.send(encodeItem(item))
+	})
+}
+
+func (c *caller) read(ctx context.Context, h header) error {
+	var request readRequest
+	if err := c.readRequest(h, &request); err != nil {
+		return err
+	}
+	var mu sync.Mutex // guards payload
+	var payload []byte
+	return c.server.owner(c.key).Read(ctx, request.Parts, func(i int, data []byte) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		payload = append(payload[:0], data...)
+		payload = binary.BigEndian.AppendUint16(payload, uint16(i))
+		return c.link.queue(kindPart, payload, c.server.opts.Limits.Up)
+	})
+}
+
+func (c *caller) commit(ctx context.Context, h header) (result, error) {
+	var save Save
+	if err := c.readRequest(h, &save); err != nil {
+		return result{}, err
+	}
+	content := &upload{ctx: ctx, caller: c}
+	receipt, err := c.server.owner(c.key).Commit(ctx, save, content)
+	if content.err != nil && !errors.Is(content.err, io.EOF) && err != nil {
+		err = content.err // an upload that broke off says nothing about the save, so it must not be refused
+	}
+	return result{Receipt: &receipt}, err
+}
+
+// upload reads the content that follows a commit. It must not be used after the call.
+type upload struct {
+	ctx    context.Context
+	caller *caller
+	buf    []byte
+	unread []byte
+	err    error
+}
+
+// Read implements io.Reader.
+func (u *upload) Read(b []byte) (int, error) {
+	if len(u.unread) == 0 && u.err == nil {
+		u.err = u.refill()
+	}
+	if u.err != nil {
+		return 0, u.err
+	}
+	n := copy(b, u.unread)
+	u.unread = u.unread[n:]
+	return n, nil
+}
+
+func (u *upload) refill() error {
+	if err := context.Cause(u.ctx); err != nil {
+		return err
+	}
+	l := u.caller.link
+	h, err := l.next(u.ctx)
+	if err != nil {
+		return err
+	}
+	if h.kind != kindContent {
+		l.close(unexpected(h.kind))
+		return l.err()
+	}
+	if u.buf, err = l.payload(h, u.buf, u.caller.server.opts.Limits.Down); err != nil {
+		return err
+	}
+	if len(u.buf) == 0 {
+		return io.EOF
+	}
+	u.unread = u.buf
+	return nil
+}

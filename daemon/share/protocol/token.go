@@ -1,0 +1,117 @@
+package protocol
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// TokenPrefix begins every invitation. The digit is the format's version.
+	TokenPrefix = join.ShareTokenFamily + "1-"
+
+	maxToken       = 16 << 10
+	checksumLength = 4
+	// checksumDomain separates the checksum from every other hash.
+	checksumDomain = "lockstep 2026 share token v1\x00"
+)
+
+var (
+	// ErrBadToken means that an invitation is truncated, mistyped or in an unsupported format.
+	ErrBadToken = errors.New("not a valid invitation to a shared folder")
+	// ErrJoinToken means that a token admits a machine to a whole cluster instead. It matches ErrBadToken.
+	ErrJoinToken = fmt.Errorf("%w: it is a token for joining a cluster, with all of its folders", ErrBadToken)
+)
+
+// NewSecret returns a random secret.
+func NewSecret() Secret {
+	var s Secret
+	rand.Read(s[:]) // never fails: crypto/rand aborts the process instead
+	return s
+}
+
+// Hash returns the hash that identifies the invitation in the owner's state.
+func (s Secret) Hash() id.Digest { return id.Sum(s[:]) }
+
+// String implements fmt.Stringer and redacts the secret.
+func (s Secret) String() string { return "(secret)" }
+
+// LogValue implements slog.LogValuer and redacts the secret.
+func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
+
+// Token is a single-use invitation to one folder.
+type Token struct {
+	Secret Secret `codec:"s"`
+	// Folder, Owner and Write let the guest see what it is about to accept. The Grant is authoritative.
+	Folder string `codec:"f,omitempty"`
+	Owner  string `codec:"o,omitempty"`
+	Write  bool   `codec:"w,omitempty"`
+	// Members lists where to redeem the invitation. The secret is sent only to these keys.
+	Members []Contact `codec:"m"`
+}
+
+// String encodes the token, including its secret.
+func (t Token) String() string {
+	body := encode(t)
+	return TokenPrefix + base64.RawURLEncoding.EncodeToString(append(body, checksum(body)...))
+}
+
+// LogValue implements slog.LogValuer and omits the secret.
+func (t Token) LogValue() slog.Value {
+	return slog.GroupValue(slog.String("folder", t.Folder), slog.String("owner", t.Owner))
+}
+
+// ParseToken decodes an invitation, ignoring surrounding white space. The names and addresses in the
+// result are safe to show. All errors match ErrBadToken.
+func ParseToken(s string) (Token, error) {
+	s = strings.TrimSpace(s)
+	text, ok := strings.CutPrefix(s, TokenPrefix)
+	switch {
+	case strings.HasPrefix(s, join.TokenPrefix):
+		return Token{}, ErrJoinToken
+	case !ok && strings.HasPrefix(s, join.ShareTokenFamily):
+		return Token{}, fmt.Errorf("%w: it is mistyped, or needs a newer version of Lockstep", ErrBadToken)
+	case !ok:
+		return Token{}, fmt.Errorf("%w: it does not begin with %s", ErrBadToken, TokenPrefix)
+	case len(text) > maxToken:
+		return Token{}, fmt.Errorf("%w: it is too long", ErrBadToken)
+	case strings.ContainsAny(text, "\r\n"): // the base64 decoder would ignore these
+		return Token{}, fmt.Errorf("%w: it has a line break", ErrBadToken)
+	}
+	damaged := fmt.Errorf("%w: a part is missing or mistyped; copy the whole invitation", ErrBadToken)
+	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
+	if err != nil || len(b) < checksumLength {
+		return Token{}, damaged
+	}
+	body := b[:len(b)-checksumLength]
+	if !bytes.Equal(checksum(body), b[len(body):]) {
+		return Token{}, damaged
+	}
+	return decodeToken(body)
+}
+
+func decodeToken(body []byte) (Token, error) {
+	var t Token
+	if err := decode(body, &t, maxShortList); err != nil {
+		return Token{}, fmt.Errorf("%w: %w", ErrBadToken, err)
+	}
+	t.Folder = safeName(t.Folder)
+	t.Owner = safeName(t.Owner)
+	t.Members = safeContacts(t.Members)
+	if len(t.Members) == 0 {
+		return Token{}, fmt.Errorf("%w: it has no address of the owner's machines", ErrBadToken)
+	}
+	return t, nil
+}
+
+func checksum(body []byte) []byte {
+	sum := id.Sum(append([]byte(checksumDomain), body...))
+	return sum[:checksumLength]
+}
