@@ -149,6 +149,9 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
+	if guest, err := (reader{t}).isGuest(r.ID); err != nil || guest {
+		return refused(ReasonKeyTaken), err
+	}
 	switch c.Op {
 	case NodeAdmit:
 		return t.admit(e, c, old, member)
@@ -190,6 +193,9 @@ func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
 	}
 	r, _, err := reader{t}.node(n)
 	if err != nil {
+		return Outcome{}, err
+	}
+	if err := t.suspendSharesOf(r); err != nil {
 		return Outcome{}, err
 	}
 	t.recordRemoval(r, e.env.Node)
@@ -283,12 +289,21 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 	return out, nil
 }
 
-// freeName returns the first of name, name-2, name-3 and so on that no member other than n
-// uses.
+// freeName returns the first of name, name-2, name-3 and so on that no guest, and no member
+// other than n, uses.
 func (t *txn) freeName(n id.Node, name string) (string, error) {
 	taken, err := t.otherNames(n)
 	if err != nil {
 		return "", err
+	}
+	shares, err := reader{t}.shares()
+	if err != nil {
+		return "", err
+	}
+	for _, s := range shares {
+		if !s.Revoked {
+			taken[s.Name] = true
+		}
 	}
 	out := name
 	for i := 2; taken[out]; i++ {
@@ -426,7 +441,7 @@ func (t *txn) replacementName(old id.Node, r NodeRecord) (string, error) {
 	return t.freeName(r.ID, r.Name)
 }
 
-// transferIdentity moves the lanes, outcomes and former IDs of a replaced node to its new ID.
+// transferIdentity moves the lanes, outcomes, shares and former IDs of a replaced node to its new ID.
 func (t *txn) transferIdentity(old, newID id.Node) error {
 	former, err := reader{t}.formerIDs(old)
 	if err != nil {
@@ -444,7 +459,7 @@ func (t *txn) transferIdentity(old, newID id.Node) error {
 			return err
 		}
 	}
-	return nil
+	return t.transferShares(old, newID)
 }
 
 // moveLanes moves one kind of lane row to a new node ID. Incomplete bodies are discarded
@@ -494,7 +509,7 @@ func AddSuccessor(db *kv.DB, r NodeRecord) error {
 	return b.Commit(true)
 }
 
-// recoverCmd removes every member except the author and records them as lost.
+// recoverCmd removes every member except the author and records them as lost. It suspends all shares.
 func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
 	w := new(rowCluster)
 	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
@@ -519,6 +534,9 @@ func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
 		}
 		lost := toWireNode(r)
 		t.set(nodeKey(keyLost, r.ID), packRow(&lost))
+	}
+	if err := t.suspendAllShares(); err != nil {
+		return Outcome{}, err
 	}
 	// Allow a gap in the author's own lanes. Its latest proposals may have been lost with the
 	// log.

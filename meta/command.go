@@ -28,6 +28,9 @@ const (
 	kindRecover  commandKind = 13
 	kindKeeper   commandKind = 14
 	kindPurge    commandKind = 15
+
+	kindShare       commandKind = 16
+	kindGuestCommit commandKind = 17
 )
 
 // Session starts a new session for the proposing node. A daemon proposes it at startup, and
@@ -244,7 +247,8 @@ type TagCmd struct {
 type RevisionRange struct{ First, Last id.Revision }
 
 // PruneCmd prunes revisions from a folder's history, leaving only their headers. It skips the
-// head and the revisions needed by tags and open conflicts. It is proposed in the folder's lane.
+// head, the revisions needed by tags and open conflicts, and View.RevisionsBeforeGuests. It is
+// proposed in the folder's lane.
 //
 // Applying it takes time proportional to the number of versions created between each pruned
 // revision and the next retained one. The proposer must bound that work.

@@ -35,6 +35,13 @@ func encodeCommand(c Command) ([]byte, error) {
 			return nil, fmt.Errorf("encode commit of %d changes: %w (limit %d)", len(c.Changes), ErrTooLarge, MaxChanges)
 		}
 		w = toWireCommit(c)
+	case GuestCommitCmd:
+		if len(c.Changes) > MaxChanges {
+			return nil, fmt.Errorf("encode save of %d changes: %w (limit %d)", len(c.Changes), ErrTooLarge, MaxChanges)
+		}
+		w = toWireGuestCommit(c)
+	case ShareCmd:
+		w = toWireShareCmd(c)
 	case RollbackCmd:
 		var undelete [][]byte
 		for _, p := range c.Undelete {
@@ -89,6 +96,10 @@ func decodeCommand(b []byte) (Command, error) {
 		return Session{}, unpack(data, &wireEmpty{})
 	case kindCommit:
 		return decodeAs(data, fromWireCommit)
+	case kindGuestCommit:
+		return decodeAs(data, fromWireGuestCommit)
+	case kindShare:
+		return decodeAs(data, fromWireShareCmd)
 	case kindRollback:
 		return decodeAs(data, fromWireRollback)
 	case kindResolve:
@@ -128,25 +139,40 @@ func decodeAs[W any, C Command](data []byte, from func(*W) (C, error)) (Command,
 	return c, nil
 }
 
-func toWireCommit(c CommitCmd) *wireCommit {
-	changes := binary.AppendUvarint(make([]byte, 0, 160*len(c.Changes)), uint64(len(c.Changes)))
-	for i := range c.Changes {
-		changes = history.AppendChange(changes, &c.Changes[i])
+func encodeChanges(changes []entry.Change) []byte {
+	b := binary.AppendUvarint(make([]byte, 0, 160*len(changes)), uint64(len(changes)))
+	for i := range changes {
+		b = history.AppendChange(b, &changes[i])
 	}
+	return b
+}
+
+func decodeChanges(b []byte) ([]entry.Change, error) {
+	r := fields.NewReader(b)
+	n := r.Uvarint()
+	if n > uint64(min(MaxChanges, r.Len())) {
+		return nil, fmt.Errorf("%w: too many changes (%d)", ErrCorrupt, n)
+	}
+	changes := make([]entry.Change, n)
+	for i := range changes {
+		changes[i] = history.ReadChange(r)
+	}
+	if !r.Done() {
+		return nil, fmt.Errorf("%w: malformed changes", ErrCorrupt)
+	}
+	return changes, nil
+}
+
+func toWireCommit(c CommitCmd) *wireCommit {
 	return &wireCommit{
-		Folder: putFixed(c.Folder), Origin: uint8(c.Origin), Message: bytesOrNil(c.Message), Changes: changes,
+		Folder: putFixed(c.Folder), Origin: uint8(c.Origin), Message: bytesOrNil(c.Message), Changes: encodeChanges(c.Changes),
 		Acked: uint64(c.Acked), Undoes: uint64(c.Undoes), KeepLastEdit: c.KeepLastEdit,
 		Portable: c.Portable, Author: putFixed(c.Author), Signature: c.Signature, AuthorName: c.AuthorName,
 	}
 }
 
 func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
-	r := fields.NewReader(w.Changes)
-	n := r.Uvarint()
-	if n > uint64(min(MaxChanges, r.Len())) {
-		return c, fmt.Errorf("%w: too many changes (%d)", ErrCorrupt, n)
-	}
-	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]entry.Change, n)}
+	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked)}
 	c.Undoes = id.Revision(w.Undoes)
 	c.KeepLastEdit = w.KeepLastEdit
 	c.Portable = w.Portable
@@ -155,11 +181,8 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	if c.Author, err = getFixed[id.Node](w.Author); err != nil {
 		return c, err
 	}
-	for i := range c.Changes {
-		c.Changes[i] = history.ReadChange(r)
-	}
-	if !r.Done() {
-		return c, fmt.Errorf("%w: malformed changes", ErrCorrupt)
+	if c.Changes, err = decodeChanges(w.Changes); err != nil {
+		return c, err
 	}
 	c.Folder, err = getFixed[id.Folder](w.Folder)
 	return c, err

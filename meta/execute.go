@@ -55,6 +55,10 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 	switch c := c.(type) {
 	case FolderCmd:
 		return t.folderCmd(e, c)
+	case ShareCmd:
+		return t.shareCmd(e, c)
+	case GuestCommitCmd:
+		return t.guestCommit(e, c)
 	case PurgeCmd:
 		return t.purge(e, c)
 	case NodeCmd:

@@ -80,6 +80,11 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 			return Outcome{}, err
 		}
 	}
+	if c.Op == FolderRemove {
+		if err := t.revokeSharesOf(n.ID); err != nil {
+			return Outcome{}, err
+		}
+	}
 	t.set(folderKey(keyFolder, n.ID), packRow(n.row()))
 	out := acceptedOutcome
 	out.Detail = putFixed(n.ID)

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -33,12 +34,15 @@ const (
 	keyRemoval   = 'g' // node -> rowRemoval
 	keyCommitID  = 'I' // folder CommitID -> nothing
 	keyLate      = 'R' // folder revision -> nothing (the index of revisions by removed authors)
+	keyShare     = 'S' // share -> rowShare
+	keyUsage     = 'H' // share -> rowUsage
+	keyGuests    = 'G' // 'k' guest -> share; 'i' invitation -> share; 'r' folder time revision -> nothing
 )
 
 // isRecord reports whether writing key should wake WatchRecords watchers.
 func isRecord(key string) bool {
 	switch key[0] {
-	case keyCluster, keyFolder, keyNode, keySession:
+	case keyCluster, keyFolder, keyNode, keySession, keyShare:
 		return true
 	}
 	return false
@@ -68,6 +72,18 @@ func conflictKey(f id.Folder, n uint64) []byte { return appendUint64(folderKey(k
 
 func openKey(f id.Folder, i entry.ID, n uint64) []byte {
 	return appendUint64(append(folderKey(keyOpen, f), i[:]...), n)
+}
+
+func shareKey(kind byte, s ShareID) []byte { return append([]byte{kind}, s[:]...) }
+
+func guestKey(n id.Node) []byte { return append([]byte{keyGuests, 'k'}, n[:]...) }
+
+func invitationKey(h id.Digest) []byte { return append([]byte{keyGuests, 'i'}, h[:]...) }
+
+func guestRevisionPrefix(f id.Folder) []byte { return append([]byte{keyGuests, 'r'}, f[:]...) }
+
+func guestRevisionKey(f id.Folder, t time.Time, r id.Revision) []byte {
+	return appendUint64(appendUint64(guestRevisionPrefix(f), uint64(max(t.Unix(), 0))), uint64(r))
 }
 
 func tagKey(f id.Folder, name string) []byte { return append(folderKey(keyTag, f), name...) }

@@ -72,8 +72,8 @@ func (m *Machine) View() *View { return newView(m.dbs) }
 // cancel stops them but does not close the channel.
 func (m *Machine) Watch() (ch <-chan struct{}, cancel func()) { return m.watch(false) }
 
-// WatchRecords is like Watch but signals only changes to cluster, member, session and folder
-// records. File commits do not trigger it.
+// WatchRecords is like Watch but signals only changes to cluster, member, session, folder
+// and share records. File commits do not trigger it.
 func (m *Machine) WatchRecords() (ch <-chan struct{}, cancel func()) { return m.watch(true) }
 
 func (m *Machine) watch(records bool) (ch <-chan struct{}, cancel func()) {

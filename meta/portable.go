@@ -197,7 +197,7 @@ func (t *txn) authorOf(cmd CommitCmd) (carriedAuthor, error) {
 	if err != nil || member {
 		return carriedAuthor{name: record.Name}, err
 	}
-	names, err := v.NodeNames()
+	names, err := v.MemberNames()
 	if err != nil {
 		return carriedAuthor{}, err
 	}

@@ -32,6 +32,11 @@ func (t *txn) prune(e logEntry, c PruneCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
+	beforeGuests, err := d.revisionsBeforeGuests(c.Folder, e.timestamp())
+	if err != nil {
+		return Outcome{}, err
+	}
+	c.Drop = mergeRanges(c.Drop...).clip(1, id.Revision(s.Revision), beforeGuests)
 	before, after, err := d.planPrune(c, s)
 	if err != nil {
 		return Outcome{}, err

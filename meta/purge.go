@@ -118,8 +118,7 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 }
 
 func hasContent(x history.Record) bool {
-	readable := x.IsLive() || x.State == entry.Hidden
-	return readable && x.Kind == entry.File && x.Size > 0 && !x.Purged
+	return isReadable(x) && x.Kind == entry.File && x.Size > 0 && !x.Purged
 }
 
 func isCurrent(head entry.Version, x history.Record) bool {

@@ -72,7 +72,7 @@ type Commit struct {
 	Carrier id.Node
 	// ID is that of the command, if it was Portable. It is not hashed.
 	ID       CommitID
-	Sequence id.Sequence // in the lane of the Proposer
+	Sequence id.Sequence // in the folder's lane of the Proposer; 0 for a guest's save
 	Origin   Origin
 	Message  string
 	// Target is the revision that a rollback restored, or that an undo took back.

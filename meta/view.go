@@ -22,7 +22,7 @@ type View struct {
 	snap       readCloser
 	queued     map[id.Folder][]Commit
 	copies     map[entry.ID]string // names of the conflict copies that ViewWith made
-	shares     atomic.Int32
+	holds      atomic.Int32
 	release    func()
 	heads      sync.Map // cache: id.Folder -> id.Revision
 	prunedSets sync.Map // cache: id.Folder -> prunedSet
@@ -42,15 +42,15 @@ func newView(dbs DBs) *View {
 	return &View{d: reader{s}, snap: s, release: release}
 }
 
-// Share returns v, which then needs one more call to Close.
-func (v *View) Share() *View {
-	v.shares.Add(1)
+// Hold returns v, which then needs one more call to Close.
+func (v *View) Hold() *View {
+	v.holds.Add(1)
 	return v
 }
 
 // Close releases the snapshot.
 func (v *View) Close() error {
-	if v.shares.Add(-1) >= 0 {
+	if v.holds.Add(-1) >= 0 {
 		return nil
 	}
 	for _, t := range v.trees {
@@ -267,8 +267,18 @@ func (v *View) HasStarted(n id.Node) (bool, error) {
 	return ok, err
 }
 
-// NodeNames returns the names of members and lost nodes, under their current and former IDs.
+// NodeNames returns the names of authors: those of MemberNames, and those of current and former guests.
+// Being in it says nothing about membership.
 func (v *View) NodeNames() (map[id.Node]string, error) {
+	names, err := v.MemberNames()
+	if err != nil {
+		return nil, err
+	}
+	return names, v.addGuestNames(names)
+}
+
+// MemberNames returns the names of members and lost nodes, under their current and former IDs.
+func (v *View) MemberNames() (map[id.Node]string, error) {
 	members, err := v.Nodes()
 	lost, lostErr := v.LostNodes()
 	names := make(map[id.Node]string)

@@ -132,7 +132,7 @@ type wireEmpty struct{}
 
 // fixed is the set of array types that are encoded as byte strings.
 type fixed interface {
-	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session | entry.ID | CommitID
+	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session | entry.ID | CommitID | ShareID | [16]byte
 }
 
 // putFixed returns a as a slice. It returns nil for the zero value so that omitempty applies.

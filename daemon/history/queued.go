@@ -108,7 +108,7 @@ func (c *viewCache) get(key string, open func() (*meta.View, error)) (*meta.View
 		c.expiry = time.AfterFunc(viewLifetime, c.clear)
 	}
 	c.expiry.Reset(viewLifetime)
-	return c.view.Share(), nil
+	return c.view.Hold(), nil
 }
 
 func (c *viewCache) clear() {

@@ -20,6 +20,7 @@ type draft struct {
 	targets   []target
 	conflicts []Conflict
 	removed   map[entry.Content]bool // computed on demand by removes
+	steps     int                    // see Commit.MaxSteps
 }
 
 // node is an entry's value in a draft.

@@ -10,6 +10,9 @@ import (
 // repair turns the merged entries into a valid tree. No step undoes the work of an earlier one.
 func (d *draft) repair() {
 	d.connect()
+	if d.exhausted() {
+		return
+	}
 	d.restoreDirectories()
 	d.assignNames()
 }
@@ -21,7 +24,7 @@ func (d *draft) connect() {
 		if n.original != nil {
 			n.Location = n.original.Location // The original comes earlier, so this is final.
 		}
-		for n.State != 0 {
+		for n.State != 0 && !d.exhausted() {
 			broken := d.measure(n)
 			if broken == nil {
 				break
@@ -37,6 +40,8 @@ func (d *draft) connect() {
 		}
 	}
 }
+
+func (d *draft) exhausted() bool { return d.commit.MaxSteps != 0 && d.steps > d.commit.MaxSteps }
 
 func (n *node) changesParent() bool { return !n.isNew() && n.Parent != n.before.Parent }
 
@@ -56,6 +61,7 @@ func (d *draft) measure(n *node) (broken []*node) {
 			broken = chain[slices.Index(chain, n):]
 		}
 	}
+	d.steps += len(chain)
 	for i, c := range chain {
 		c.depth = 0
 		if broken == nil {

@@ -66,6 +66,9 @@ type Commit struct {
 	// KeepLastEdit makes a deleted file come back with its last content, rather than with what the author
 	// had, if the change that brings it back is not an edit.
 	KeepLastEdit bool
+	// MaxSteps, unless it is 0, makes Apply fail after following that many links to parents. A crafted
+	// commit can need the square of its number of changes.
+	MaxSteps int
 }
 
 // Result is what a commit adds to a Tree.
@@ -128,6 +131,9 @@ func Apply(t Tree, c Commit) (Result, error) {
 		}
 	}
 	d.repair()
+	if d.exhausted() {
+		return Result{}, fmt.Errorf("%w: its directories are nested too deeply", ErrInvalid)
+	}
 	return d.result(), nil
 }
 

@@ -1,0 +1,321 @@
+package meta
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// GuestChangeOverhead is the usage in bytes that each change of a save costs, apart from its content.
+const GuestChangeOverhead = 1024
+
+// GuestCommitCmd commits a guest's save. A member proposes it in its own cluster lane. The revision's
+// author is the guest, its carrier is the member, and its Sequence is 0. A repeat through any member is
+// Unchanged, even after the share has ended.
+//
+// The state machine trusts the proposer in two things only: Charge, and that the guest has uploaded or
+// can see the content of each New that is not the SameContent as its Old. Such content must be complete
+// and stored. Everything else in Changes may be hostile.
+type GuestCommitCmd struct {
+	Share ShareID
+	Guest id.Node
+	Save  [16]byte
+	// Changes is as in a CommitCmd. Modes, owners, extended attributes, Saved, HideCopy and the manifests
+	// of old and of unchanged content are ignored. An entry keeps its attributes, but a file that gets
+	// other content stops being executable.
+	Changes []entry.Change
+	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change.
+	Charge int64
+}
+
+func (GuestCommitCmd) kind() commandKind { return kindGuestCommit }
+
+// Values of Outcome.Reason for a GuestCommitCmd, besides ReasonShareEnded. Any other reason means that
+// the save is malformed, and must not be passed to the guest.
+const (
+	ReasonReadOnly  = "the share is read-only"
+	ReasonOverQuota = "the share's quota is used up"
+	// ReasonForbidden means that the save fails GuestMayChangeIn or GuestMayMove. Outcome.Detail is the
+	// path, which the guest may know, or empty.
+	ReasonForbidden = "a guest may not change this path"
+	// ReasonNotVisible means that the save needs an entry or content that the guest cannot see, or that is gone.
+	ReasonNotVisible = "the guest cannot see this version"
+)
+
+// Modes of what a guest creates, and the bits that its content never gets: execute, setuid, setgid and sticky.
+const (
+	guestFileMode  = 0o644
+	guestDirMode   = 0o755
+	executableBits = 0o7111
+)
+
+// Limits on the work for one save.
+const (
+	// maxGuestLookback is the number of versions to read, which is divided among the changes.
+	maxGuestLookback = 1 << 18
+	maxGuestSteps    = 2 * MaxChanges * MaxGuestDepth
+)
+
+type wireGuestCommit struct {
+	Share   []byte `codec:"s"`
+	Guest   []byte `codec:"g"`
+	Save    []byte `codec:"i,omitempty"`
+	Changes []byte `codec:"c"` // see history.AppendChange
+	Charge  int64  `codec:"q,omitempty"`
+}
+
+func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
+	return &wireGuestCommit{putFixed(c.Share), putFixed(c.Guest), putFixed(c.Save), encodeChanges(c.Changes), c.Charge}
+}
+
+func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
+	c := GuestCommitCmd{Charge: w.Charge}
+	var errs [4]error
+	c.Share, errs[0] = getFixed[ShareID](w.Share)
+	c.Guest, errs[1] = getFixed[id.Node](w.Guest)
+	c.Save, errs[2] = getFixed[[16]byte](w.Save)
+	c.Changes, errs[3] = decodeChanges(w.Changes)
+	return c, errors.Join(errs[:]...)
+}
+
+func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
+	s, ok, err := reader{t}.share(cmd.Share)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if !ok || s.Guest != cmd.Guest {
+		return refused(ReasonShareEnded), nil
+	}
+	header := Commit{Folder: s.Folder, Origin: OriginEdit, Carrier: e.env.Node, ID: s.ID.scope(saveDomain, cmd.Save)}
+	_, known, err := t.Get(commitIDKey(s.Folder, header.ID))
+	charge := max(cmd.Charge, int64(len(cmd.Changes))*GuestChangeOverhead, GuestChangeOverhead)
+	switch {
+	case err != nil:
+		return Outcome{}, err
+	case known:
+		return Outcome{Kind: Unchanged}, nil
+	case s.State(e.timestamp()) != ShareActive:
+		return refused(ReasonShareEnded), nil
+	case !s.Write:
+		return refused(ReasonReadOnly), nil
+	case s.Quota > 0 && charge > s.Quota-s.Used:
+		return refused(ReasonOverQuota), nil
+	}
+
+	e.env = Envelope{Node: s.Guest, Lane: s.Folder}
+	var save guestSave
+	out, err := t.runCommit(e, header, func(c *commit) error {
+		lookback := maxGuestLookback / max(len(cmd.Changes), 256)
+		save = guestSave{c: c, tree: &guestTree{Tree: c.base, share: s, lookback: lookback}}
+		return save.apply(cmd.Changes)
+	})
+	if err != nil || out.Kind == Refused {
+		out.Detail = bytesOrNil(save.forbidden)
+		return out, err
+	}
+	t.set(commitIDKey(s.Folder, header.ID), []byte{})
+	t.set(shareKey(keyUsage, s.ID), packRow(&rowUsage{Used: s.Used + min(charge, math.MaxInt64-s.Used)}))
+	if out.Revision != 0 {
+		t.set(guestRevisionKey(s.Folder, e.timestamp(), out.Revision), []byte{})
+	}
+	return out, nil
+}
+
+// guestSave applies one GuestCommitCmd. It completes the changes, runs the ordinary rules on what the guest
+// can see, and then judges their result, so it does not matter by which route a change has its effect.
+type guestSave struct {
+	c    *commit
+	tree *guestTree
+	// available has the content that the guest has supplied, or has shown that it can read.
+	available map[entry.Content]bool
+	// based has the changes whose old content is visible. Only they can give a conflict a base.
+	based     []entry.Change
+	forbidden id.Path
+}
+
+func (g *guestSave) forbid(p id.Path) error {
+	g.forbidden = p
+	return refusalError(ReasonForbidden)
+}
+
+func (g *guestSave) apply(proposed []entry.Change) error {
+	c := g.c
+	g.available = map[entry.Content]bool{}
+	changes := slices.Clone(proposed)
+	for i := range changes {
+		if err := g.complete(&changes[i]); err != nil {
+			return err
+		}
+	}
+	result, err := rules.Apply(g.tree, rules.Commit{
+		Changes: changes, Author: g.tree.share.Name, Revision: c.header.Revision,
+		HideCopies: c.folder.Options[optionConflicts] == conflictsHistory, MaxSteps: maxGuestSteps,
+	})
+	if g.tree.trespassed {
+		return refusalError(ReasonNotVisible)
+	}
+	if err != nil {
+		return err
+	}
+	if result.Versions, err = g.checkPlaces(result.Versions); err != nil {
+		return err
+	}
+	for i := range result.Versions {
+		if err := g.checkValue(&result.Versions[i]); err != nil {
+			return err
+		}
+	}
+	for i, alias := range result.Aliases {
+		result.Aliases[i].Version = g.tree.share.ID.scope(aliasDomain, alias.Version)
+	}
+	c.conflicts.reported = result.Conflicts
+	c.conflicts.changes = g.based
+	return c.write(result)
+}
+
+// complete fills in what a guest does not know, so that the rules see an ordinary change.
+func (g *guestSave) complete(change *entry.Change) error {
+	if change.Old.Kind == entry.Symlink || change.New.Kind == entry.Symlink {
+		return g.forbid("")
+	}
+	if err := change.Check(); err != nil {
+		return refusef("%v", err)
+	}
+	if _, taken := g.c.base.Alias(change.Version); taken { // A member's edit of the new version would go astray.
+		return refusef("version %s exists", change.Version)
+	}
+	change.Saved = entry.TimeOf(g.c.header.Time)
+	change.HideCopy = false
+
+	head := g.target(change)
+	attributes := head.Attributes
+	if !head.Exists() {
+		attributes.Mode = guestFileMode
+		if change.New.Kind == entry.Dir {
+			attributes.Mode = guestDirMode
+		}
+	}
+	for _, value := range []*entry.Entry{&change.Old, &change.New} {
+		if value.Exists() {
+			value.Attributes = value.With(entry.Mode|entry.Owner|entry.Xattrs, attributes)
+		}
+	}
+	g.completeContent(change, head.ID)
+	return nil
+}
+
+// target returns the head of the entry that the rules will merge a change with.
+func (g *guestSave) target(change *entry.Change) entry.Version {
+	i := change.ID
+	if alias, ok := g.tree.Alias(change.Base); ok && change.Old.Exists() {
+		i = alias.ID
+	}
+	head := g.tree.Head(i)
+	if head.State == entry.Redirected {
+		return g.tree.Head(head.Redirect)
+	}
+	return head
+}
+
+// completeContent looks for the old content by its hash, because Base may be pruned or may never have been stored.
+func (g *guestSave) completeContent(change *entry.Change, target entry.ID) {
+	keeps := change.New.SameContent(change.Old)
+	if !keeps && change.New.Exists() {
+		g.available[change.New.Content] = true
+	}
+	if !change.Old.Exists() {
+		return
+	}
+	change.Old.Manifest = id.Digest{}
+	visible := false
+	for x := range g.tree.records(target) {
+		if !x.SameContent(change.Old) {
+			continue
+		}
+		visible = true
+		change.Old.Content = x.Content
+		if isReadable(x) && !x.Purged {
+			g.available[x.Content] = true
+			break
+		}
+	}
+	if keeps {
+		change.New.Content = change.Old.Content
+	}
+	if visible {
+		g.based = append(g.based, *change)
+	}
+}
+
+// checkPlaces refuses versions whose old or new place is closed to guests. If they only set the time
+// of a directory, it leaves them out instead.
+func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, error) {
+	base := g.c.base
+	changed := make(map[entry.ID]*entry.Version, len(versions))
+	for i := range versions {
+		changed[versions[i].ID] = &versions[i]
+	}
+	before := newLayout(base, base.Head)
+	after := newLayout(base, func(i entry.ID) entry.Version {
+		if v := changed[i]; v != nil {
+			return *v
+		}
+		return base.Head(i)
+	})
+	moves := moveCheck{tree: base, after: after.version, left: maxMoveCheck}
+	allowed := make([]entry.Version, 0, len(versions))
+	for _, v := range versions {
+		old, to := base.Head(v.ID), after.place(v.ID)
+		var from place
+		if old.Exists() {
+			from = before.place(v.ID)
+		}
+		takesEntriesAlong := v.Kind == entry.Dir && old.IsLive() && old.Parent != v.Parent
+		mayAffectThem := to.depth > from.depth || g.c.state.Symlinks > 0
+		switch {
+		case from.closed && setsOnlyDirTime(old, v):
+			continue
+		case from.closed:
+			return nil, g.forbid(before.path(v.ID))
+		case to.closed:
+			return nil, g.forbid(after.path(v.ID))
+		case takesEntriesAlong && mayAffectThem && !moves.allows(v.ID, to.depth, 1):
+			return nil, g.forbid(after.path(v.ID))
+		}
+		allowed = append(allowed, v)
+	}
+	return allowed, nil
+}
+
+func setsOnlyDirTime(old, v entry.Version) bool {
+	return old.State == v.State && entry.OnlyDirTime(old.Entry, v.Entry)
+}
+
+// checkValue refuses a version with content that the guest only claims to have, or with a name that is
+// in use. It also keeps new content from being executable.
+func (g *guestSave) checkValue(v *entry.Version) error {
+	old := g.c.base.Head(v.ID)
+	if setsOnlyDirTime(old, *v) {
+		return nil
+	}
+	if _, used := g.tree.find(v.ID, func(x history.Record) bool { return x.Version.Version == v.Version }); used {
+		return refusef("version %s exists", v.Version)
+	}
+	if v.Kind != entry.File || v.State == entry.Deleted {
+		return nil
+	}
+	keeps := old.Exists() && old.Content == v.Content
+	if !keeps {
+		v.Mode &^= executableBits
+	}
+	stays := keeps && old.IsLive()
+	if !stays && !g.available[v.Content] {
+		return refusalError(ReasonNotVisible)
+	}
+	return nil
+}

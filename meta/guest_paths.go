@@ -1,0 +1,267 @@
+package meta
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// MaxGuestDepth is the largest number of components in a path that a guest may change or cause.
+const MaxGuestDepth = 128
+
+// maxMoveCheck limits the entries below moved directories that are checked for one save.
+const maxMoveCheck = 250_000
+
+// GuestMayChange reports whether a guest may create, edit, move or delete an entry at p, judging by names
+// alone. It may not touch symlinks, ignore files, .lockstep, .git, directories named *.git, anything in
+// those, or a file named HEAD, which every repository needs. That includes each spelling that some file
+// system takes for such a name.
+func GuestMayChange(p id.Path, kind entry.Kind) bool {
+	if p.Check() != nil || p.Depth() > MaxGuestDepth || !guestMayName(p.Base(), kind) {
+		return false
+	}
+	for name := range strings.SplitSeq(string(p.Dir()), "/") {
+		if !guestMayName(name, entry.Dir) {
+			return false
+		}
+	}
+	return true
+}
+
+// GuestMayChangeIn is like GuestMayChange, but also knows the bare repositories in t, whatever their names.
+func GuestMayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) bool {
+	if !GuestMayChange(p, kind) {
+		return false
+	}
+	dir := entry.Root
+	for name := range strings.SplitSeq(string(p), "/") {
+		if !gitRoleOf(t, dir).admits(name) {
+			return false
+		}
+		child, ok := t.Child(entry.Location{Parent: dir, Name: name})
+		if !ok {
+			return true
+		}
+		dir = child
+	}
+	return kind != entry.Dir || gitRoleOf(t, dir) != gitRepository
+}
+
+// GuestMayMove reports whether a guest may move the directory dir of t to the path to, as far as its
+// descendants are concerned. None may end up too deep, and no symlink among them may get another meaning.
+func GuestMayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
+	if t.Path(dir).Dir() == to.Dir() {
+		return true
+	}
+	check := moveCheck{tree: t, after: t.Head, left: maxMoveCheck}
+	return check.allows(dir, to.Depth(), 1)
+}
+
+// shortName matches the 8.3 names that Windows may give to the protected names that start with a dot.
+var shortName = regexp.MustCompile(`^(git|lockst|stigno|(gi|lo|st)[0-9a-f]{4})~[0-9]+$`)
+
+func guestMayName(name string, kind entry.Kind) bool {
+	if kind != entry.File && kind != entry.Dir {
+		return false
+	}
+	// Resolving a conflict gives a copy its original name. Windows splits a name at a backslash.
+	for rest, more := rules.OriginalName(name), true; more; {
+		var part string
+		part, rest, more = strings.Cut(rest, `\`)
+		if isProtectedName(foldName(part), more || kind == entry.Dir) {
+			return false
+		}
+	}
+	return true
+}
+
+func isProtectedName(folded string, isDir bool) bool {
+	switch folded {
+	case ".git", id.ReservedName, ".lockstepignore", ".stignore":
+		return true
+	case "head":
+		return !isDir
+	}
+	if isDir && strings.HasSuffix(folded, ".git") {
+		return true
+	}
+	return strings.Contains(folded, "~") && shortName.MatchString(folded)
+}
+
+// foldName maps every spelling of an ASCII name to its lower case. It uses no Unicode tables, which
+// change between versions of Go.
+func foldName(name string) string {
+	name = strings.Map(foldRune, name)
+	name = strings.ReplaceAll(name, "\ufb06", "st")
+	if file, stream, ok := strings.Cut(name, ":"); ok { // NTFS has streams, such as "name::$DATA".
+		if strings.HasPrefix(file, ".") || strings.Contains(stream, "$") {
+			name = file
+		}
+	}
+	return strings.TrimRight(name, ". ")
+}
+
+// ignorableRunes are the ranges that HFS+ or Linux's case folding leaves out when it compares names.
+var ignorableRunes = [][2]rune{
+	{0xad, 0xad}, {0x34f, 0x34f}, {0x61c, 0x61c}, {0x115f, 0x1160}, {0x17b4, 0x17b5}, {0x180b, 0x180f},
+	{0x200b, 0x200f}, {0x202a, 0x202e}, {0x2060, 0x206f}, {0x3164, 0x3164}, {0xfe00, 0xfe0f}, {0xfeff, 0xfeff},
+	{0xffa0, 0xffa0}, {0xfff0, 0xfff8}, {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, {0xe0000, 0xe0fff},
+}
+
+// foldRune returns -1 for a rune to leave out.
+func foldRune(r rune) rune {
+	switch {
+	case 'A' <= r && r <= 'Z':
+		return r - 'A' + 'a'
+	case r < 0x80:
+		return r
+	case r == '\u0130' || r == '\u0131': // Turkish
+		return 'i'
+	case r == '\u212a': // kelvin
+		return 'k'
+	case r == '\u017f': // long s
+		return 's'
+	case r == '\ufb05': // the other ligature of s and t
+		return '\ufb06'
+	}
+	for _, span := range ignorableRunes {
+		if span[0] <= r && r <= span[1] {
+			return -1
+		}
+	}
+	return r
+}
+
+// gitRole says how close a directory is to being a Git repository.
+type gitRole uint8
+
+const (
+	gitNone gitRole = iota
+	gitHasHead
+	gitRepository
+)
+
+// gitRoleOf applies Git's test for a repository. A guest cannot change the answer.
+func gitRoleOf(t *history.Tree, dir entry.ID) gitRole {
+	has := func(name string) bool {
+		_, ok := t.Child(entry.Location{Parent: dir, Name: name})
+		return ok
+	}
+	head, ok := t.Child(entry.Location{Parent: dir, Name: "HEAD"})
+	switch {
+	case !ok || t.Head(head).Kind == entry.Dir:
+		return gitNone
+	case has("objects") && has("refs"), has("commondir"):
+		return gitRepository
+	}
+	return gitHasHead
+}
+
+// admits reports whether a guest may use a name in a directory with this role.
+func (r gitRole) admits(name string) bool {
+	if r != gitHasHead {
+		return r == gitNone
+	}
+	folded := foldName(name)
+	return folded != "objects" && folded != "refs" && folded != "commondir"
+}
+
+// place describes where an entry is.
+type place struct {
+	depth, length int // of its path
+	// closed is true if a guest may change neither the entry nor anything below it.
+	closed bool
+	role   gitRole
+}
+
+// layout is GuestMayChangeIn by entry ID, for the folder before or after a commit.
+type layout struct {
+	before  *history.Tree
+	version func(entry.ID) entry.Version
+	dirs    map[entry.ID]place
+}
+
+func newLayout(before *history.Tree, version func(entry.ID) entry.Version) layout {
+	root := place{length: -1, role: gitRoleOf(before, entry.Root)}
+	return layout{before: before, version: version, dirs: map[entry.ID]place{entry.Root: root}}
+}
+
+func (l layout) place(i entry.ID) place {
+	if p, ok := l.dirs[i]; ok {
+		return p
+	}
+	v := l.version(i)
+	parent := l.place(v.Parent)
+	p := place{depth: parent.depth + 1, length: parent.length + 1 + len(v.Name)}
+	if v.Kind == entry.Dir {
+		p.role = gitRoleOf(l.before, i)
+	}
+	tooLong := p.depth > MaxGuestDepth || p.length > id.MaxPath
+	protected := p.role == gitRepository || !parent.role.admits(v.Name) || !guestMayName(v.Name, v.Kind)
+	p.closed = parent.closed || tooLong || protected
+	if v.Kind == entry.Dir {
+		l.dirs[i] = p
+	}
+	return p
+}
+
+// path returns an entry's path, or "" if that is too long.
+func (l layout) path(i entry.ID) id.Path {
+	if i == entry.Root || l.place(i).length > id.MaxPath {
+		return ""
+	}
+	v := l.version(i)
+	return l.path(v.Parent).Join(v.Name)
+}
+
+// moveCheck examines the entries that move along with directories.
+type moveCheck struct {
+	tree  *history.Tree
+	after func(entry.ID) entry.Version
+	left  int // entries that may still be read
+}
+
+// allows checks the descendants of dir, which gets the given depth. level is 1 for the directory that
+// is moved, and one more for each step below it.
+func (m *moveCheck) allows(dir entry.ID, depth, level int) bool {
+	for i := range m.tree.Children(dir) {
+		m.left--
+		v := m.after(i)
+		switch {
+		case m.left < 0:
+			return false
+		case !v.IsLive() || v.Parent != dir: // It stays behind.
+		case depth >= MaxGuestDepth:
+			return false
+		case v.Kind == entry.Symlink && mayClimb(v.Target, level):
+			return false
+		case v.Kind == entry.Dir && !m.allows(i, depth+1, level+1):
+			return false
+		}
+	}
+	return true
+}
+
+// mayClimb reports whether following a symlink's target may go up by the given number of levels.
+func mayClimb(target string, levels int) bool {
+	if strings.HasPrefix(target, "/") {
+		return false
+	}
+	descended := false
+	for name := range strings.SplitSeq(strings.ReplaceAll(target, `\`, "/"), "/") {
+		switch {
+		case name == "" || name == ".":
+		case name != "..":
+			descended = true
+		case descended: // The way down may have led through another symlink.
+			return true
+		default:
+			levels--
+		}
+	}
+	return levels <= 0
+}

@@ -1,0 +1,168 @@
+package meta
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// VisibleRecords yields the stored versions of an entry that the guest may know, newest first: those
+// created after the grant, and the one that was live at it. t is the history of the share's folder.
+func (s Share) VisibleRecords(t *history.Tree, i entry.ID) iter.Seq[history.Record] {
+	return func(yield func(history.Record) bool) {
+		replaced := ^id.Revision(0) // when the entry got its next version, even if that is pruned
+		for x := range t.Records(i, ^id.Revision(0)) {
+			if x.Revision <= s.First {
+				if x.IsLive() && replaced > s.First {
+					yield(x)
+				}
+				return
+			}
+			if s.buriesPast(t, x) || !yield(x) {
+				return
+			}
+			replaced = cmp.Or(x.Gap, x.Revision)
+		}
+	}
+}
+
+// buriesPast reports whether x, which is from after the grant, may be the tombstone of a version that
+// was already hidden at the grant. It would have that version's value.
+func (s Share) buriesPast(t *history.Tree, x history.Record) bool {
+	if x.State != entry.Deleted && x.State != entry.Forgotten {
+		return false
+	}
+	if live, _ := t.ChildAt(x.Location, x.Revision-1); live == x.ID {
+		return false
+	}
+	return t.At(x.ID, x.Revision-1).Revision <= s.First
+}
+
+// isReadable reports whether x keeps its content from being collected, unless it is purged.
+func isReadable(x history.Record) bool { return x.IsLive() || x.State == entry.Hidden }
+
+// maxVisibleSearch limits the versions of one entry that VisibleVersion reads.
+const maxVisibleSearch = 1 << 16
+
+// VisibleVersion returns a version of entry e that the guest may read. It is live or hidden, and may be
+// purged. If the rules put one of the guest's own versions into another entry, that entry's version is returned.
+func (v *View) VisibleVersion(s Share, e entry.ID, version entry.VersionID) (history.Record, bool, error) {
+	t := guestTree{Tree: v.tree(s.Folder), share: s, lookback: maxVisibleSearch}
+	if alias, ok := t.Alias(version); ok {
+		e = alias.ID
+	}
+	x, ok := t.find(e, func(x history.Record) bool { return x.Version.Version == version })
+	if x.State == entry.Redirected {
+		value := x.Entry
+		x, ok = t.find(x.Redirect, func(y history.Record) bool { return isReadable(y) && y.SameContent(value) })
+	}
+	if err := t.Close(); err != nil || !ok || !isReadable(x) {
+		return history.Record{}, false, err
+	}
+	return x, true, nil
+}
+
+// guestTree is the folder as the rules see it while they apply a guest's save. They cannot act on the
+// past, so their result says nothing about it.
+type guestTree struct {
+	*history.Tree
+	share    Share
+	lookback int // versions read per entry
+	// trespassed is true if an entry that the guest cannot see was asked for.
+	trespassed bool
+}
+
+func (t *guestTree) records(i entry.ID) iter.Seq[history.Record] {
+	return func(yield func(history.Record) bool) {
+		left := t.lookback
+		for x := range t.share.VisibleRecords(t.Tree, i) {
+			left--
+			if !yield(x) || left == 0 {
+				return
+			}
+		}
+	}
+}
+
+// find returns the newest visible version of an entry that matches.
+func (t *guestTree) find(i entry.ID, matches func(history.Record) bool) (history.Record, bool) {
+	for x := range t.records(i) {
+		if matches(x) {
+			return x, true
+		}
+	}
+	return history.Record{}, false
+}
+
+// Head implements rules.Tree.
+func (t *guestTree) Head(i entry.ID) entry.Version {
+	head := t.Tree.Head(i)
+	if head.State == 0 || head.IsLive() {
+		return head
+	}
+	x, visible := t.find(i, func(history.Record) bool { return true })
+	if !visible {
+		t.trespassed = true
+	}
+	return x.Version
+}
+
+// Versions implements rules.Tree.
+func (t *guestTree) Versions(i entry.ID) iter.Seq[entry.Version] {
+	return func(yield func(entry.Version) bool) {
+		t.records(i)(func(x history.Record) bool { return yield(x.Version) })
+	}
+}
+
+// Alias implements rules.Tree. Only a version's author needs its alias, so each guest has its own. It
+// can neither follow those of others, nor divert their edits by reusing the name of their base.
+func (t *guestTree) Alias(v entry.VersionID) (rules.Alias, bool) {
+	alias, ok := t.Tree.Alias(t.share.ID.scope(aliasDomain, v))
+	alias.Version = v
+	return alias, ok
+}
+
+// Domain separators for the identifiers that a guest chooses.
+const (
+	aliasDomain = "lockstep guest alias v1\x00"
+	saveDomain  = "lockstep guest save v1\x00"
+)
+
+// scope returns an identifier that cannot collide with those of members or of other guests.
+func (s ShareID) scope(domain string, chosen [16]byte) [16]byte {
+	sum := id.Sum(slices.Concat([]byte(domain), s[:], chosen[:]))
+	return [16]byte(sum[:])
+}
+
+// HasGuestSave reports whether a save has been applied, even if it changed nothing.
+func (v *View) HasGuestSave(s Share, save [16]byte) (bool, error) {
+	return v.HasCommit(s.Folder, s.ID.scope(saveDomain, save))
+}
+
+// GuestRetention is how long the state before a guest's save is kept, whatever the folder's policy.
+const GuestRetention = 30 * 24 * time.Hour
+
+// RevisionsBeforeGuests returns the revisions that cannot be pruned at the given time, because a guest
+// made the next one within GuestRetention. The result is unsorted.
+func (v *View) RevisionsBeforeGuests(f id.Folder, now time.Time) ([]id.Revision, error) {
+	return v.d.revisionsBeforeGuests(f, now)
+}
+
+func (d reader) revisionsBeforeGuests(f id.Folder, now time.Time) (out []id.Revision, err error) {
+	from := guestRevisionKey(f, now.Add(-GuestRetention), 0)
+	err = d.each(from, kv.PrefixEnd(guestRevisionPrefix(f)), func(key, _ []byte) error {
+		if r := id.Revision(binary.BigEndian.Uint64(key[len(key)-8:])); r > 1 {
+			out = append(out, r-1)
+		}
+		return nil
+	})
+	return out, err
+}

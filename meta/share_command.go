@@ -1,0 +1,317 @@
+package meta
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// MaxShares limits the shares of a cluster that are not revoked.
+const MaxShares = 4096
+
+// ShareOp is the operation of a ShareCmd. The values are part of the stored format.
+type ShareOp uint8
+
+// Share operations. Each comment names the fields that the operation reads.
+const (
+	ShareAdd    ShareOp = 1 // ID, Folder, Name, Invitation, Write, Quota, Expires
+	ShareAccept ShareOp = 2 // Invitation, Guest
+	ShareSet    ShareOp = 3 // ID, Resume, and those of Write, Quota and Expires that Set names
+	ShareRevoke ShareOp = 4 // ID
+)
+
+// ShareFields is a set of a share's settings. The values are part of the stored format.
+type ShareFields uint8
+
+// The settings that ShareSet can change.
+const (
+	SetWrite ShareFields = 1 << iota
+	SetQuota
+	SetExpires
+)
+
+// ShareCmd creates, accepts, changes or revokes a share. It is proposed in the cluster lane. Repeating
+// one is harmless. Outcome.Detail is the ID of the share, unless the command is refused.
+type ShareCmd struct {
+	Op         ShareOp
+	ID         ShareID
+	Folder     id.Folder
+	Name       string
+	Invitation id.Digest
+	Guest      id.Node
+	Set        ShareFields
+	Write      bool
+	Quota      int64
+	// Expires is zero for never. A time after the year 2262 counts as that year.
+	Expires time.Time
+	// Resume ends a suspension.
+	Resume bool
+}
+
+func (ShareCmd) kind() commandKind { return kindShare }
+
+// Values of Outcome.Reason for shares. ShareAccept is also refused with ReasonUnknownInvite and ReasonUsedInvite.
+const (
+	// ReasonShareEnded means that the share is unknown, revoked, expired or suspended.
+	ReasonShareEnded = "the share has ended"
+	// ReasonNameTaken means that a member, or another guest of the folder, has the name.
+	ReasonNameTaken = "a machine or another guest of this folder has that name"
+	// ReasonKeyTaken means that the key is or was a member's or another guest's.
+	ReasonKeyTaken = "the key has been used by another machine or guest"
+)
+
+type wireShareCmd struct {
+	Op         uint8  `codec:"o"`
+	ID         []byte `codec:"i,omitempty"`
+	Folder     []byte `codec:"f,omitempty"`
+	Name       string `codec:"n,omitempty"`
+	Invitation []byte `codec:"h,omitempty"`
+	Guest      []byte `codec:"g,omitempty"`
+	Set        uint8  `codec:"s,omitempty"`
+	Write      bool   `codec:"w,omitempty"`
+	Quota      int64  `codec:"q,omitempty"`
+	Expires    int64  `codec:"e,omitempty"`
+	Resume     bool   `codec:"r,omitempty"`
+}
+
+func toWireShareCmd(c ShareCmd) *wireShareCmd {
+	if last := time.Unix(0, math.MaxInt64); c.Expires.After(last) {
+		c.Expires = last
+	}
+	return &wireShareCmd{
+		Op: uint8(c.Op), ID: putFixed(c.ID), Folder: putFixed(c.Folder), Name: c.Name,
+		Invitation: putFixed(c.Invitation), Guest: putFixed(c.Guest),
+		Set: uint8(c.Set), Write: c.Write, Quota: c.Quota, Expires: nanos(c.Expires), Resume: c.Resume,
+	}
+}
+
+func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
+	c := ShareCmd{
+		Op: ShareOp(w.Op), Name: w.Name, Set: ShareFields(w.Set),
+		Write: w.Write, Quota: w.Quota, Expires: fromNanos(w.Expires), Resume: w.Resume,
+	}
+	var errs [4]error
+	c.ID, errs[0] = getFixed[ShareID](w.ID)
+	c.Folder, errs[1] = getFixed[id.Folder](w.Folder)
+	c.Invitation, errs[2] = getFixed[id.Digest](w.Invitation)
+	c.Guest, errs[3] = getFixed[id.Node](w.Guest)
+	return c, errors.Join(errs[:]...)
+}
+
+func (t *txn) shareCmd(e logEntry, c ShareCmd) (Outcome, error) {
+	if c.Quota < 0 {
+		return refused("a quota cannot be negative"), nil
+	}
+	switch c.Op {
+	case ShareAdd:
+		return t.addShare(e, c)
+	case ShareAccept:
+		return t.acceptShare(e, c)
+	case ShareSet, ShareRevoke:
+		return t.changeShare(e, c)
+	}
+	return refused("unknown share operation %d", c.Op), nil
+}
+
+func (s Share) outcome(kind OutcomeKind) Outcome { return Outcome{Kind: kind, Detail: putFixed(s.ID)} }
+
+func (t *txn) addShare(e logEntry, c ShareCmd) (Outcome, error) {
+	if c.ID == (ShareID{}) || c.Invitation.IsZero() {
+		return refused("a share needs an ID and an invitation"), nil
+	}
+	if err := id.CheckName(c.Name); err != nil {
+		return refused("%v", err), nil
+	}
+	d := reader{t}
+	folder, ok, err := d.folder(c.Folder)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if !ok || folder.Removed {
+		return refused("unknown or removed folder"), nil
+	}
+	all, err := d.shares()
+	if err != nil {
+		return Outcome{}, err
+	}
+	count, nameTaken := 0, false
+	for _, s := range all {
+		switch {
+		case s.ID == c.ID && s.Invitation == c.Invitation:
+			return s.outcome(Unchanged), nil
+		case s.ID == c.ID || s.Invitation == c.Invitation:
+			return refused("another share has the same ID or invitation"), nil
+		case s.Revoked:
+			continue
+		case s.Folder == c.Folder && s.Name == c.Name:
+			nameTaken = true
+		}
+		count++
+	}
+	members, err := (&View{d: d}).MemberNames()
+	if err != nil {
+		return Outcome{}, err
+	}
+	for _, name := range members {
+		nameTaken = nameTaken || name == c.Name
+	}
+	if nameTaken {
+		return refused(ReasonNameTaken), nil
+	}
+	if count >= MaxShares {
+		return refused("the cluster has reached its limit of %d shares; remove one with `lockstep share rm`", MaxShares), nil
+	}
+	state, err := d.state(c.Folder)
+	if err != nil {
+		return Outcome{}, err
+	}
+	s := Share{
+		ID: c.ID, Folder: c.Folder, Name: c.Name, Invitation: c.Invitation, Write: c.Write, First: id.Revision(state.Revision),
+		Quota: c.Quota, Expires: c.Expires, Created: e.timestamp(), CreatedBy: e.env.Node,
+	}
+	t.putShare(s)
+	t.set(invitationKey(s.Invitation), putFixed(s.ID))
+	return s.outcome(Accepted), nil
+}
+
+func (t *txn) acceptShare(e logEntry, c ShareCmd) (Outcome, error) {
+	s, ok, err := reader{t}.indexedShare(invitationKey(c.Invitation))
+	if err != nil {
+		return Outcome{}, err
+	}
+	state := s.State(e.timestamp())
+	switch {
+	case !ok || c.Guest.IsZero():
+		return refused(ReasonUnknownInvite), nil
+	case !s.Guest.IsZero() && s.Guest != c.Guest:
+		return refused(ReasonUsedInvite), nil
+	case state == ShareActive:
+		return s.outcome(Unchanged), nil
+	case state != ShareInvited:
+		return refused(ReasonShareEnded), nil
+	}
+	taken, err := t.knowsKey(c.Guest)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if taken {
+		return refused(ReasonKeyTaken), nil
+	}
+	s.Guest = c.Guest
+	t.putShare(s)
+	t.set(guestKey(s.Guest), putFixed(s.ID))
+	return s.outcome(Accepted), nil
+}
+
+// knowsKey reports whether n is or was a member or a guest.
+func (t *txn) knowsKey(n id.Node) (bool, error) {
+	v := &View{d: reader{t}}
+	if guest, err := v.IsGuest(n); err != nil || guest {
+		return guest, err
+	}
+	if started, err := v.HasStarted(n); err != nil || started {
+		return started, err
+	}
+	names, err := v.MemberNames()
+	if err != nil {
+		return false, err
+	}
+	former, err := v.FormerNodes()
+	return names[n] != "" || former[n], err
+}
+
+func (t *txn) changeShare(e logEntry, c ShareCmd) (Outcome, error) {
+	old, ok, err := reader{t}.share(c.ID)
+	switch {
+	case err != nil:
+		return Outcome{}, err
+	case old.Revoked && c.Op == ShareRevoke:
+		return old.outcome(Unchanged), nil
+	case !ok || old.Revoked:
+		return refused(ReasonShareEnded), nil
+	}
+	s := old
+	if c.Op == ShareRevoke {
+		s.Revoked = true
+	} else {
+		s = c.setIn(s)
+	}
+	if s == old {
+		return s.outcome(Unchanged), nil
+	}
+	s.ChangedBy = e.env.Node
+	t.putShare(s)
+	return s.outcome(Accepted), nil
+}
+
+// setIn returns s with the changes of a ShareSet.
+func (c ShareCmd) setIn(s Share) Share {
+	if c.Set&SetWrite != 0 {
+		s.Write = c.Write
+	}
+	if c.Set&SetQuota != 0 {
+		s.Quota = c.Quota
+	}
+	if c.Set&SetExpires != 0 {
+		s.Expires = c.Expires
+	}
+	if c.Resume {
+		s.Suspended = false
+		s.SuspendedFor = ""
+	}
+	return s
+}
+
+// updateShares lets update modify each share that is not revoked. A log entry may call it only once,
+// because it does not see the entry's own writes.
+func (t *txn) updateShares(update func(*Share)) error {
+	all, err := reader{t}.shares()
+	if err != nil {
+		return err
+	}
+	for _, old := range all {
+		s := old
+		update(&s)
+		if s != old && !old.Revoked {
+			t.putShare(s)
+		}
+	}
+	return nil
+}
+
+// suspendSharesOf suspends what a removed member has granted, because it may have been stolen.
+func (t *txn) suspendSharesOf(r NodeRecord) error {
+	return t.updateShares(func(s *Share) {
+		if s.CreatedBy == r.ID || s.ChangedBy == r.ID {
+			s.Suspended = true
+			s.SuspendedFor = r.Name
+		}
+	})
+}
+
+// suspendAllShares is for a recovery, whose history may lack a revocation.
+func (t *txn) suspendAllShares() error {
+	return t.updateShares(func(s *Share) { s.Suspended = true })
+}
+
+func (t *txn) revokeSharesOf(f id.Folder) error {
+	return t.updateShares(func(s *Share) {
+		if s.Folder == f {
+			s.Revoked = true
+		}
+	})
+}
+
+// transferShares keeps a member responsible for its shares when it gets a new key.
+func (t *txn) transferShares(old, newID id.Node) error {
+	return t.updateShares(func(s *Share) {
+		if s.CreatedBy == old {
+			s.CreatedBy = newID
+		}
+		if s.ChangedBy == old {
+			s.ChangedBy = newID
+		}
+	})
+}

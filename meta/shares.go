@@ -1,0 +1,218 @@
+package meta
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// ShareID identifies a share. Its creator chooses it at random.
+type ShareID [16]byte
+
+// Share lets one guest, who is not a member, sync one folder. Its record is never deleted, because
+// history needs the guest's name.
+type Share struct {
+	ID     ShareID
+	Folder id.Folder
+	// Name is the guest's. No member has it, and no other share of the folder that is not revoked.
+	Name string
+	// Invitation is id.Sum of the secret. Guest is the key that redeemed it, or zero.
+	Invitation id.Digest
+	Guest      id.Node
+	Write      bool
+	// First is the folder's head when the share was created. It may be 0, or pruned since.
+	First id.Revision
+	// Quota and Used are in bytes. A Quota of 0 is unlimited. Used never falls, and changes to it
+	// trigger Machine.Watch but not Machine.WatchRecords.
+	Quota, Used int64
+	// Expires is zero if the share does not expire.
+	Expires, Created time.Time
+	// ChangedBy is the member that last set anything, or zero. Both follow a member that gets a new key.
+	CreatedBy, ChangedBy id.Node
+	// Revoked is final. Removing a folder revokes its shares. Suspended lasts until ShareCmd.Resume.
+	Revoked, Suspended bool
+	// SuspendedFor is the name of the member whose removal suspended the share, or empty if a recovery did.
+	SuspendedFor string
+}
+
+// ShareState says whether a share can be used.
+type ShareState uint8
+
+// States of a share. Only an invited one can be accepted, and only an active one can be read or written.
+const (
+	ShareInvited ShareState = iota + 1
+	ShareActive
+	ShareExpired
+	ShareSuspended
+	ShareRevoked
+)
+
+// String returns "invited", "active", "expired", "suspended" or "revoked".
+func (s ShareState) String() string {
+	if s < ShareInvited || s > ShareRevoked {
+		return "unknown"
+	}
+	return [...]string{"invited", "active", "expired", "suspended", "revoked"}[s-ShareInvited]
+}
+
+// State returns the share's state at the given time.
+func (s Share) State(now time.Time) ShareState {
+	switch {
+	case s.Revoked:
+		return ShareRevoked
+	case s.Suspended:
+		return ShareSuspended
+	case !s.Expires.IsZero() && !now.Before(s.Expires):
+		return ShareExpired
+	case s.Guest.IsZero():
+		return ShareInvited
+	}
+	return ShareActive
+}
+
+type rowShare struct {
+	Folder       []byte `codec:"f"`
+	Name         string `codec:"n"`
+	Invitation   []byte `codec:"i"`
+	Guest        []byte `codec:"g,omitempty"`
+	Write        bool   `codec:"w,omitempty"`
+	First        uint64 `codec:"r,omitempty"`
+	Quota        int64  `codec:"q,omitempty"`
+	Expires      int64  `codec:"e,omitempty"`
+	Created      int64  `codec:"t"`
+	CreatedBy    []byte `codec:"b"`
+	ChangedBy    []byte `codec:"c,omitempty"`
+	Revoked      bool   `codec:"d,omitempty"`
+	Suspended    bool   `codec:"s,omitempty"`
+	SuspendedFor string `codec:"u,omitempty"`
+}
+
+// rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
+type rowUsage struct {
+	Used int64 `codec:"u"`
+}
+
+// putShare stores all of s but Used.
+func (t *txn) putShare(s Share) {
+	t.set(shareKey(keyShare, s.ID), packRow(&rowShare{
+		Folder: putFixed(s.Folder), Name: s.Name, Invitation: putFixed(s.Invitation), Guest: putFixed(s.Guest),
+		Write: s.Write, First: uint64(s.First), Quota: s.Quota, Expires: nanos(s.Expires), Created: nanos(s.Created),
+		CreatedBy: putFixed(s.CreatedBy), ChangedBy: putFixed(s.ChangedBy),
+		Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
+	}))
+}
+
+func decodeShare(i ShareID, b []byte) (Share, error) {
+	var w rowShare
+	if err := unpackRow(b, &w); err != nil {
+		return Share{}, err
+	}
+	s := Share{
+		ID: i, Name: w.Name, Write: w.Write, First: id.Revision(w.First), Quota: w.Quota,
+		Expires: fromNanos(w.Expires), Created: fromNanos(w.Created),
+		Revoked: w.Revoked, Suspended: w.Suspended, SuspendedFor: w.SuspendedFor,
+	}
+	var errs [5]error
+	s.Folder, errs[0] = getFixed[id.Folder](w.Folder)
+	s.Invitation, errs[1] = getFixed[id.Digest](w.Invitation)
+	s.Guest, errs[2] = getFixed[id.Node](w.Guest)
+	s.CreatedBy, errs[3] = getFixed[id.Node](w.CreatedBy)
+	s.ChangedBy, errs[4] = getFixed[id.Node](w.ChangedBy)
+	return s, errors.Join(errs[:]...)
+}
+
+// shares returns all shares, without Used.
+func (d reader) shares() (out []Share, err error) {
+	err = d.prefix([]byte{keyShare}, func(key, b []byte) error {
+		i, err := getFixed[ShareID](key[1:])
+		if err != nil {
+			return err
+		}
+		s, err := decodeShare(i, b)
+		out = append(out, s)
+		return err
+	})
+	return out, err
+}
+
+func (d reader) usage(i ShareID) (int64, error) {
+	var w rowUsage
+	_, err := d.row(shareKey(keyUsage, i), &w)
+	return w.Used, err
+}
+
+func (d reader) share(i ShareID) (Share, bool, error) {
+	b, ok, err := d.r.Get(shareKey(keyShare, i))
+	if err != nil || !ok {
+		return Share{}, false, err
+	}
+	s, err := decodeShare(i, b)
+	if err != nil {
+		return Share{}, false, err
+	}
+	s.Used, err = d.usage(i)
+	return s, err == nil, err
+}
+
+// indexedShare returns the share that a guestKey or an invitationKey leads to.
+func (d reader) indexedShare(key []byte) (Share, bool, error) {
+	b, ok, err := d.r.Get(key)
+	if err != nil || !ok {
+		return Share{}, false, err
+	}
+	i, err := getFixed[ShareID](b)
+	if err != nil {
+		return Share{}, false, err
+	}
+	s, ok, err := d.share(i)
+	if err == nil && !ok {
+		err = fmt.Errorf("%w: share %x is missing", ErrCorrupt, i)
+	}
+	return s, ok, err
+}
+
+func (d reader) isGuest(n id.Node) (bool, error) {
+	_, ok, err := d.r.Get(guestKey(n))
+	return ok, err
+}
+
+// Shares returns the shares of all folders, including revoked ones, sorted by ID.
+func (v *View) Shares() ([]Share, error) {
+	all, err := v.d.shares()
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		if all[i].Used, err = v.d.usage(all[i].ID); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Share returns a share in any state, and reports whether it exists.
+func (v *View) Share(i ShareID) (Share, bool, error) { return v.d.share(i) }
+
+// ShareOfGuest returns the share, in any state, that was accepted with the given key.
+func (v *View) ShareOfGuest(n id.Node) (Share, bool, error) { return v.d.indexedShare(guestKey(n)) }
+
+// ShareOfInvitation returns the share, in any state, whose secret has the hash h.
+func (v *View) ShareOfInvitation(h id.Digest) (Share, bool, error) {
+	return v.d.indexedShare(invitationKey(h))
+}
+
+// IsGuest reports whether n has ever accepted a share. Such a key is never a member's.
+func (v *View) IsGuest(n id.Node) (bool, error) { return v.d.isGuest(n) }
+
+// addGuestNames adds the names of all current and former guests to names.
+func (v *View) addGuestNames(names map[id.Node]string) error {
+	all, err := v.d.shares()
+	for _, s := range all {
+		if !s.Guest.IsZero() {
+			names[s.Guest] = s.Name
+		}
+	}
+	return err
+}
