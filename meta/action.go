@@ -24,14 +24,15 @@ const (
 	ActionKeeperResign  ActionKind = "keeper-resign"  // Folder; Node is an active keeper that others have replaced
 	ActionKeeperDrop    ActionKind = "keeper-drop"    // Folder; Node is an active keeper whose record is deleted
 	ActionRecover       ActionKind = "recover"        // none; it ends the role of every keeper
+	ActionShareAdd      ActionKind = "share-add"      // Folder; NodeName is the guest's name
 	// ActionSnapshot is not a command: a peer's snapshot replaces the whole state. It has only an Index.
 	ActionSnapshot ActionKind = "snapshot"
 	// ActionRejoin is not a command either: the node has abandoned its history. Observers never see it.
 	ActionRejoin ActionKind = "rejoin"
 )
 
-// Action describes an accepted command that destroys history or weakens its protection. A hostile
-// leader can forge all of it, including the author and the time.
+// Action describes an accepted command that destroys history, weakens its protection or gives access to it.
+// A hostile leader can forge all of it, including the author and the time.
 type Action struct {
 	Kind ActionKind `json:"kind"`
 	// Index is that of the log entry, and Time is from the leader's clock.

@@ -39,6 +39,11 @@
 // A rollback or an undo that puts the copy back reopens it.
 // Rollbacks and resolutions apply to the head and are refused if their preconditions no longer hold.
 //
+// # Shares
+//
+// A [Share] gives a guest, whose key is never a member's, one folder from one revision on. A member
+// proposes the guest's saves as a [GuestCommitCmd], for which the rules see only what the guest can.
+//
 // # Compatibility
 //
 // An unknown format version or field stops the node with [ErrNewer]. New commands, fields and format

@@ -47,6 +47,11 @@ func goldenCommands() []Command {
 		CommitCmd{Folder: f, Origin: OriginTransaction, Changes: []entry.Change{}, Undoes: 12},
 		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, Portable: true, Author: nodeB, Signature: []byte{1, 2}, AuthorName: "b"},
 		CommitCmd{Folder: f, Origin: OriginEdit, Changes: []entry.Change{}, KeepLastEdit: true},
+		ShareCmd{
+			Op: ShareSet, ID: ShareID{5}, Folder: f, Name: "bob", Invitation: h, Guest: nodeC,
+			Set: SetWrite | SetQuota | SetExpires, Write: true, Quota: 7, Expires: time.Unix(9, 9).UTC(), Resume: true,
+		},
+		GuestCommitCmd{Share: ShareID{5}, Guest: nodeC, Save: [16]byte{6}, Changes: fresh(put("f", Base{}, big)), Charge: 2048},
 	}
 }
 

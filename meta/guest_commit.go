@@ -153,7 +153,7 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 		}
 	}
 	result, err := rules.Apply(g.tree, rules.Commit{
-		Changes: changes, Author: g.tree.share.Name, Revision: c.header.Revision,
+		Changes: changes, Author: g.tree.share.Name, Revision: c.header.Revision, KeepLastEdit: true,
 		HideCopies: c.folder.Options[optionConflicts] == conflictsHistory, MaxSteps: maxGuestSteps,
 	})
 	if g.tree.trespassed {
@@ -313,9 +313,11 @@ func (g *guestSave) checkValue(v *entry.Version) error {
 	if !keeps {
 		v.Mode &^= executableBits
 	}
-	stays := keeps && old.IsLive()
-	if !stays && !g.available[v.Content] {
-		return refusalError(ReasonNotVisible)
+	switch {
+	case keeps && old.IsLive(), g.available[v.Content]:
+		return nil
+	case keeps && g.c.base.CanUndelete(v.ID):
+		return nil
 	}
-	return nil
+	return refusalError(ReasonNotVisible)
 }

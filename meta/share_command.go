@@ -167,6 +167,9 @@ func (t *txn) addShare(e logEntry, c ShareCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
+	if err := t.announce(e, Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name}); err != nil {
+		return Outcome{}, err
+	}
 	s := Share{
 		ID: c.ID, Folder: c.Folder, Name: c.Name, Invitation: c.Invitation, Write: c.Write, First: id.Revision(state.Revision),
 		Quota: c.Quota, Expires: c.Expires, Created: e.timestamp(), CreatedBy: e.env.Node,

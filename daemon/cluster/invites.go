@@ -148,7 +148,7 @@ func (m *Members) AdmittedThrough(n id.Node) ([]api.AdmittedNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	names, err := v.NodeNames()
+	names, err := v.MemberNames()
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,9 @@ func (s liveSource) freshness(ctx context.Context, linearizable bool) (api.Fresh
 // unavailable returns an error whose code says where the content may be.
 func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err error) error {
 	author := c.Node
-	if !s.members.IsMember(author) && c.Proposer() != s.members.Self() {
+	isGuest, _ := v.IsGuest(author) // on error, fall back to a less specific hint
+	carriedByPeer := !s.members.IsMember(author) && c.Proposer() != s.members.Self()
+	if isGuest || carriedByPeer {
 		author = c.Proposer() // A carrier stores what it carries.
 	}
 	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint

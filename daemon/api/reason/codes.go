@@ -455,6 +455,7 @@ const (
 	MachineLeft        Code = "machine_left"        // Detail (its name)
 	RemovedAuthor      Code = "removed_author"      // Folder, Count (of revisions), Revision (the newest)
 	FormerIdentity     Code = "former_identity"     // as RemovedAuthor
+	FolderShared       Code = "folder_shared"       // Folder, Detail (the guest's name)
 	KeeperEnded        Code = "keeper_ended"        // Folder
 	AlertsFolded       Code = "alerts_folded"       // Cause (the newest alert of a kind), Count (those left out)
 	UrgentAlert        Code = "urgent_alert"        // Folder, Cause

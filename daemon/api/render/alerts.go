@@ -57,6 +57,10 @@ var alertMessages = table{
 		text: "{author} removed the machine {detail:quoted} {when}",
 		hint: "if that was not intended, add it again with `lockstep invite`",
 	},
+	reason.FolderShared: {
+		text: "{author} shared the folder {folder} with {detail:quoted} {when}",
+		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",
+	},
 	reason.FormerIdentity: {
 		text: "{count} saves were added to {folder} under an earlier identity of {author}, the last as revision {revision} {when}",
 		one:  "a save was added to {folder} under an earlier identity of {author}, as revision {revision} {when}",

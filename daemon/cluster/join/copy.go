@@ -94,7 +94,7 @@ func (s Versions) committed(v *meta.View) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if c.Proposer() != s.Author { // The sequence number is the proposer's.
+		if c.Proposer() != s.Author || c.Sequence == 0 { // The number is the proposer's, and a guest's save has none.
 			continue
 		}
 		if c.Sequence < s.List[0].Sequence {

@@ -3,6 +3,7 @@ package rejoin
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
@@ -39,5 +40,27 @@ func TestCarriedCommitDoesNotDropOwnSaves(t *testing.T) {
 	}
 	if want := []id.Sequence{1, 3, 4}; !slices.Equal(got, want) {
 		t.Errorf("kept %v, want %v", got, want)
+	}
+}
+
+// A guest's save has no sequence number, and must not hide the earlier commits of the member that carried it.
+func TestPrunedCommitIsKnownBehindAGuestsSave(t *testing.T) {
+	fx := historytest.New(t)
+	change := historytest.Put("f", chunks.File{})
+	change.Saved = entry.TimeOf(fx.Now.Add(time.Minute))
+	own := meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{change}}
+	fx.Do(own)
+	fx.Commit("put f later")
+	fx.Prune(1, 1)
+	save := fx.AddGuest("bob")
+	save.Changes = []entry.Change{historytest.Put("g", chunks.File{})}
+	fx.DoInCluster(save)
+
+	v := fx.Machine.View()
+	defer v.Close()
+	queue := []proposal{{CommitCmd: own, sequence: 1, saved: own.Saved()}}
+	_, rest, err := splitApplied(queue, fx.Self, func(s join.Versions) (int, error) { return s.Known(v) })
+	if err != nil || len(rest) != 0 {
+		t.Errorf("%d commits would be sent again: %v", len(rest), err)
 	}
 }

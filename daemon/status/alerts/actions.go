@@ -66,6 +66,10 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		if s.mustKeep(a.Folder, a.Node) {
 			return reason.New(reason.KeeperEnded), nil
 		}
+	case meta.ActionShareAdd:
+		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
+			return folderShared(a.NodeName), nil
+		}
 	case meta.ActionNodeRemove:
 		started, err := v.HasStarted(a.Node)
 		if err != nil || !started { // Joins that never finished are removed automatically.
@@ -82,6 +86,10 @@ func purged(path id.Path) *reason.Reason {
 
 func tagDeleted(tag meta.Tag) *reason.Reason {
 	return &reason.Reason{Code: reason.TagDeleted, Detail: safeName(tag.Name), Revision: uint64(tag.Revision)}
+}
+
+func folderShared(guest string) *reason.Reason {
+	return &reason.Reason{Code: reason.FolderShared, Detail: safeName(guest)}
 }
 
 func machineRemoved(name string, byItself bool) *reason.Reason {

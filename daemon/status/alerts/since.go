@@ -1,6 +1,8 @@
 package alerts
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -9,7 +11,7 @@ import (
 // while the alert's own hint is right.
 func (a alert) since(v *meta.View) (*reason.Reason, error) {
 	switch a.Cause.Code {
-	case reason.FilesRewritten, reason.TagDeleted, reason.RetentionShortened, reason.CopiesLowered, reason.RemovedEverywhere:
+	case reason.FilesRewritten, reason.TagDeleted, reason.RetentionShortened, reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared:
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}
@@ -40,6 +42,15 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 
 	switch a.Cause.Code {
 	case reason.RemovedEverywhere:
+		return reason.SinceUndone, nil
+	case reason.FolderShared:
+		shares, err := v.Shares()
+		stillShared := slices.ContainsFunc(shares, func(s meta.Share) bool {
+			return s.Folder == f.ID && s.Name == a.Cause.Detail && !s.Revoked
+		})
+		if err != nil || stillShared {
+			return "", err
+		}
 		return reason.SinceUndone, nil
 	case reason.CopiesLowered:
 		if copiesLowered(a.Cause.Total, f.Options[meta.OptionCopies]) != nil {

@@ -14,6 +14,8 @@ import (
 type inventory struct {
 	folders []folderInventory
 	members []meta.NodeRecord // those that have finished joining
+	// shares has the IDs of all shares. It is nil in an inventory that was never taken.
+	shares map[meta.ShareID]bool
 }
 
 type folderInventory struct {
@@ -54,6 +56,14 @@ func takeInventory(v *meta.View) (inventory, error) {
 			out.members = append(out.members, member)
 		}
 	}
+	shares, err := v.Shares()
+	if err != nil {
+		return out, err
+	}
+	out.shares = make(map[meta.ShareID]bool, len(shares))
+	for _, share := range shares {
+		out.shares[share.ID] = true
+	}
 	return out, nil
 }
 
@@ -75,9 +85,9 @@ func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err 
 	return out, err
 }
 
-// losses returns an alert for everything in the inventory that v lacks or protects less. Where the
-// state does not record who did it, the alert has no author, and its time is now. The alerts
-// are valid even if there is an error.
+// losses returns an alert for everything in the inventory that v lacks or protects less, and for each
+// new share. Where the state does not record who did it, the alert has no author, and its time is now.
+// The alerts are valid even if there is an error.
 func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]alert, error) {
 	var out []alert
 	add := func(f id.Folder, cause *reason.Reason) {
@@ -107,6 +117,20 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 			failures = append(failures, err)
 			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
 		}
+	}
+	shares, err := v.Shares()
+	failures = append(failures, err)
+	for _, share := range shares {
+		if before.shares == nil || before.shares[share.ID] {
+			continue
+		}
+		f, _, err := v.Folder(share.Folder)
+		failures = append(failures, err)
+		cause := folderShared(share.Name)
+		cause.Folder = safeName(f.Name)
+		cause.Nodes = nameOf(share.CreatedBy, names)
+		cause.Time = share.Created
+		add(f.ID, cause)
 	}
 	return out, errors.Join(failures...)
 }

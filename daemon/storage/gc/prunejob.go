@@ -88,6 +88,13 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 	}
 	var now time.Time
 	now, job.res.Notice = p.clock.safeNow(p.clock.now())
+	beforeGuests, err := v.RevisionsBeforeGuests(f, now)
+	if err != nil {
+		return job, err
+	}
+	for _, rev := range beforeGuests {
+		h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "before a guest's change"})
+	}
 	job.plan, err = job.policy.Plan(now, h, func(x retention.Verdict) error {
 		job.count(x)
 		if each == nil {

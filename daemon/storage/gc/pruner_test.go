@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
+	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/retention"
 )
@@ -190,4 +191,23 @@ func BenchmarkRetention(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/revisions, "ns/revision")
+}
+
+func TestRetentionKeepsWhatAGuestReplaced(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Now = time.Now().Add(-time.Hour)
+	save := fx.AddGuest("bob")
+	fx.Commit("put f 1")
+	fx.Commit("put f 2")
+	save.Changes = fx.Plan(func(e *pathedit.Editor) { e.Remove("f") }).Changes
+	fx.DoInCluster(save)
+	var each []string
+	_, err := fx.Retention(t.Context(), api.RetentionRequest{Folder: "docs", Policy: "last=1", List: true}, func(x api.RevisionDecision) error {
+		each = append(each, fmt.Sprint(x.Revision, x.KeptBy))
+		return nil
+	})
+	if want := []string{"3 [head last=1]", "2 [before a guest's change]", "1 []"}; err != nil || !slices.Equal(each, want) {
+		t.Errorf("%q, %v; want %q", each, err, want)
+	}
 }

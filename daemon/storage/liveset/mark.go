@@ -128,11 +128,8 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Ma
 			if err != nil {
 				return err
 			}
-			if commit, ok := cmd.(meta.CommitCmd); ok && commit.Portable {
-				known, err := v.HasCommit(commit.Folder, commit.ID())
-				if err != nil || known {
-					return err
-				}
+			if known, err := isRepeat(v, cmd); err != nil || known {
+				return err
 			}
 			return walkEntries(reflect.ValueOf(cmd), func(e entry.Entry) error { return markEntry(ctx, live, e) })
 		})
@@ -141,6 +138,23 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Ma
 		}
 	}
 	return nil
+}
+
+// isRepeat reports whether cmd is a commit that history already has, whoever proposed it.
+func isRepeat(v *meta.View, cmd meta.Command) (bool, error) {
+	switch cmd := cmd.(type) {
+	case meta.CommitCmd:
+		if cmd.Portable {
+			return v.HasCommit(cmd.Folder, cmd.ID())
+		}
+	case meta.GuestCommitCmd:
+		share, _, err := v.Share(cmd.Share)
+		if err != nil {
+			return false, err
+		}
+		return v.HasGuestSave(share, cmd.Save)
+	}
+	return false, nil
 }
 
 // walkEntries calls fn for each new value in a command. It uses reflection so that a new

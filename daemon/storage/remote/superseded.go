@@ -89,7 +89,7 @@ func (s *Service) everMember(n id.Node) bool {
 		return true
 	}
 	known, err := view(s.opts.Machine, func(v *meta.View) (bool, error) {
-		names, err := v.NodeNames()
+		names, err := v.MemberNames()
 		if err != nil {
 			return false, err
 		}

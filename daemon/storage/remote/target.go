@@ -44,6 +44,13 @@ func summarize(v *meta.View) (s summary, err error) {
 		return summary{}, err
 	}
 	fmt.Fprintln(records, names) // Maps are printed in key order.
+	shares, err := v.Shares()
+	if err != nil {
+		return summary{}, err
+	}
+	for _, share := range shares {
+		fmt.Fprintln(records, share.ID, share.Guest, share.Write, share.Quota, share.Expires.Unix(), share.Revoked, share.Suspended)
+	}
 	for _, f := range all {
 		head, err := v.Head(f.ID)
 		if err != nil {

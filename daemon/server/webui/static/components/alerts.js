@@ -14,7 +14,7 @@ const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) =>
 
 const isRewrite = (alert) => alert.cause.code === "files_rewritten";
 
-const isNews = (alert) => ["machine_left", "former_identity"].includes(alert.cause.code) && !alert.urgent;
+const isNews = (alert) => ["machine_left", "former_identity", "folder_shared"].includes(alert.cause.code) && !alert.urgent;
 
 function Alert({ alert, status }) {
   const { folder, revision } = alert.cause;

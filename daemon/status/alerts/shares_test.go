@@ -1,0 +1,38 @@
+package alerts
+
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func TestShareAndRewriteByGuest(t *testing.T) {
+	w := newWorld(t)
+	w.open()
+	save := w.AddGuest("bob")
+	w.expect("`lockstep share rm docs bob`")
+	save.Changes = w.Plan(func(e *pathedit.Editor) {
+		for _, name := range each(0, 40, "#") {
+			e.Move(id.Path("d/"+name), id.Path("d/"+name+".locked"))
+		}
+	}).Changes
+	w.DoInCluster(save)
+	w.DoInCluster(meta.ShareCmd{Op: meta.ShareRevoke, ID: save.Share})
+	w.expect("that has since been undone", `"bob" rewrote or renamed 40`)
+}
+
+func TestShareInSnapshot(t *testing.T) {
+	w := newWorld(t)
+	w.AddGuest("old")
+	v := w.Machine.View()
+	defer v.Close()
+	before, err := takeInventory(v)
+	w.must(err)
+	w.AddGuest("bob")
+	w.open()
+	w.service.beforeSnapshot = before
+	w.Machine.AfterSnapshot()
+	w.expect(`"a" shared the folder docs with "bob"`)
+}

@@ -1,0 +1,172 @@
+package meta
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/golden"
+)
+
+// invitation returns the command that shares the folder with a writer.
+func (w *world) invitation(name string) ShareCmd {
+	hash := id.Sum(fmt.Append(nil, name, w.index))
+	return ShareCmd{Op: ShareAdd, ID: ShareID(hash[:]), Folder: w.folder, Name: name, Invitation: hash, Write: true}
+}
+
+func acceptance(add ShareCmd, guest id.Node) ShareCmd {
+	return ShareCmd{Op: ShareAccept, Invitation: add.Invitation, Guest: guest}
+}
+
+// addGuest returns an active share that n has created.
+func (w *world) addGuest(n id.Node, name string) Share {
+	w.t.Helper()
+	add := w.invitation(name)
+	w.must(w.do(n, add))
+	w.must(w.do(nodeA, acceptance(add, id.Node(id.Sum(add.ID[:])))))
+	return w.share(add.ID)
+}
+
+func (w *world) share(i ShareID) Share {
+	w.t.Helper()
+	v := w.m.View()
+	defer v.Close()
+	s, _, err := v.Share(i)
+	w.ok(err)
+	return s
+}
+
+func TestShareLifeCycle(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	add, guest := w.invitation("bob"), id.Node{0x77}
+	state := func() ShareState { return w.share(add.ID).State(w.now) }
+	w.must(w.do(nodeA, add))
+	w.equal("repeated add", w.do(nodeB, add).Kind, Unchanged)
+	w.equal("state", state(), ShareInvited)
+	w.equal("first revision", w.share(add.ID).First, id.Revision(1))
+
+	w.equal("wrong secret", w.reason(w.do(nodeA, acceptance(w.invitation("x"), guest))), ReasonUnknownInvite)
+	w.equal("accept", w.do(nodeB, acceptance(add, guest)).Detail, add.ID[:])
+	w.equal("repeated accept", w.do(nodeC, acceptance(add, guest)).Kind, Unchanged)
+	w.equal("other key", w.reason(w.do(nodeC, acceptance(add, id.Node{0x78}))), ReasonUsedInvite)
+	w.equal("state", state(), ShareActive)
+
+	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: add.ID, Set: SetExpires, Expires: w.now}))
+	w.equal("state", state(), ShareExpired)
+	w.equal("accept when expired", w.reason(w.do(nodeC, acceptance(add, guest))), ReasonShareEnded)
+	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: add.ID, Set: SetExpires, Expires: w.now.AddDate(500, 0, 0)}))
+	w.equal("state", state(), ShareActive)
+	w.equal("a setting that was not named", w.share(add.ID).Write, true)
+
+	w.must(w.do(nodeA, ShareCmd{Op: ShareRevoke, ID: add.ID}))
+	w.equal("resume when revoked", w.reason(w.do(nodeA, ShareCmd{Op: ShareSet, ID: add.ID, Resume: true})), ReasonShareEnded)
+	v := w.m.View()
+	defer v.Close()
+	names, err := v.NodeNames()
+	w.ok(err)
+	w.equal("name of a former guest", names[guest], "bob")
+	s, _, err := v.ShareOfGuest(guest)
+	w.ok(err)
+	w.equal("state", s.State(w.now), ShareRevoked)
+
+	again := w.addGuest(nodeA, "bob")
+	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: w.folder}))
+	w.must(w.do(nodeA, FolderCmd{Op: FolderRestore, ID: w.folder}))
+	w.equal("after the folder's removal", w.share(again.ID).State(w.now), ShareRevoked)
+}
+
+func TestGuestsAndMembersStayApart(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	guest, add := id.Node(key.Public().(ed25519.PublicKey)), w.invitation("bob")
+	w.must(w.do(nodeA, add))
+	w.must(w.do(nodeA, acceptance(add, guest)))
+	for _, name := range []string{"bob", "b"} {
+		w.equal("name "+name, w.reason(w.do(nodeA, w.invitation(name))), ReasonNameTaken)
+	}
+	w.equal("a member's new name", string(w.do(nodeB, NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeB, Name: "bob"}}).Detail), "bob-2")
+
+	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeC}}))
+	other := w.invitation("eve")
+	w.must(w.do(nodeA, other))
+	for _, n := range []id.Node{nodeA, nodeC, guest} {
+		w.equal("accept with a known key", w.reason(w.do(nodeA, acceptance(other, n))), ReasonKeyTaken)
+	}
+
+	w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: id.Digest{9}}))
+	record := NodeRecord{ID: guest, Name: "x"}
+	w.equal("admit", w.reason(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: id.Digest{9}, Record: record})), ReasonKeyTaken)
+	w.equal("replace", w.reason(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: nodeB, Record: record})), ReasonKeyTaken)
+	record.ID = id.Node{0x79}
+	w.equal("join with an invitation", w.reason(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: other.Invitation, Record: record})), ReasonUnknownInvite)
+	carried := CommitCmd{Folder: w.folder, Origin: OriginEdit, Portable: true, Changes: fresh(put("l", Base{}, link("/etc")))}
+	w.equal("a guest's carried commit", w.do(nodeA, carried.Signed(key)).Kind, Refused)
+}
+
+func TestSharesAreSuspended(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	created, changed, untouched := w.addGuest(nodeB, "x"), w.addGuest(nodeA, "y"), w.addGuest(nodeA, "z")
+	w.must(w.do(nodeB, ShareCmd{Op: ShareSet, ID: changed.ID, Set: SetQuota, Quota: 1}))
+	newKey := id.Node{0xbb}
+	w.must(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: nodeB, Record: NodeRecord{ID: newKey}}))
+	w.equal("after a rejoin", w.share(created.ID).State(w.now), ShareActive)
+
+	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: newKey}}))
+	for _, i := range []ShareID{created.ID, changed.ID} {
+		w.equal("state", w.share(i).State(w.now), ShareSuspended)
+		w.equal("cause", w.share(i).SuspendedFor, "b")
+	}
+	w.equal("another member's", w.share(untouched.ID).State(w.now), ShareActive)
+	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: created.ID, Resume: true}))
+	w.equal("resumed", w.share(created.ID).State(w.now), ShareActive)
+
+	w.must(w.propose(Envelope{Node: nodeA}, RecoverCmd{Recoveries: 1}))
+	for _, i := range []ShareID{created.ID, untouched.ID} {
+		w.equal("state", w.share(i).State(w.now), ShareSuspended)
+		w.equal("cause", w.share(i).SuspendedFor, "")
+	}
+}
+
+func TestShareLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	tx := newTxn(w.db, maxBatch)
+	for i := range MaxShares - 1 {
+		tx.putShare(Share{ID: ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i)})
+	}
+	tx.endEntry(w.index)
+	w.ok(tx.flush())
+	last := w.invitation("last")
+	w.must(w.do(nodeA, last))
+	w.equal("one too many", w.do(nodeA, w.invitation("more")).Kind, Refused)
+	w.must(w.do(nodeA, ShareCmd{Op: ShareRevoke, ID: last.ID}))
+	w.must(w.do(nodeA, w.invitation("more")))
+}
+
+// TestGoldenShares pins the rows of a share, and of a guest's save that has a conflict.
+func TestGoldenShares(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	s, base := w.addGuest(nodeB, "bob"), w.head()
+	w.commit(nodeA, put("f", base, file("two")))
+	w.must(w.save(s, put("f", base, file("three"))))
+	w.must(w.do(nodeC, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetQuota | SetExpires, Quota: 9, Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeB}}))
+	var lines []string
+	for line := range strings.Lines(string(dump(t, w.db))) {
+		for _, kind := range []byte{'A', keyCommit, keyCommitID, keyGuests, keyShare, keyUsage} {
+			if strings.HasPrefix(line, fmt.Sprintf("%x", kind)) {
+				lines = append(lines, strings.TrimSpace(line))
+			}
+		}
+	}
+	golden.Lines(t, "shares.txt", lines)
+}
