@@ -1,0 +1,162 @@
+package api
+
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// Operations that share single folders with guests, who are not members of the cluster.
+var (
+	// OpShareAdd replaces the guest's earlier invitation, if that was never accepted.
+	OpShareAdd = unary[ShareAddRequest, ShareInvitation](Operation{
+		Name: "share/add", Timeout: scanTimeout, Web: true,
+		Summary: "Create a single-use invitation to one folder",
+	})
+	OpShareSet = unary[ShareSetRequest, Guest](Operation{
+		Name: "share/set", Timeout: quickTimeout, Web: true,
+		Summary: "Change a guest's rights, quota or expiry, or resume its share",
+	})
+	OpShareRemove = unary[ShareRemoveRequest, Guest](Operation{
+		Name: "share/rm", Timeout: quickTimeout, Web: true,
+		Summary: "Revoke a guest's access or invitation",
+	})
+	OpShares = unary[SharesRequest, Shares](Operation{
+		Name: "shares", Timeout: quickTimeout, Web: true,
+		Summary: "List the guests of this cluster's folders, and the shares that this machine has accepted",
+	})
+	// OpShareAccept returns once the folder is listed in the status. It needs a machine that is set up.
+	OpShareAccept = unary[ShareAcceptRequest, ShareAcceptResult](Operation{
+		Name: "share/accept", Timeout: joinTimeout, Web: true,
+		Summary: "Start syncing a folder that someone else shares",
+	})
+)
+
+// GuestState says whether a guest can use its share.
+type GuestState string
+
+// Guest states.
+const (
+	GuestInvited GuestState = "invited" // the invitation has not been accepted yet
+	GuestActive  GuestState = "active"
+	GuestExpired GuestState = "expired"
+	// GuestSuspended follows a recovery, or the removal of a machine that granted the share.
+	GuestSuspended GuestState = "suspended"
+	GuestRevoked   GuestState = "revoked"
+)
+
+// Guest describes a share as its owner sees it.
+type Guest struct {
+	Folder string     `json:"folder"`
+	Name   string     `json:"name"`
+	State  GuestState `json:"state"`
+	// Accepted is true once the invitation has been used.
+	Accepted bool `json:"accepted"`
+	Write    bool `json:"write"`
+	// Quota and Used are in bytes. A Quota of 0 is unlimited. Used counts all that the guest has ever
+	// added, because history keeps it.
+	Quota int64 `json:"quota"`
+	Used  int64 `json:"used"`
+	// Expires is omitted if the share does not expire.
+	Expires time.Time `json:"expires,omitzero"`
+	// AcceptBy is when the invitation stops working. It is omitted once it has been accepted.
+	AcceptBy  time.Time `json:"accept_by,omitzero"`
+	Created   time.Time `json:"created"`
+	CreatedBy string    `json:"created_by"`
+	// Online is true if the guest is connected to a member. LastContact is omitted if none remembers it.
+	Online      bool      `json:"online"`
+	LastContact time.Time `json:"last_contact,omitzero"`
+}
+
+// ShareAddRequest invites a guest to a folder.
+type ShareAddRequest struct {
+	Folder string `json:"folder"`
+	// Name is the name under which the guest's changes appear.
+	Name  string `json:"name"`
+	Write bool   `json:"write,omitempty"`
+	// Expires is a duration such as "30d", a date, a time or "never". Empty means "never".
+	Expires string `json:"expires,omitempty"`
+	// Quota is a size such as "5GB", or "none". Empty means "none".
+	Quota string `json:"quota,omitempty"`
+}
+
+// ShareInvitation is a new share and its single-use token.
+type ShareInvitation struct {
+	Guest
+	Token string `json:"token"`
+	// Replaced is true if an earlier invitation for this name has stopped working.
+	Replaced bool `json:"replaced,omitempty"`
+	// Cause is set if the token may not work on other networks, and Notice is its text.
+	Cause  *reason.Reason `json:"cause,omitempty"`
+	Notice string         `json:"notice,omitempty"`
+}
+
+// ShareSetRequest changes a share. Omitted settings keep their values.
+type ShareSetRequest struct {
+	Folder string `json:"folder"`
+	Name   string `json:"name"`
+	Write  *bool  `json:"write,omitempty"`
+	// Expires and Quota are as in ShareAddRequest.
+	Expires string `json:"expires,omitempty"`
+	Quota   string `json:"quota,omitempty"`
+	// Resume ends a suspension.
+	Resume bool `json:"resume,omitempty"`
+}
+
+// ShareRemoveRequest revokes a share for good.
+type ShareRemoveRequest struct {
+	Folder string `json:"folder"`
+	Name   string `json:"name"`
+}
+
+// SharesRequest asks for the shares of one folder, or of all folders if Folder is empty.
+type SharesRequest struct {
+	Folder string `json:"folder,omitempty"`
+}
+
+// Shares lists shares in both directions.
+type Shares struct {
+	// Guests is sorted by folder and name. It leaves out revoked shares.
+	Guests   []Guest        `json:"guests"`
+	Accepted []SharedFolder `json:"accepted"`
+}
+
+// SharedFolder is a folder that someone else shares with this machine.
+type SharedFolder struct {
+	// Name and Path are the folder's name and directory on this machine.
+	Name  string        `json:"name"`
+	Path  string        `json:"path"`
+	Share AcceptedShare `json:"share"`
+}
+
+// ShareAcceptRequest redeems an invitation and starts syncing its folder.
+type ShareAcceptRequest struct {
+	Token string `json:"token"`
+	// Path is absolute. The directory is created if necessary.
+	Path RawPath `json:"path"`
+	// Name is the folder's name on this machine. The default is the owner's name for it, or a variant
+	// if that is in use.
+	Name string `json:"name,omitempty"`
+	// Only is as in FolderAddRequest.
+	Only string `json:"only,omitempty"`
+	// Trust installs the owner's symlinks, executable bits and Git directories.
+	Trust bool `json:"trust,omitempty"`
+	// SendExisting must be set if the share is writable and the directory has files.
+	SendExisting bool `json:"send_existing,omitempty"`
+	// DryRun checks the request without contacting the owner or changing anything. It needs no SendExisting.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// ShareAcceptResult describes an accepted share. In a dry run it has what the invitation claims.
+type ShareAcceptResult struct {
+	// Name and Path are the folder's name and directory on this machine.
+	Name string `json:"name"`
+	Path string `json:"path"`
+	// Owner is the machine that created the share, and Folder is the folder's name there.
+	Owner  string `json:"owner"`
+	Folder string `json:"folder"`
+	Write  bool   `json:"write"`
+	// Existing counts the files that the directory already has. A large count may be too low.
+	Existing int  `json:"existing"`
+	DryRun   bool `json:"dry_run"`
+}
