@@ -224,6 +224,8 @@ type FolderStatus struct {
 	Sources     []string `json:"sources"`
 	// Transfers lists the files that are using the network. Short transfers are left out.
 	Transfers []Transfer `json:"transfers,omitempty"`
+	// Share is set if someone else shares the folder with this machine. Replication is then nil.
+	Share *AcceptedShare `json:"share,omitempty"`
 	// Replication is nil while the node is halted.
 	Replication *Replication `json:"replication,omitempty"`
 	// Reasons describes the state. See summary.Folder.
@@ -372,6 +374,8 @@ type WaitFolder struct {
 	Peers []string `json:"peers,omitempty"`
 	// Waiting has a reason for each of Peers that leaves paths as they are until enough machines are back.
 	Waiting []*reason.Reason `json:"waiting,omitempty"`
+	// Owner names the owner's machine, if someone else shares the folder with this one.
+	Owner string `json:"owner,omitempty"`
 	// Replication describes the history up to Revision. It is set if the request had Copies.
 	Replication *Replication `json:"replication,omitempty"`
 }

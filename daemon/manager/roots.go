@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -49,14 +51,18 @@ func (m *Manager) claimRoot(ctx context.Context, root string, own ...id.Folder) 
 		err = fmt.Errorf("the folder's root is %s, not %s; use that path", marked, root)
 	}
 	if err == nil && marked != "" {
-		err = fmt.Errorf("%s is inside %s and is marked as a synced folder; folders cannot be nested; if it is no longer synced, remove %s",
-			marked, root, folder.MarkerPath(marked))
+		err = nestedError(marked, root)
 	}
 	if err != nil {
 		delete(m.claimed, root)
 		return nil, err
 	}
 	return release, nil
+}
+
+func nestedError(marked, root string) error {
+	return fmt.Errorf("%s is inside %s and is marked as a synced folder; folders cannot be nested; if it is no longer synced, remove %s",
+		marked, root, folder.MarkerPath(marked))
 }
 
 // claimID reserves a folder until release is called, so that concurrent adds do not mix the
@@ -81,6 +87,16 @@ func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) 
 // checkRoot verifies that root is a directory that overlaps neither the home directory nor
 // another folder, and has no marked ancestor. The caller must hold changeMu.
 func (m *Manager) checkRoot(root string, own ...id.Folder) error {
+	mappings, err := m.opts.Local.Folders()
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(mappings, func(f local.Folder) bool { return slices.Contains(own, f.ID) })
+	return checkPlace(m.opts.Home, root, others)
+}
+
+// checkPlace is checkRoot for a node with the home directory h and the given other folders.
+func checkPlace(h home.Dir, root string, others []local.Folder) error {
 	st, err := os.Stat(root)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s does not exist; create the directory first", root)
@@ -91,21 +107,14 @@ func (m *Manager) checkRoot(root string, own ...id.Folder) error {
 	if !st.IsDir() {
 		return fmt.Errorf("%s is not a directory", root)
 	}
-	homeDir, err := filepath.EvalSymlinks(string(m.opts.Home))
+	homeDir, err := filepath.EvalSymlinks(string(h))
 	if err != nil {
 		return err
 	}
 	if inside(homeDir, root) || inside(root, homeDir) {
 		return fmt.Errorf("%s overlaps Lockstep's home directory %s; choose a separate directory", root, homeDir)
 	}
-	mappings, err := m.opts.Local.Folders()
-	if err != nil {
-		return err
-	}
-	for _, mapping := range mappings {
-		if slices.Contains(own, mapping.ID) {
-			continue
-		}
+	for _, mapping := range others {
 		in, around := inside(root, mapping.Root), inside(mapping.Root, root)
 		switch {
 		case in && around && root == mapping.Root:

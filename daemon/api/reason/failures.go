@@ -196,6 +196,16 @@ const (
 	NodeStopped        Code = "node_stopped"
 )
 
+// Failures of commands for a folder that someone else shares.
+const (
+	AcceptRefused     Code = "accept_refused"
+	AcceptUnreachable Code = "accept_unreachable"
+	AcceptUndecided   Code = "accept_undecided"
+	OnlyOwner         Code = "only_owner"
+	GuestReadOnly     Code = "guest_read_only"
+	ContentAtOwner    Code = "content_at_owner" // Folder
+)
+
 // Failures to set up a home directory, or to reach its daemon.
 const (
 	HomeHasNoNode       Code = "home_has_no_node"

@@ -23,6 +23,7 @@ var tables = []table{
 	folderMessages, pathMessages, clusterMessages, storageMessages, requestMessages,
 	checkpointCauses,
 	alertMessages,
+	guestMessages,
 	portMappingMessages,
 	tentativeMessages,
 	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,

@@ -82,6 +82,11 @@ func Save(h home.Dir, db *local.DB, names map[id.Folder]string) error {
 	return atomicfile.Write(h.Path(home.MappingsFile), data, 0o600)
 }
 
+// Create writes the folders.json of a node that has no local store yet.
+func Create(h home.Dir, folders ...Mapping) error {
+	return home.WriteJSON(h.Path(home.MappingsFile), file{Version: formatVersion, Folders: folders})
+}
+
 // read reads folders.json. A missing file counts as empty.
 func read(h home.Dir) (file, error) {
 	m := file{Version: formatVersion}

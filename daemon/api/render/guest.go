@@ -1,0 +1,46 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/api/reason"
+
+// guestMessages has the wording for folders that others share with this machine.
+var guestMessages = table{
+	reason.InSyncWithOwner: {text: "in sync with {nodes} at revision {revision}"},
+	reason.AwaitingOwner:   {text: "checking {nodes} for changes"},
+	reason.SendingToOwner: {
+		text: "sending {count} local changes to the owner",
+		one:  "sending 1 local change to the owner",
+	},
+	reason.OwnerUnreachable: {text: "{nodes} cannot be reached (last contact {time:date})"},
+	reason.OwnerUnavailable: {text: "{nodes} cannot take changes until more of the owner's machines are online"},
+	reason.OwnerIncompatible: {
+		text: "{nodes} and this machine have versions of Lockstep that cannot share folders",
+		hint: "upgrade both; the files stay on this machine",
+	},
+	reason.OwnerRevoked: {
+		text: "{nodes} no longer shares this folder",
+		hint: "the files stay on this machine; `lockstep folder rm {folder}` removes it from the list",
+	},
+	reason.OwnerShareExpired: {
+		text: "the share from {nodes} has expired",
+		hint: "the files stay on this machine, and syncing resumes if the owner extends the share",
+	},
+	reason.OwnerSuspended: {
+		text: "{nodes} has suspended this share",
+		hint: "the files stay on this machine, and syncing resumes when the owner resumes the share",
+	},
+	reason.OwnerRefuses: {
+		text: "{nodes} no longer accepts this machine",
+		hint: "the files stay on this machine; to go on, run `lockstep folder rm {folder}` and ask the owner for a new invitation",
+	},
+	reason.OwnerSentInvalid: {
+		text: "{nodes} sent changes that are not valid, so they were not applied",
+		hint: "the files stay on this machine; tell the owner, or run `lockstep folder rm {folder}`",
+	},
+
+	reason.AcceptRefused:     {hint: "ask the owner for a new invitation"},
+	reason.AcceptUnreachable: {hint: "one of the owner's machines must be running, and reachable from this network; the invitation is still valid"},
+	reason.AcceptUndecided:   {hint: "run the same command again"},
+	reason.OnlyOwner:         {},
+	reason.GuestReadOnly:     {hint: "ask the owner for write access, or get a copy with `lockstep restore`"},
+	reason.ContentAtOwner:    {hint: "only the owner's machines have this version; see `lockstep status {folder}`"},
+}

@@ -1,0 +1,231 @@
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/private"
+)
+
+const (
+	// dialTimeout limits one attempt to reach any of the owner's machines.
+	dialTimeout = 15 * time.Second
+	// acceptTimeout limits the wait for one member's answer to an invitation. It allows for an election.
+	acceptTimeout = 30 * time.Second
+)
+
+// AcceptOptions configures Accept.
+type AcceptOptions struct {
+	// Home is the share's own home directory. It is created if necessary.
+	Home  string
+	Token string
+	// Name is the folder's name on this machine. It defaults to the owner's.
+	Name string
+	// Path is the folder's directory, which must be absolute. It is created if necessary.
+	Path    string
+	Trusted bool
+	// Only has patterns of the "only" setting. If it is empty, everything is synced.
+	Only []string
+}
+
+// Accept redeems an invitation, and sets up a home directory whose node syncs the share. It checks all
+// that it can before it uses the invitation up.
+//
+// A call that has failed or was interrupted can be repeated with the same Home, which has the only key that
+// the owner may have accepted. If IsUndecided is false for the error, that directory can be deleted instead.
+func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
+	if s, err := LoadSettings(o.Home); !errors.Is(err, ErrNoShare) {
+		return s, err
+	}
+	token, err := protocol.ParseToken(o.Token)
+	if err != nil {
+		return Settings{}, reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+	}
+	name := cmp.Or(o.Name, id.MakeName(token.Folder, "shared"))
+	if err := id.CheckName(name); err != nil {
+		return Settings{}, reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+	}
+	h := home.Dir(o.Home)
+	identity, err := createHome(h)
+	if err != nil {
+		return Settings{}, fmt.Errorf("accept share: %w", err)
+	}
+	folder := manager.FirstFolder{Home: h, ID: folderOf(identity), Name: name, Only: strings.Join(o.Only, ",")}
+	folder.Root, err = createDirectory(o.Path)
+	if err != nil {
+		return Settings{}, reason.Errorf(reason.DirectoryMissing, "accept share: %w", err)
+	}
+	if err := folder.Check(ctx); err != nil {
+		return Settings{}, fmt.Errorf("accept share: %w", err)
+	}
+
+	grant, err := redeem(ctx, identity, token)
+	if err != nil {
+		return Settings{}, err
+	}
+	s := Settings{
+		Folder: folder.ID, Name: name, Path: folder.Root, Trusted: o.Trusted, Only: o.Only,
+		Grant: grant, Invited: token.Members, LastContact: time.Now(),
+	}
+	if err := finishHome(folder, s); err != nil {
+		return Settings{}, reason.Errorf(reason.AcceptUndecided, "accept share: %w", err)
+	}
+	return s, nil
+}
+
+// IsUndecided reports whether the owner may have accepted the key although Accept has returned err.
+func IsUndecided(err error) bool {
+	failure, ok := errors.AsType[*reason.Error](err)
+	return ok && failure.Reason.Code == reason.AcceptUndecided
+}
+
+// createHome returns the key in h, and creates both if necessary.
+func createHome(h home.Dir) (*transport.Identity, error) {
+	if err := os.MkdirAll(string(h), 0o700); err != nil {
+		return nil, err
+	}
+	if err := private.Restrict(string(h)); err != nil {
+		return nil, err
+	}
+	identity, err := transport.LoadIdentity(h.IdentityDir())
+	if !errors.Is(err, os.ErrNotExist) {
+		return identity, err
+	}
+	identity, err = transport.NewIdentity()
+	if err != nil {
+		return nil, err
+	}
+	return identity, transport.SaveIdentity(h.IdentityDir(), identity)
+}
+
+// folderOf derives the folder's ID from the key, so that a repeated Accept recognizes its own marker.
+func folderOf(identity *transport.Identity) (f id.Folder) {
+	key := identity.ID()
+	sum := id.Sum(key[:])
+	copy(f[:], sum[:])
+	return f
+}
+
+// createDirectory returns path without symlinks.
+func createDirectory(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		return "", fmt.Errorf("%q is not an absolute path", path)
+	}
+	if err := os.MkdirAll(path, 0o777); err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
+}
+
+func finishHome(folder manager.FirstFolder, s Settings) error {
+	if err := failpoint.Hit("share/redeemed"); err != nil {
+		return err
+	}
+	if err := folder.Record(); err != nil {
+		return err
+	}
+	err := folder.Home.SaveConfig(home.Config{
+		Cluster: id.NewCluster(), First: true, Name: id.MakeName(s.Grant.Guest, "guest"),
+		Listen: unusedAddress, Advertise: unusedAddress,
+	})
+	if err != nil {
+		return err
+	}
+	return s.save(folder.Home)
+}
+
+// unusedAddress stands in for the address of a node that does not listen.
+const unusedAddress = "127.0.0.1:1"
+
+// redeem asks one member after another, because some may be behind or cut off.
+func redeem(ctx context.Context, identity *transport.Identity, token protocol.Token) (protocol.Grant, error) {
+	undecided := false
+	unknown := false
+	var dialErr error
+	for untried := token.Members; len(untried) > 0 && ctx.Err() == nil; {
+		var client *protocol.Client
+		client, dialErr = dial(ctx, identity, untried)
+		if dialErr != nil {
+			break
+		}
+		untried = without(untried, client.Member())
+		grant, err := acceptAt(ctx, client, token.Secret)
+		refusal, refused := errors.AsType[*protocol.Refusal](err)
+		switch {
+		case err == nil:
+			return grant, nil
+		case !refused:
+			undecided = true
+		case refusal.Code == protocol.UnknownGuest:
+			unknown = true
+		default:
+			return grant, invitationError(refusal.Code)
+		}
+	}
+	switch {
+	case undecided:
+		return protocol.Grant{}, reason.Errorf(reason.AcceptUndecided, "accept share: the owner's machines did not confirm the invitation; too few of them may be online")
+	case unknown:
+		return protocol.Grant{}, invitationError(protocol.UnknownGuest)
+	case errors.Is(dialErr, protocol.ErrIncompatible):
+		return protocol.Grant{}, reason.Errorf(reason.Failed, "accept share: %w", protocol.ErrIncompatible)
+	}
+	return protocol.Grant{}, reason.Errorf(reason.AcceptUnreachable, "accept share: %w (tried %s)", protocol.ErrUnreachable, addressesOf(token.Members))
+}
+
+func dial(ctx context.Context, identity *transport.Identity, contacts []protocol.Contact) (*protocol.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return protocol.Dial(ctx, identity, contacts)
+}
+
+// acceptAt closes client.
+func acceptAt(ctx context.Context, client *protocol.Client, secret protocol.Secret) (protocol.Grant, error) {
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
+	defer cancel()
+	return client.Accept(ctx, secret)
+}
+
+func invitationError(code protocol.Code) error {
+	why := "the owner's machine refused the invitation"
+	switch code {
+	case protocol.UnknownGuest:
+		why = "the owner's machines do not know this invitation"
+	case protocol.Used:
+		why = "this invitation has already been used"
+	case protocol.Revoked:
+		why = "the owner has revoked this invitation"
+	case protocol.Expired:
+		why = "this invitation has expired"
+	case protocol.Suspended:
+		why = "the owner has suspended this share"
+	default:
+	}
+	return reason.Errorf(reason.AcceptRefused, "accept share: %s", why)
+}
+
+func addressesOf(contacts []protocol.Contact) string {
+	const maxListed = 4
+	var all []string
+	for _, c := range contacts {
+		all = append(all, c.Addresses...)
+	}
+	if len(all) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
+	}
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,90 @@
+package guest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// settingsFile is the entry that makes a home directory that of a share. It is created last.
+const settingsFile = "share.json"
+
+// ErrNoShare means that a home directory is not that of a share, or that accepting it has not finished.
+var ErrNoShare = errors.New("the home directory has no accepted share")
+
+// Settings is what a share's node remembers outside its stores. Only that node changes it, so other
+// processes may read it at any time.
+type Settings struct {
+	// Folder and Name identify the folder on this machine. Path is its directory.
+	Folder id.Folder `json:"folder"`
+	Name   string    `json:"name"`
+	Path   string    `json:"path"`
+	// Trusted is described at api.AcceptedShare.
+	Trusted bool `json:"trusted,omitempty"`
+	// Only has the patterns that were chosen when the share was accepted.
+	Only []string `json:"only,omitempty"`
+
+	// Grant is the latest one. Its Used may be out of date.
+	Grant protocol.Grant `json:"grant"`
+	// Invited has the addresses in the invitation, which may include some that the Grant lacks.
+	Invited []protocol.Contact `json:"invited,omitempty"`
+	// Refused is why the owner last refused to go on, or empty.
+	Refused     protocol.Code `json:"refused,omitempty"`
+	LastContact time.Time     `json:"last_contact,omitzero"`
+
+	// Mirrored is true once the mirror has caught up, so that the files can be compared with it.
+	Mirrored bool `json:"mirrored,omitempty"`
+	// StartingOver is true while the mirror is being replaced. StartedOver is when that last began.
+	StartingOver bool      `json:"starting_over,omitempty"`
+	StartedOver  time.Time `json:"started_over,omitzero"`
+}
+
+// LoadSettings reads the settings in the home directory dir. It returns ErrNoShare if there are none.
+func LoadSettings(dir string) (Settings, error) {
+	var s Settings
+	path := home.Dir(dir).Path(settingsFile)
+	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+		return s, ErrNoShare
+	}
+	if err := home.ReadJSON(path, &s); err != nil {
+		return s, err
+	}
+	if s.Folder.IsZero() {
+		return s, fmt.Errorf("read %q: it names no folder", path)
+	}
+	return s, nil
+}
+
+func (s Settings) save(h home.Dir) error { return home.WriteJSON(h.Path(settingsFile), s) }
+
+// contacts returns the members of the Grant, with their addresses from the invitation added. If the
+// Grant lists none, it returns those of the invitation.
+func (s Settings) contacts() []protocol.Contact {
+	if len(s.Grant.Members) == 0 {
+		return slices.Clone(s.Invited)
+	}
+	var all []protocol.Contact
+	for _, member := range s.Grant.Members {
+		member.Addresses = slices.Clone(member.Addresses)
+		for _, invited := range s.Invited {
+			for _, address := range invited.Addresses {
+				if invited.Key == member.Key && !slices.Contains(member.Addresses, address) {
+					member.Addresses = append(member.Addresses, address)
+				}
+			}
+		}
+		all = append(all, member)
+	}
+	return all
+}
+
+// without returns the contacts other than the given members.
+func without(contacts []protocol.Contact, members ...id.Node) []protocol.Contact {
+	return slices.DeleteFunc(slices.Clone(contacts), func(c protocol.Contact) bool { return slices.Contains(members, c.Key) })
+}
