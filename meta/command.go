@@ -31,6 +31,7 @@ const (
 
 	kindShare       commandKind = 16
 	kindGuestCommit commandKind = 17
+	kindMirror      commandKind = 18
 )
 
 // Session starts a new session for the proposing node. A daemon proposes it at startup, and

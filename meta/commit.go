@@ -332,9 +332,14 @@ func dropUnfinished(db kv.Store, f id.Folder) error {
 	if err != nil {
 		return err
 	}
-	next := id.Revision(s.Revision) + 1
-	t, b := history.Open(db, f, next), db.NewBatch()
-	for p := range t.Between(next, next) {
+	return dropAfter(db, f, id.Revision(s.Revision))
+}
+
+// dropAfter deletes the versions that follow a head. A MirrorCmd spills those of several revisions.
+func dropAfter(db kv.Store, f id.Folder, head id.Revision) error {
+	last := head + MaxMirrorPages
+	t, b := history.Open(db, f, last), db.NewBatch()
+	for p := range t.Between(head+1, last) {
 		t.Discard(b, p)
 		if t.Err() == nil && b.Len() >= maxBatch {
 			t.Fail(b.Commit(false))

@@ -62,6 +62,8 @@ func encodeCommand(c Command) ([]byte, error) {
 		w = &wireClusterCmd{putFixed(c.ID), toWireNode(c.First), reservedValue}
 	case PurgeCmd:
 		w = toWirePurge(c)
+	case MirrorCmd:
+		w = toWireMirror(c)
 	case TagCmd:
 		w = &wireTag{putFixed(c.Folder), c.Name, uint64(c.Revision), c.Remove}
 	case PruneCmd:
@@ -116,6 +118,8 @@ func decodeCommand(b []byte) (Command, error) {
 		return decodeAs(data, fromWireClusterCmd)
 	case kindPurge:
 		return decodeAs(data, fromWirePurge)
+	case kindMirror:
+		return decodeAs(data, fromWireMirror)
 	case kindTag:
 		return decodeAs(data, fromWireTag)
 	case kindPrune:

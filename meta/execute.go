@@ -20,6 +20,9 @@ func refused(format string, a ...any) Outcome {
 
 // execute runs the command of a fully assembled proposal.
 func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
+	if forOwner, err := t.isForOwner(c); err != nil || forOwner {
+		return refused(ReasonMirror), err
+	}
 	cluster := e.env.Lane.IsZero()
 	switch c := c.(type) {
 	case CommitCmd:
@@ -59,6 +62,8 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 		return t.shareCmd(e, c)
 	case GuestCommitCmd:
 		return t.guestCommit(e, c)
+	case MirrorCmd:
+		return t.mirrorCmd(e, c)
 	case PurgeCmd:
 		return t.purge(e, c)
 	case NodeCmd:

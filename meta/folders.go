@@ -13,6 +13,9 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 	if reason := checkOptions(c.Options); reason != "" {
 		return refused("%s", reason), nil
 	}
+	if c.Op != FolderCreate && c.Options[OptionMirror] != "" {
+		return refused("an existing folder cannot become a mirror"), nil
+	}
 	old, ok, err := reader{t}.folder(c.ID)
 	if err != nil {
 		return Outcome{}, err

@@ -121,6 +121,7 @@ func (f *Fork) replay(q QueuedCommit) (commitResult, error) {
 	f.dropView()
 	folder := f.head.Folder
 	t := newTxn(f.rows, maxBatch)
+	t.forked = true
 	defer func() { t.batch.Discard() }()
 	e := logEntry{
 		env:  Envelope{Node: f.self, Lane: folder, Sequence: q.Sequence},

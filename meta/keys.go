@@ -39,6 +39,14 @@ const (
 	keyGuests    = 'G' // 'k' guest -> share; 'i' invitation -> share; 'r' folder time revision -> nothing
 )
 
+// Key prefixes that only mirrors use.
+const (
+	keyAuthor  = 'M' // node -> name of one of the owner's authors
+	keySource  = 'N' // folder hash entry -> nothing (the entries that may have had some content)
+	keyStaged  = 'O' // folder page -> records of an unfinished revision; see encodeRecords
+	keyRefused = 'Q' // folder CommitID -> nothing (the saves that the owner has refused)
+)
+
 // isRecord reports whether writing key should wake WatchRecords watchers.
 func isRecord(key string) bool {
 	switch key[0] {

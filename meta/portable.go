@@ -123,6 +123,7 @@ type commitResult struct {
 // commitCmd applies a commit, unless it is a repeat of a Portable one.
 func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err error) {
 	var author carriedAuthor
+	var mirrored id.Revision
 	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message}
 	result.Outcome, err = t.runCommit(e, header, func(c *commit) error {
 		var err error
@@ -136,6 +137,16 @@ func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err err
 				return err
 			}
 		}
+		if c.folder.IsMirror() {
+			mirrored = mirroredAt(c.base, cmd.Changes)
+			if !t.forked {
+				return c.checkOwnerAccepted(cmd)
+			}
+			result.known = mirrored != 0
+			if result.known {
+				return nil
+			}
+		}
 		err = cmd.apply(c)
 		result.records = c.records
 		result.conflicts = c.conflicts.reported
@@ -146,6 +157,10 @@ func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err err
 	}
 	if cmd.Portable && !result.known {
 		t.set(commitIDKey(cmd.Folder, header.ID), []byte{})
+	}
+	if mirrored != 0 && !t.forked {
+		result.Revision = mirrored
+		return result, nil
 	}
 	result.late = author.former
 	if result.late && result.Revision != 0 {

@@ -56,10 +56,12 @@ func (v *View) Queued(f id.Folder) []Commit { return v.queued[f] }
 // maxSaved is the start of 2100 in Unix seconds.
 const maxSaved = 4102444800
 
+func isPlausible(t entry.Time) bool { return t.Seconds > 0 && t.Seconds < maxSaved }
+
 // Saved returns when the author saw the last of the changes, or zero if none has a plausible time.
 func (cmd CommitCmd) Saved() (last time.Time) {
 	for i := range cmd.Changes {
-		if t := cmd.Changes[i].Saved; t.Seconds > 0 && t.Seconds < maxSaved && t.Time().After(last) {
+		if t := cmd.Changes[i].Saved; isPlausible(t) && t.Time().After(last) {
 			last = t.Time()
 		}
 	}

@@ -50,6 +50,13 @@ type rowState struct {
 	Conflicts uint64 `codec:"c,omitempty"` // number of conflict records ever created
 	Open      uint64 `codec:"o,omitempty"`
 	Records   []byte `codec:"x,omitempty"` // see Commit.Records
+
+	// The rest is set only in a mirror.
+	Cursor      uint64 `codec:"m,omitempty"`
+	CursorHash  []byte `codec:"n,omitempty"`
+	StagedPages int    `codec:"p,omitempty"`
+	StagedBytes uint64 `codec:"s,omitempty"`
+	Authors     int    `codec:"a,omitempty"` // number of keyAuthor rows
 }
 
 type rowCommit struct {

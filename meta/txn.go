@@ -32,6 +32,8 @@ type txn struct {
 	// observe, if set, receives the actions of the current entry, which has the given index.
 	observe func(Action) error
 	index   uint64
+	// forked is true if db is that of a Fork.
+	forked bool
 }
 
 type pointRow struct {

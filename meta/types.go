@@ -219,7 +219,7 @@ type Outcome struct {
 	// Reason is set if Kind is Refused. It is one of the Reason constants or a message for the
 	// user. It is not part of the hash chain.
 	Reason string
-	// Revision is the revision that the proposal created, or 0.
+	// Revision is the revision that the proposal created, or 0. See also Folder.IsMirror.
 	Revision id.Revision
 	// Hash is the first eight bytes of that revision's hash.
 	Hash [8]byte

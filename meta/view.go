@@ -274,6 +274,9 @@ func (v *View) NodeNames() (map[id.Node]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := v.d.addMirrorAuthors(names); err != nil {
+		return nil, err
+	}
 	return names, v.addGuestNames(names)
 }
 

@@ -173,6 +173,12 @@ func (x *Record) appendRow(b []byte) []byte {
 func (x *Record) decodeRow(b []byte) bool {
 	r := fields.NewReader(b)
 	x.Gap = id.Revision(r.Uvarint())
+	x.Read(r)
+	return r.Done() && x.State != 0 && x.State <= entry.Redirected && x.Exists() && x.Kind <= entry.Symlink
+}
+
+// Read is the inverse of Append. It reports errors through r, and does not check the values.
+func (x *Record) Read(r *fields.Reader) {
 	state := r.Byte()
 	x.Purged = state&isPurged != 0
 	if state&isCopy != 0 {
@@ -185,5 +191,4 @@ func (x *Record) decodeRow(b []byte) bool {
 	r.Copy(x.Version.Version[:])
 	x.Saved = r.Time()
 	x.Entry = readEntry(r)
-	return r.Done() && x.State != 0 && x.State <= entry.Redirected && x.Exists() && x.Kind <= entry.Symlink
 }

@@ -253,9 +253,16 @@ func (t *Tree) nextName(dir entry.ID, from string) string {
 
 // Children yields the live entries of a directory in byte order of their names. It takes one seek
 // for each name that the directory has ever had.
-func (t *Tree) Children(dir entry.ID) iter.Seq[entry.ID] {
+func (t *Tree) Children(dir entry.ID) iter.Seq[entry.ID] { return t.childrenFrom(dir, "") }
+
+// ChildrenAfter is like Children, but yields only the names that sort after the given one.
+func (t *Tree) ChildrenAfter(dir entry.ID, name string) iter.Seq[entry.ID] {
+	return t.childrenFrom(dir, name+successor)
+}
+
+func (t *Tree) childrenFrom(dir entry.ID, from string) iter.Seq[entry.ID] {
 	return func(yield func(entry.ID) bool) {
-		for name := t.nextName(dir, ""); name != ""; name = t.nextName(dir, name+successor) {
+		for name := t.nextName(dir, from); name != ""; name = t.nextName(dir, name+successor) {
 			if i, ok := t.Child(entry.Location{Parent: dir, Name: name}); ok && !yield(i) {
 				return
 			}

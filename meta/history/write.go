@@ -23,7 +23,7 @@ func (t *Tree) Write(b *kv.Batch, records []Record, aliases []rules.Alias, repla
 		if old.IsLive() && x.IsLive() && old.Location == x.Location {
 			continue
 		}
-		if old.IsLive() {
+		if old.IsLive() && !t.wasTaken(old, x.Revision) {
 			b.Set(t.nameKey(old.Location, x.Revision), nil)
 		}
 		if x.IsLive() || x.State == entry.Hidden {
@@ -44,6 +44,15 @@ func (t *Tree) Write(b *kv.Batch, records []Record, aliases []rules.Alias, repla
 		}
 		b.Set(t.aliases.key(a.Version), value)
 	}
+}
+
+// wasTaken reports whether an earlier part of revision r has given the name of old to another entry.
+func (t *Tree) wasTaken(old entry.Version, r id.Revision) bool {
+	if r > t.head {
+		return false
+	}
+	b := t.binding(old.Location, r)
+	return b.state != 0 && b.id != old.ID
 }
 
 // Discard deletes the rows of a version whose revision was never published.

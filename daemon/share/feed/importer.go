@@ -1,0 +1,195 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// ErrInvalid is wrapped by the error for an item that no correct owner sends. The mirror keeps the last
+// valid revision. Names in the error's text are quoted.
+var ErrInvalid = errors.New("the owner's machine sent invalid data")
+
+// flushBytes is roughly how many bytes of versions are collected for one log entry.
+const flushBytes = 4 << 20
+
+// unnamedAuthor is the author of the first revision, which the feed does not name.
+var unnamedAuthor = id.Node(id.Sum([]byte("lockstep first revision of a share")))
+
+// ImporterOptions configures an Importer. All fields but Trusted are required.
+type ImporterOptions struct {
+	Machine *meta.Machine
+	// Folder is the mirror.
+	Folder id.Folder
+	// Trusted lets the owner make files executable.
+	Trusted bool
+	// Apply proposes a command in the cluster lane, and returns once Machine has applied it.
+	Apply func(context.Context, meta.Command) (meta.Outcome, error)
+}
+
+// Importer writes a feed into a mirror. After an error, the feed must be read again from Cursor. Only
+// Cursor is safe for concurrent use.
+type Importer struct {
+	opts ImporterOptions
+	// owner is the name of the machine that made the share.
+	owner string
+	// pending is the next command, and size is roughly that of its versions in bytes.
+	pending meta.MirrorCmd
+	size    int
+}
+
+// NewImporter returns an Importer.
+func NewImporter(o ImporterOptions) *Importer { return &Importer{opts: o, owner: "owner"} }
+
+// Cursor returns the last revision that the mirror has published.
+func (im *Importer) Cursor() (protocol.Cursor, error) {
+	v := im.opts.Machine.View()
+	defer v.Close()
+	b, err := v.MirrorCursor(im.opts.Folder)
+	return cursorOf(b), err
+}
+
+// Import takes the next item of the feed, of any kind. It may hold items back so that they share a log entry,
+// but when it returns from a CaughtUp, the mirror has them all.
+func (im *Importer) Import(ctx context.Context, item protocol.Item) error {
+	var err error
+	switch {
+	case item.Grant != nil:
+		im.owner = id.MakeName(item.Grant.Owner, "owner")
+	case item.Batch != nil:
+		err = im.addBatch(ctx, item.Batch)
+	case item.Conflicts != nil:
+		err = im.addConflicts(item.Conflicts.Open)
+	case len(item.Purged) > 0:
+		err = im.purge(ctx, item.Purged)
+	case item.CaughtUp != nil:
+		err = im.flush(ctx)
+	}
+	if err != nil {
+		im.take()
+	}
+	return err
+}
+
+func (im *Importer) addBatch(ctx context.Context, b *protocol.Batch) error {
+	if len(b.Versions) > meta.MaxPageRecords {
+		return fmt.Errorf("%w: a page has %d versions", ErrInvalid, len(b.Versions))
+	}
+	page := meta.MirrorPage{
+		Number: b.Page, More: b.More, After: baseOf(b.After), Cursor: baseOf(b.Cursor),
+		Author: b.Author, AuthorName: id.MakeName(b.AuthorName, ""), Time: b.Time,
+		Records: make([]history.Record, len(b.Versions)),
+	}
+	if page.Author.IsZero() {
+		page.Author = unnamedAuthor
+		page.AuthorName = im.owner
+	}
+	size := 0
+	for i, v := range b.Versions {
+		page.Records[i] = im.recordOf(v)
+		if err := meta.CheckMirrored(page.Records[i]); err != nil {
+			return fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		size += 256 + len(v.Value.Name) + len(v.Value.Target)
+	}
+	// A command sets conflicts after its pages, so later pages need another.
+	full := im.size+size > flushBytes || len(im.pending.Pages) == meta.MaxMirrorPages
+	if full || im.pending.SetConflicts {
+		if err := im.flush(ctx); err != nil {
+			return err
+		}
+	}
+	im.pending.Pages = append(im.pending.Pages, page)
+	im.size += size
+	return nil
+}
+
+// recordOf converts v. It leaves out Purged, because the purge itself follows once the mirror has replaced v.
+func (im *Importer) recordOf(v protocol.Version) history.Record {
+	x := history.Record{CopyOf: v.CopyOf}
+	x.Version = entry.Version{ID: v.Entry, Version: v.Version, State: v.State, Redirect: v.Redirect, Saved: v.Saved}
+	x.Entry = entry.Entry{
+		Kind:       v.Value.Kind,
+		Location:   entry.Location{Parent: v.Value.Parent, Name: v.Value.Name},
+		Content:    entry.Content{Size: v.Value.Size, Hash: v.Value.Hash, Manifest: v.Value.Tree, Target: v.Value.Target},
+		Attributes: entry.Attributes{Mode: im.modeOf(v.Value), ModTime: v.Value.ModTime},
+	}
+	return x
+}
+
+func (im *Importer) modeOf(v protocol.Value) uint32 {
+	switch {
+	case v.Kind == entry.Dir:
+		return 0o755
+	case v.Kind != entry.File:
+		return 0
+	case v.Executable && im.opts.Trusted:
+		return 0o755
+	}
+	return 0o644
+}
+
+func (im *Importer) addConflicts(open []protocol.Conflict) error {
+	if len(open) > meta.MaxMirrorConflicts {
+		return fmt.Errorf("%w: %d open conflicts", ErrInvalid, len(open))
+	}
+	if len(open) == 0 && !im.pending.SetConflicts {
+		v := im.opts.Machine.View()
+		defer v.Close()
+		if n, err := v.OpenConflicts(im.opts.Folder); err != nil || n == 0 {
+			return err
+		}
+	}
+	im.pending.SetConflicts = true
+	im.pending.Conflicts = make([]meta.MirrorConflict, len(open))
+	for i, x := range open {
+		im.pending.Conflicts[i] = meta.MirrorConflict{ID: x.Entry, CopyID: x.Copy, Kind: conflictKind(x.Kind), Base: x.Base}
+	}
+	return nil
+}
+
+// conflictKind takes a word that it does not know for an edit on both sides.
+func conflictKind(word string) meta.ConflictKind {
+	for k := meta.ConflictEditEdit; k <= meta.ConflictKinds; k++ {
+		if k.String() == word {
+			return k
+		}
+	}
+	return meta.ConflictEditEdit
+}
+
+// take returns the pending command and begins another.
+func (im *Importer) take() meta.MirrorCmd {
+	cmd := im.pending
+	im.pending = meta.MirrorCmd{}
+	im.size = 0
+	return cmd
+}
+
+func (im *Importer) flush(ctx context.Context) error {
+	cmd := im.take()
+	if len(cmd.Pages) == 0 && !cmd.SetConflicts {
+		return nil
+	}
+	return im.apply(ctx, cmd)
+}
+
+func (im *Importer) apply(ctx context.Context, cmd meta.MirrorCmd) error {
+	cmd.Folder = im.opts.Folder
+	out, err := im.opts.Apply(ctx, cmd)
+	switch {
+	case err != nil:
+		return fmt.Errorf("store the owner's changes: %w", err)
+	case out.Kind != meta.Refused:
+		return nil
+	case out.Reason == meta.ReasonOutOfPlace: // A command from an earlier connection can cause this.
+		return fmt.Errorf("store the owner's changes: %s", out.Reason)
+	}
+	return fmt.Errorf("%w: %s", ErrInvalid, out.Reason)
+}

@@ -1,0 +1,63 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// This file has what a member reads to feed a guest, apart from versions.
+
+// ConflictsDigest returns a value that changes whenever one of the folder's conflict records does.
+func (v *View) ConflictsDigest(f id.Folder) (id.Digest, error) {
+	s, err := v.d.state(f)
+	if err != nil {
+		return id.Digest{}, err
+	}
+	return getFixed[id.Digest](s.Records)
+}
+
+// OpenConflictRecords returns the folder's open conflicts, oldest first. It does not set their paths.
+func (v *View) OpenConflictRecords(f id.Folder) ([]Conflict, error) { return v.d.openConflicts(f) }
+
+// PurgedBy calls fn for the purged versions of the files that p covered, newest first for each file. If
+// such a file was already deleted and its last content has been pruned, fn gets its tombstone as well.
+func (v *View) PurgedBy(f id.Folder, p Purge, fn func(history.Record)) error {
+	copies := map[entry.ID][]entry.ID{}
+	err := v.d.prefix(folderKey(keyConflict, f), func(key, value []byte) error {
+		x, err := decodeConflict(f, conflictNumber(key), value)
+		copies[x.ID] = append(copies[x.ID], x.CopyID)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	t := v.paths(f)
+	_, next := t.Retained(p.Revision)
+	placesKnown := next == p.Revision
+	seen := map[entry.ID]bool{entry.Root: true}
+	for queue := slices.Collect(t.EverAt(p.Path)); len(queue) > 0; queue = queue[1:] {
+		i := queue[0]
+		if seen[i] {
+			continue
+		}
+		seen[i] = true
+		if placesKnown {
+			if then := t.Locate(i, p.Revision); then.IsLive() && !then.Path.Within(p.Path) {
+				continue // The purge spared what lived elsewhere.
+			}
+		}
+		queue = append(queue, copies[i]...)
+		queue = slices.AppendSeq(queue, t.EverIn(i))
+		for x := range t.Records(i, p.Revision) {
+			removed := x.State == entry.Deleted || x.State == entry.Forgotten
+			lostContent := removed && x.Kind == entry.File && x.Gap != 0
+			if x.Purged || lostContent {
+				fn(x)
+			}
+		}
+	}
+	return t.Close()
+}

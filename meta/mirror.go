@@ -1,0 +1,288 @@
+package meta
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// OptionMirror marks a folder as a mirror, whatever its value. Only FolderCreate can set it.
+const OptionMirror = "mirror"
+
+// IsMirror reports whether f is a guest's copy of a folder that belongs to another cluster. Its
+// revisions come only from MirrorCmd, and are numbered from 1 with a hash chain of their own.
+//
+// A CommitCmd to a mirror must be proposed after the owner has decided it, and changes nothing. It is
+// Unchanged, and Outcome.Revision is the revision that has its changes, if there is one. A Fork replays
+// it by the ordinary rules. Rollbacks, resolutions, tags, purges and changes of options are refused.
+func (f Folder) IsMirror() bool { return f.Options[OptionMirror] != "" }
+
+// Values of Outcome.Reason that concern mirrors.
+const (
+	// ReasonOwnerRefused refuses the CommitCmd that MirrorCmd.Refused has named.
+	ReasonOwnerRefused = "the folder's owner has refused the changes"
+	// ReasonMirror refuses a command that only the owner can carry out.
+	ReasonMirror = "only the folder's owner can do that"
+	// ReasonOutOfPlace refuses a page that does not follow what the mirror has. The feed must be read
+	// again from View.MirrorCursor.
+	ReasonOutOfPlace = "the page does not follow what this machine has"
+)
+
+// Limits on what an owner can put in a mirror.
+const (
+	// MaxMirrorPages is the number of pages in one command, and MaxPageRecords that of records in one page.
+	MaxMirrorPages = 256
+	MaxPageRecords = 2048
+	// MaxMirrorConflicts is the number of open conflicts.
+	MaxMirrorConflicts = 4096
+
+	// maxStaged is the size in bytes of an unfinished revision. A page counts as at least minPageCharge.
+	maxStaged     = 2 << 30
+	minPageCharge = 32 << 10
+	// maxMirrorAuthors is the number of authors whose names are stored.
+	maxMirrorAuthors = 4096
+	// maxMirrorFile is the size of a file in bytes.
+	maxMirrorFile = 1 << 56
+)
+
+// MirrorCmd writes what the owner's feed says into a mirror. It is proposed in the cluster lane. Nothing
+// in it is trusted. If it is refused, the revisions before the faulty one still take effect.
+//
+// It has either Pages and Conflicts, or Purged, or Refused.
+type MirrorCmd struct {
+	Folder id.Folder
+	Pages  []MirrorPage
+	// If SetConflicts is true, Conflicts become the open conflicts after the pages. Those that name
+	// unknown entries are skipped.
+	SetConflicts bool
+	Conflicts    []MirrorConflict
+	// PurgedPath and Purged are as in PurgeCmd.
+	PurgedPath id.Path
+	Purged     []Position
+	// Refused makes the next CommitCmd with this ID fail with ReasonOwnerRefused.
+	Refused CommitID
+}
+
+func (MirrorCmd) kind() commandKind { return kindMirror }
+
+// MirrorPage is one of the owner's revisions, or a part of one. Pages are staged until the last one
+// arrives. A revision that the mirror already has is skipped.
+type MirrorPage struct {
+	// Number counts the pages of the revision from 0. Page 0 discards what is staged. More is true on all
+	// pages but the last.
+	Number int
+	More   bool
+	// After must be the mirror's cursor, which becomes Cursor.
+	After, Cursor Base
+	// Records must pass CheckMirrored. Their Revision, Gap and Purged are ignored. One that is deleted or
+	// forgotten may have no Entry. It then keeps its last value, and is skipped if it is unknown.
+	Records []history.Record
+	// The last page supplies the header. AuthorName is ignored unless it is a valid name.
+	Author     id.Node
+	AuthorName string
+	Time       time.Time
+}
+
+// MirrorConflict is a conflict that is open at the owner.
+type MirrorConflict struct {
+	ID, CopyID entry.ID
+	Kind       ConflictKind
+	// Base is the common ancestor, or zero.
+	Base entry.VersionID
+}
+
+// CheckMirrored returns an error if x cannot be in a mirror, whatever tree it is added to.
+func CheckMirrored(x history.Record) error {
+	removed := x.State == entry.Deleted || x.State == entry.Forgotten
+	switch {
+	case x.ID == entry.Root:
+		return errors.New("the root cannot be changed")
+	case x.Version.Version == entry.VersionID{}:
+		return errors.New("a version has no name")
+	case x.State < entry.Live || x.State > entry.Redirected:
+		return fmt.Errorf("unknown state %d", x.State)
+	case !x.Exists() && !removed:
+		return errors.New("a version has no value")
+	case (x.State == entry.Redirected) != (x.Redirect != entry.Root):
+		return errors.New("invalid redirect")
+	case x.State == entry.Hidden && x.Kind == entry.Dir:
+		return errors.New("a directory cannot be hidden")
+	case x.Mode > 0o777 || x.User != "" || x.Group != "" || x.Xattrs != "":
+		return errors.New("a version has attributes that are not shared")
+	case x.Size > maxMirrorFile:
+		return fmt.Errorf("a file has %d bytes", x.Size)
+	case x.Saved.Nanos >= 1e9:
+		return errors.New("invalid time")
+	}
+	return x.Entry.Check()
+}
+
+// mirrorCmd applies a MirrorCmd.
+func (t *txn) mirrorCmd(e logEntry, cmd MirrorCmd) (Outcome, error) {
+	f, ok, err := reader{t}.folder(cmd.Folder)
+	switch {
+	case err != nil:
+		return Outcome{}, err
+	case !ok || f.Removed || !f.IsMirror():
+		return refused("no such mirror"), nil
+	case !cmd.Refused.IsZero():
+		t.set(refusedKey(f.ID, cmd.Refused), []byte{})
+		return acceptedOutcome, nil
+	case len(cmd.Purged) > 0:
+		return t.purge(e, PurgeCmd{Folder: f.ID, Path: cmd.PurgedPath, Versions: cmd.Purged})
+	}
+	state, err := reader{t}.state(f.ID)
+	if err != nil {
+		return Outcome{}, err
+	}
+	m := mirror{t: t, folder: f, state: state, now: e.timestamp()}
+	err = m.apply(cmd)
+	t.set(folderKey(keyState, f.ID), packRow(&m.state))
+	if isRefusal(err) {
+		return refused("%v", err), nil
+	}
+	return acceptedOutcome, err
+}
+
+// isForOwner reports whether c concerns a mirror and can only be carried out by its owner.
+func (t *txn) isForOwner(c Command) (bool, error) {
+	var folder id.Folder
+	switch c := c.(type) {
+	case RollbackCmd:
+		folder = c.Folder
+	case ResolveCmd:
+		folder = c.Folder
+	case TagCmd:
+		folder = c.Folder
+	case PurgeCmd:
+		folder = c.Folder
+	case FolderCmd:
+		if len(c.Options) == 0 {
+			return false, nil
+		}
+		folder = c.ID
+	default:
+		return false, nil
+	}
+	f, _, err := reader{t}.folder(folder)
+	return f.IsMirror(), err
+}
+
+// maxSaveLookback is how many of an entry's versions are searched for one of the guest's own.
+const maxSaveLookback = 100
+
+// mirroredAt returns the revision of a mirror that has the given save, or 0. The owner commits a save as a
+// whole, so one of its versions is proof enough.
+func mirroredAt(t *history.Tree, changes []entry.Change) id.Revision {
+	for i := range changes {
+		change := &changes[i]
+		target := change.ID
+		if alias, ok := t.Alias(change.Version); ok {
+			target = alias.ID
+		}
+		if x := findVersion(t, target, change.Version, maxSaveLookback); x.Revision != 0 {
+			return x.Revision
+		}
+	}
+	return 0
+}
+
+// findVersion searches the newest versions of an entry for a name. If several have it, it returns the
+// oldest of them.
+func findVersion(t *history.Tree, i entry.ID, version entry.VersionID, limit int) (found history.Record) {
+	for x := range t.Records(i, ^id.Revision(0)) {
+		if x.Version.Version == version {
+			found = x
+		} else if found.Revision != 0 {
+			break
+		}
+		limit--
+		if limit <= 0 {
+			break
+		}
+	}
+	return found
+}
+
+// checkOwnerAccepted refuses a save that the owner has refused, once.
+func (c *commit) checkOwnerAccepted(cmd CommitCmd) error {
+	key := refusedKey(cmd.Folder, cmd.ID())
+	_, wasRefused, err := c.t.Get(key)
+	if err != nil || !wasRefused {
+		return err
+	}
+	c.t.delete(key)
+	return refusalError(ReasonOwnerRefused)
+}
+
+// MirrorCursor returns the owner's revision that a mirror has reached. It is zero at first.
+func (v *View) MirrorCursor(f id.Folder) (Base, error) {
+	s, err := v.d.state(f)
+	if err != nil {
+		return Base{}, err
+	}
+	return s.cursor()
+}
+
+func (s *rowState) cursor() (Base, error) {
+	hash, err := getFixed[[8]byte](s.CursorHash)
+	return Base{Revision: id.Revision(s.Cursor), Hash: hash}, err
+}
+
+// MirrorSource returns a version of a mirror whose content has the given whole-file hash and is not
+// purged. It prefers one that is at the head, since the owner may have pruned the others.
+func (v *View) MirrorSource(f id.Folder, content id.Digest) (entry.ID, entry.VersionID, bool, error) {
+	t := v.tree(f)
+	var best history.Record
+	errCurrent := errors.New("found a current version")
+	prefix := sourcePrefix(f, content)
+	err := v.d.prefix(prefix, func(key, _ []byte) error {
+		i, err := getFixed[entry.ID](key[len(prefix):])
+		if err != nil {
+			return err
+		}
+		for x := range t.Records(i, ^id.Revision(0)) {
+			if x.Hash != content || !hasContent(x) {
+				continue
+			}
+			if x.IsLive() && x.Revision == t.Revision(i) {
+				best = x
+				return errCurrent
+			}
+			if x.Revision > best.Revision {
+				best = x
+			}
+			break
+		}
+		return nil
+	})
+	if errors.Is(err, errCurrent) {
+		err = nil
+	}
+	return best.ID, best.Version.Version, best.Revision != 0, closeTree(t, err)
+}
+
+// addMirrorAuthors adds the authors of mirrored revisions to names. It replaces no name.
+func (d reader) addMirrorAuthors(names map[id.Node]string) error {
+	return d.prefix([]byte{keyAuthor}, func(key, name []byte) error {
+		n, err := getFixed[id.Node](key[1:])
+		if _, named := names[n]; !named {
+			names[n] = string(name)
+		}
+		return err
+	})
+}
+
+func refusedKey(f id.Folder, c CommitID) []byte { return append(folderKey(keyRefused, f), c[:]...) }
+
+func stagedKey(f id.Folder, page int) []byte {
+	return appendUint64(folderKey(keyStaged, f), uint64(page))
+}
+
+func sourcePrefix(f id.Folder, content id.Digest) []byte {
+	return append(folderKey(keySource, f), content[:]...)
+}
