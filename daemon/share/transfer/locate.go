@@ -1,0 +1,169 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// errAllFound ends a search early.
+var errAllFound = errors.New("all objects are found")
+
+type objectKey struct {
+	kind chunks.Kind
+	id   id.Digest
+}
+
+// A locator finds the versions and positions under which a guest can ask for objects.
+type locator struct {
+	view    *meta.View
+	folder  id.Folder
+	entries *history.Tree
+	trees   *trees
+	parts   []protocol.Part
+	// sought has the objects whose position is not known yet, with their indexes in parts.
+	sought map[objectKey][]int
+}
+
+// locate returns a part for each object. It is zero if no version in the mirror includes the object.
+func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Part, err error) {
+	v := p.Machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	l := locator{
+		view: v, folder: p.Folder, entries: v.Entries(p.Folder), trees: newTrees(p.Chunks),
+		parts: make([]protocol.Part, len(want)), sought: make(map[objectKey][]int),
+	}
+	versions := make(map[chunks.File]protocol.VersionRef)
+	withNodes := make(map[chunks.File]entry.ID) // the files that have sought nodes
+	withoutFile := false
+	for i, w := range want {
+		key := objectKey{w.Kind, w.ID}
+		switch {
+		case w.File == chunks.File{}:
+			l.sought[key] = append(l.sought[key], i)
+			withoutFile = true
+		case w.Kind == chunks.Node:
+			l.sought[key] = append(l.sought[key], i)
+			withNodes[w.File] = w.Entry
+		default:
+			if _, known := versions[w.File]; !known {
+				if versions[w.File], err = l.versionOf(w.Entry, w.File); err != nil {
+					return nil, err
+				}
+			}
+			l.parts[i] = protocol.Part{Of: versions[w.File], Offset: w.Offset}
+		}
+	}
+	for file, e := range withNodes {
+		if err := l.search(ctx, e, file, false); err != nil {
+			return nil, err
+		}
+	}
+	if withoutFile {
+		err = l.searchHistory(ctx)
+	}
+	return l.parts, err
+}
+
+// versionOf returns a version that has the content file, or zero. It prefers the head of e, which is never pruned.
+func (l *locator) versionOf(e entry.ID, file chunks.File) (protocol.VersionRef, error) {
+	head := l.entries.At(e, l.entries.Revision(e))
+	if head.IsLive() && !head.Purged && head.Hash == file.Content {
+		return protocol.VersionRef{Entry: e, Version: head.Version.Version}, nil
+	}
+	return mirrorSource(l.view, l.folder, file.Content)
+}
+
+// mirrorSource returns a recent version with the given whole-file hash, or zero.
+func mirrorSource(v *meta.View, folder id.Folder, hash id.Digest) (protocol.VersionRef, error) {
+	e, version, ok, err := v.MirrorSource(folder, hash)
+	if err != nil || !ok {
+		return protocol.VersionRef{}, err
+	}
+	return protocol.VersionRef{Entry: e, Version: version}, nil
+}
+
+func (l *locator) searchHistory(ctx context.Context) error {
+	err := l.view.EachContent(l.folder, func(c meta.Content) error {
+		if len(l.sought) == 0 {
+			return errAllFound
+		}
+		return l.search(ctx, c.ID, workspace.FileOf(c.Content), true)
+	})
+	if errors.Is(err, errAllFound) {
+		return nil
+	}
+	return err
+}
+
+// search looks for the sought objects in the stored part of one file's tree. It reads leaves only withChunks.
+func (l *locator) search(ctx context.Context, e entry.ID, file chunks.File, withChunks bool) error {
+	s := treeSearch{locator: l, withChunks: withChunks, seen: make(map[id.Digest]bool)}
+	if file.Manifest.IsZero() {
+		s.visit(objectKey{chunks.Chunk, file.Content}, protocol.Part{})
+	} else if err := s.node(ctx, file.Manifest, protocol.Part{Node: true}, true); err != nil {
+		return err
+	}
+	if len(s.found) == 0 {
+		return context.Cause(ctx)
+	}
+	version, err := l.versionOf(e, file)
+	for _, i := range s.found {
+		l.parts[i].Of = version
+	}
+	return err
+}
+
+// treeSearch is the state of one call of search.
+type treeSearch struct {
+	*locator
+	withChunks bool
+	// seen has the nodes that were read. A hostile tree can list one node any number of times.
+	seen  map[id.Digest]bool
+	found []int // indexes in parts
+}
+
+func (s *treeSearch) visit(key objectKey, at protocol.Part) {
+	for _, i := range s.sought[key] {
+		s.parts[i] = at
+		s.found = append(s.found, i)
+	}
+	delete(s.sought, key)
+}
+
+// node visits a node and, if open is set, what is below it.
+func (s *treeSearch) node(ctx context.Context, d id.Digest, at protocol.Part, open bool) error {
+	s.visit(objectKey{chunks.Node, d}, at)
+	if !open || len(s.sought) == 0 || s.seen[d] || at.Depth == chunkDepth {
+		return nil
+	}
+	s.seen[d] = true
+	n, err := s.trees.node(ctx, d)
+	if errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	offset := at.Offset
+	for _, row := range n.Rows {
+		if n.Level == 0 {
+			s.visit(objectKey{chunks.Chunk, row.ID}, protocol.Part{Offset: offset})
+		} else {
+			child := protocol.Part{Offset: offset, Node: true, Depth: at.Depth + 1}
+			if err := s.node(ctx, row.ID, child, s.withChunks || n.Level > 1); err != nil {
+				return err
+			}
+		}
+		offset += row.Len
+	}
+	return nil
+}

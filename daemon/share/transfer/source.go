@@ -1,0 +1,132 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// Source serves a member's guests with content. It takes no lease, so a slow guest never delays garbage
+// collection. It is safe for concurrent use.
+type Source struct {
+	Machine *meta.Machine
+	Chunks  *chunks.Store
+	// Peers supplies what this member lacks. Of that, only nodes of chunk trees are stored.
+	Peers fetch.Puller
+}
+
+// Read implements protocol.Owner.Read for a share, which the caller must have found to be active. A part that
+// the guest may not see is left out like one that does not exist. got is not called concurrently.
+func (s *Source) Read(ctx context.Context, share meta.Share, parts []protocol.Part, got func(i int, data []byte) error) error {
+	files, err := s.visibleFiles(ctx, share, parts)
+	if err != nil {
+		return err
+	}
+	o := openObjects(s.Chunks, s.Peers, share.Folder)
+	defer o.close()
+	want, indexes, err := resolveParts(ctx, o, files, parts)
+	if err != nil {
+		return err
+	}
+	return o.each(ctx, want, func(i int, data []byte) error {
+		if data == nil {
+			return nil
+		}
+		return got(indexes[i], data)
+	})
+}
+
+// visibleFiles returns the content of the versions that parts name. It is zero for those that cannot be read.
+func (s *Source) visibleFiles(ctx context.Context, share meta.Share, parts []protocol.Part) (map[protocol.VersionRef]chunks.File, error) {
+	v := s.Machine.View()
+	defer v.Close()
+	files := make(map[protocol.VersionRef]chunks.File)
+	for _, p := range parts {
+		if _, done := files[p.Of]; done {
+			continue
+		}
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		x, err := readableVersion(v, share, p.Of)
+		if err != nil {
+			return nil, err
+		}
+		files[p.Of] = workspace.FileOf(x.Content)
+	}
+	return files, nil
+}
+
+// readableVersion returns a version of a file whose content the guest may have, or else the zero Record.
+func readableVersion(v *meta.View, share meta.Share, ref protocol.VersionRef) (history.Record, error) {
+	x, ok, err := v.VisibleVersion(share, ref.Entry, ref.Version)
+	if err != nil || !ok {
+		return history.Record{}, err
+	}
+	if x.Kind != entry.File || x.Purged {
+		return history.Record{}, nil
+	}
+	return x, nil
+}
+
+// resolveParts returns the objects that parts select, and the index of the part for each. It pulls the nodes
+// on the way that the store lacks, with one request for each level.
+func resolveParts(ctx context.Context, o *objects, files map[protocol.VersionRef]chunks.File, parts []protocol.Part) (want []fetch.Want, indexes []int, err error) {
+	asked := make(map[id.Digest]bool)
+	for {
+		want = want[:0]
+		indexes = indexes[:0]
+		lacking := make(map[id.Digest]bool)
+		for i, p := range parts {
+			w, err := resolvePart(ctx, o.trees, files[p.Of], p)
+			missing, isMissing := errors.AsType[*chunks.MissingError](err)
+			switch {
+			case err == nil:
+				want = append(want, w)
+				indexes = append(indexes, i)
+			case isMissing && !asked[missing.ID]:
+				lacking[missing.ID] = true
+			case !isMissing && !errors.Is(err, errNoPart):
+				return nil, nil, err
+			}
+		}
+		if len(lacking) == 0 {
+			return want, indexes, nil
+		}
+		maps.Copy(asked, lacking)
+		if err := o.pullNodes(ctx, slices.Collect(maps.Keys(lacking))); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+func resolvePart(ctx context.Context, t *trees, file chunks.File, p protocol.Part) (fetch.Want, error) {
+	kind := chunks.Chunk
+	depth := chunkDepth
+	if p.Node {
+		kind = chunks.Node
+		depth = p.Depth
+	}
+	if depth < 0 || depth > chunkDepth {
+		return fetch.Want{}, errNoPart
+	}
+	w, err := t.descend(ctx, file, p.Offset, depth)
+	if err != nil {
+		return w, err
+	}
+	if w.Kind != kind || w.Offset != p.Offset {
+		return w, errNoPart
+	}
+	w.Entry = p.Of.Entry
+	return w, nil
+}
