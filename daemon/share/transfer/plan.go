@@ -1,0 +1,202 @@
+package transfer
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// maxSaveBytes limits the total size of the files in a save, so that no sum overflows.
+const maxSaveBytes = 1 << 56
+
+// A plan is a save that has passed the checks that need no content.
+type plan struct {
+	// cmd lacks the manifests of the uploads. Its charge is a lower bound until they are verified.
+	cmd     meta.GuestCommitCmd
+	uploads []upload
+	// copies has the content that is taken from visible versions as a whole.
+	copies map[chunks.File]bool
+	// room is the largest charge that the quota allows.
+	room int64
+	// size is the total size of the new content.
+	size int64
+}
+
+// An upload is a file that follows a save.
+type upload struct {
+	change int // index in plan.cmd.Changes
+	size   int64
+	hash   id.Digest
+	// base is the visible version that ranges refer to, and whose chunks cost nothing. It may be zero.
+	base chunks.File
+	// growth is what the plan has charged for the file in advance.
+	growth int64
+}
+
+func refuse(code protocol.Code) error { return &protocol.Refusal{Code: code} }
+
+// planner makes a plan. The state machine has the last word on rights, paths and old values. The checks here
+// spare the member from receiving content in vain.
+type planner struct {
+	*plan
+	view    *meta.View
+	share   meta.Share
+	entries *history.Tree
+	dirs    map[entry.ID]entry.Location // where the save puts directories
+	// bases has the entries that are the base of an upload. Each may be that once, which limits the work
+	// that a save can cause to the size of the folder.
+	bases map[entry.ID]bool
+}
+
+func makePlan(ctx context.Context, v *meta.View, share meta.Share, save protocol.Save) (*plan, error) {
+	if len(save.Changes) == 0 || len(save.Changes) > meta.MaxChanges {
+		return nil, refuse(protocol.Invalid)
+	}
+	p := planner{
+		plan: &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
+		view: v, share: share, entries: v.Entries(share.Folder),
+		dirs: make(map[entry.ID]entry.Location), bases: make(map[entry.ID]bool),
+	}
+	p.cmd = meta.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}
+	if share.Quota > 0 {
+		p.room = share.Quota - share.Used
+	}
+	for _, c := range save.Changes {
+		if c.New.Kind == entry.Dir {
+			p.dirs[c.Entry] = entry.Location{Parent: c.New.Parent, Name: c.New.Name}
+		}
+	}
+	for _, c := range save.Changes {
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		if err := p.add(c); err != nil {
+			return nil, err
+		}
+	}
+	return p.plan, p.entries.Err()
+}
+
+// charge adds to the cost of the save, and fails if that exceeds the quota.
+func (p *plan) charge(bytes int64) error {
+	p.cmd.Charge += bytes
+	if p.cmd.Charge > p.room {
+		return refuse(protocol.OverQuota)
+	}
+	return nil
+}
+
+func entryOf(v protocol.Value) entry.Entry {
+	return entry.Entry{
+		Kind:       v.Kind,
+		Location:   entry.Location{Parent: v.Parent, Name: v.Name},
+		Content:    entry.Content{Size: v.Size, Hash: v.Hash, Target: v.Target},
+		Attributes: entry.Attributes{ModTime: v.ModTime},
+	}
+}
+
+func (p *planner) add(c protocol.Change) error {
+	change := entry.Change{ID: c.Entry, Version: c.Version, Base: c.Base, Old: entryOf(c.Old), New: entryOf(c.New)}
+	isFile := change.New.Kind == entry.File
+	var err error
+	switch {
+	case change.Check() != nil, c.Upload && !isFile, change.New.Size > maxSaveBytes-p.size:
+		return refuse(protocol.Invalid)
+	case c.Upload:
+		err = p.addUpload(c, &change)
+	case isFile && !change.New.SameContent(change.Old):
+		err = p.addCopy(c, &change)
+	}
+	if err != nil {
+		return err
+	}
+	p.cmd.Changes = append(p.cmd.Changes, change)
+	return p.charge(meta.GuestChangeOverhead)
+}
+
+func (p *planner) addCopy(c protocol.Change, change *entry.Change) error {
+	source, err := readableVersion(p.view, p.share, c.Source)
+	if err != nil {
+		return err
+	}
+	if !source.SameContent(change.New) {
+		return refuse(protocol.NotVisible)
+	}
+	change.New.Content = source.Content
+	p.copies[workspace.FileOf(source.Content)] = true
+	p.size += source.Size
+	return p.charge(max(0, c.New.Size-c.Old.Size))
+}
+
+func (p *planner) addUpload(c protocol.Change, change *entry.Change) error {
+	if path := p.pathOf(change.New.Location); !meta.GuestMayChange(path, entry.File) {
+		return forbidden(path)
+	}
+	base, err := p.baseOf(c)
+	if err != nil {
+		return err
+	}
+	if change.New.SameContent(change.Old) {
+		// The state machine would look for the content in history, and the guest sends it because it is gone.
+		change.Old.Hash = id.Sum(append([]byte("gone "), c.Old.Hash[:]...))
+	}
+	u := upload{change: len(p.cmd.Changes), size: c.New.Size, hash: c.New.Hash, base: base}
+	u.growth = max(0, u.size-min(base.Size, c.Old.Size))
+	p.uploads = append(p.uploads, u)
+	p.size += u.size
+	return p.charge(u.growth)
+}
+
+func forbidden(path id.Path) error {
+	if path.Check() != nil {
+		path = ""
+	}
+	return &protocol.Refusal{Code: protocol.Forbidden, Path: string(path)}
+}
+
+// baseOf returns the content of an upload's source, or else that of its base if the guest can see it.
+func (p *planner) baseOf(c protocol.Change) (chunks.File, error) {
+	hasSource := c.Source != protocol.VersionRef{}
+	ref := c.Source
+	if !hasSource {
+		if c.Old.Size == 0 {
+			return chunks.File{}, nil
+		}
+		ref = protocol.VersionRef{Entry: c.Entry, Version: c.Base}
+	}
+	x, err := readableVersion(p.view, p.share, ref)
+	switch {
+	case err != nil:
+		return chunks.File{}, err
+	case hasSource && !x.Exists():
+		return chunks.File{}, refuse(protocol.NotVisible)
+	case p.bases[x.ID]:
+		return chunks.File{}, nil
+	}
+	p.bases[x.ID] = true
+	return workspace.FileOf(x.Content), nil
+}
+
+// pathOf returns the path of a location after the save. It leaves out directories that are not live, whose
+// names the guest may not know.
+func (p *planner) pathOf(l entry.Location) id.Path {
+	path := l.Name
+	for range meta.MaxGuestDepth {
+		dir, inSave := p.dirs[l.Parent]
+		if !inSave || len(path) > id.MaxPath {
+			break
+		}
+		path = dir.Name + "/" + path
+		l = dir
+	}
+	if !p.entries.Head(l.Parent).IsLive() {
+		return id.Path(path)
+	}
+	return p.entries.Path(l.Parent).Join(path)
+}

@@ -1,0 +1,237 @@
+package transfer
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// ContentGone is the code of the refusal that an Uploader makes itself if it no longer has a save's content. That
+// happens to a file that has changed again before it was packed.
+const ContentGone protocol.Code = "content_gone"
+
+var errCannotResume = errors.New("the owner's machine cannot continue the upload")
+
+// Uploader sends a guest's saves. It is safe for concurrent use.
+type Uploader struct {
+	Machine *meta.Machine
+	Chunks  *chunks.Store
+}
+
+// Send has the owner commit a queued commit of the mirror, under its ID. It sends only the content that the owner's
+// history lacks, so the mirror should have caught up with the previous save. A *protocol.Refusal is final. After
+// any other error, such as ErrNoSpace, Send can be repeated, and continues a large upload where it broke off.
+func (u *Uploader) Send(ctx context.Context, owner protocol.Owner, cmd meta.CommitCmd) (protocol.Receipt, error) {
+	s, err := u.prepare(cmd, byReference)
+	if err != nil {
+		return protocol.Receipt{}, err
+	}
+	receipt, err := u.send(ctx, owner, s)
+	if code := codeIn(err); code == protocol.NotVisible || code == protocol.Invalid {
+		if s, err = u.prepare(cmd, asBytes); err != nil {
+			return protocol.Receipt{}, err
+		}
+		receipt, err = u.send(ctx, owner, s)
+	}
+	switch codeIn(err) {
+	case protocol.NoSpace:
+		return receipt, ErrNoSpace
+	case protocol.Resume:
+		return receipt, errCannotResume
+	}
+	return receipt, err
+}
+
+// codeIn returns the code of the refusal in err, or "".
+func codeIn(err error) protocol.Code {
+	if refusal, ok := errors.AsType[*protocol.Refusal](err); ok {
+		return refusal.Code
+	}
+	return ""
+}
+
+// A method says how content that the owner seems to have is sent.
+type method int
+
+const (
+	byReference method = iota
+	// asBytes is for when the owner has pruned or purged a version that the mirror still has.
+	asBytes
+)
+
+// outgoing is a save with the files to upload.
+type outgoing struct {
+	save  protocol.Save
+	files []delta
+}
+
+// A delta is a file to upload, and the content of its change's Source, which may be zero.
+type delta struct{ file, base chunks.File }
+
+func valueOf(e entry.Entry) protocol.Value {
+	return protocol.Value{Kind: e.Kind, Parent: e.Parent, Name: e.Name, Size: e.Size, Hash: e.Hash, Target: e.Target, ModTime: e.ModTime}
+}
+
+func (u *Uploader) prepare(cmd meta.CommitCmd, how method) (_ outgoing, err error) {
+	v := u.Machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	entries := v.Entries(cmd.Folder)
+	s := outgoing{save: protocol.Save{ID: cmd.ID()}}
+	bases := make(map[entry.ID]bool)
+	for _, c := range cmd.Changes {
+		change := protocol.Change{Entry: c.ID, Version: c.Version, Base: c.Base, Old: valueOf(c.Old), New: valueOf(c.New)}
+		d := delta{file: workspace.FileOf(c.New.Content)}
+		switch {
+		case c.New.Kind != entry.File:
+		case c.New.SameContent(c.Old):
+			change.Upload = how == asBytes && !entries.Head(c.ID).IsLive()
+		case how == asBytes || c.New.Size == 0:
+			change.Upload = true
+		default:
+			if change.Source, err = mirrorSource(v, cmd.Folder, c.New.Hash); err != nil {
+				return s, err
+			}
+			change.Upload = change.Source == protocol.VersionRef{}
+		}
+		if change.Upload && how == byReference && c.Old.Size > 0 {
+			// Base may name a save that was merged or changed nothing, so the old content is found by its hash.
+			old, err := versionWith(v, entries, cmd.Folder, c.ID, c.Old.Hash)
+			if err != nil {
+				return s, err
+			}
+			if old != (protocol.VersionRef{}) && !bases[old.Entry] { // The owner allows each entry once.
+				bases[old.Entry] = true
+				change.Source = old
+				d.base = workspace.FileOf(c.Old.Content)
+			}
+		}
+		if change.Upload {
+			s.files = append(s.files, d)
+		}
+		s.save.Changes = append(s.save.Changes, change)
+	}
+	return s, nil
+}
+
+// send commits a save, and continues an earlier attempt if the member has kept it.
+func (u *Uploader) send(ctx context.Context, owner protocol.Owner, s outgoing) (protocol.Receipt, error) {
+	receipt, err := u.sendFrom(ctx, owner, s, 0)
+	refusal, refused := errors.AsType[*protocol.Refusal](err)
+	if !refused || refusal.Code != protocol.Resume {
+		return receipt, err
+	}
+	receipt, err = u.sendFrom(ctx, owner, s, max(0, refusal.Offset))
+	if code := codeIn(err); code != "" && code != protocol.NoSpace { // The earlier attempt may have differed from this one.
+		return u.sendFrom(ctx, owner, s, 0)
+	}
+	return receipt, err
+}
+
+func (u *Uploader) sendFrom(ctx context.Context, owner protocol.Owner, s outgoing, offset int64) (protocol.Receipt, error) {
+	s.save.Offset = offset
+	writing, stop := context.WithCancel(ctx)
+	defer stop()
+	content, pipe := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		err := u.write(writing, pipe, s.files, offset)
+		pipe.CloseWithError(err)
+		written <- err
+	}()
+	receipt, err := owner.Commit(ctx, s.save, content)
+	stop()
+	_ = content.Close()
+	writeErr := <-written
+	gone := errors.Is(writeErr, chunks.ErrMissing) || errors.Is(writeErr, chunks.ErrCorrupt)
+	if err == nil || !gone || codeIn(err) != "" {
+		return receipt, err
+	}
+	return receipt, fmt.Errorf("%w: %w", writeErr, refuse(ContentGone))
+}
+
+// write writes the content of a save, from offset on.
+func (u *Uploader) write(ctx context.Context, w io.Writer, files []delta, offset int64) error {
+	buffered := bufio.NewWriterSize(w, 64<<10)
+	e := encoder{store: u.Chunks, reader: u.Chunks.Reader(), out: skipper{w: buffered, skip: offset}}
+	defer e.reader.Close()
+	e.files = protocol.NewFileWriter(&e.out)
+	for _, d := range files {
+		if err := e.encode(ctx, d); err != nil {
+			return err
+		}
+	}
+	return buffered.Flush()
+}
+
+// An encoder writes files from a guest's store.
+type encoder struct {
+	store  *chunks.Store
+	reader *chunks.Reader
+	out    skipper
+	files  *protocol.FileWriter
+	buf    []byte
+}
+
+func (e *encoder) encode(ctx context.Context, d delta) error {
+	offsets := make(map[id.Digest]int64)
+	for row, err := range e.store.Rows(ctx, d.base, nil) {
+		if err != nil {
+			break // Less of the base is used.
+		}
+		offsets[row.ID] = row.Offset
+	}
+	allowance := d.base.Size // see protocol.Segment
+	for row, err := range e.store.Rows(ctx, d.file, nil) {
+		if err != nil {
+			return err
+		}
+		offset, inBase := offsets[row.ID]
+		if length := int64(row.Len); inBase && length <= allowance {
+			allowance -= length
+			err = e.files.Range(offset, length)
+		} else {
+			err = e.writeChunk(ctx, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return e.files.End()
+}
+
+func (e *encoder) writeChunk(ctx context.Context, row chunks.Row) (err error) {
+	if cap(e.buf) < row.Len {
+		e.buf = make([]byte, 2*row.Len)
+	}
+	data := e.buf[:row.Len]
+	const headers = 1 << 10 // more than a chunk can have
+	if skipped := e.out.skip >= int64(row.Len+headers); !skipped {
+		if data, err = e.reader.Get(ctx, row.ID, chunks.Chunk, e.buf); err != nil {
+			return err
+		}
+	}
+	_, err = e.files.Write(data)
+	return err
+}
+
+// A skipper discards the first bytes that are written to it.
+type skipper struct {
+	w    io.Writer
+	skip int64
+}
+
+func (s *skipper) Write(p []byte) (int, error) {
+	skipped := int(min(s.skip, int64(len(p))))
+	s.skip -= int64(skipped)
+	n, err := s.w.Write(p[skipped:])
+	return skipped + n, err
+}
