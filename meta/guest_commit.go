@@ -29,7 +29,8 @@ type GuestCommitCmd struct {
 	// of old and of unchanged content are ignored. An entry keeps its attributes, but a file that gets
 	// other content stops being executable.
 	Changes []entry.Change
-	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change.
+	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change. It is
+	// raised if the folder's files grow by more, as they do through a conflict copy.
 	Charge int64
 }
 
@@ -93,7 +94,8 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 	}
 	header := Commit{Folder: s.Folder, Origin: OriginEdit, Carrier: e.env.Node, ID: s.ID.scope(saveDomain, cmd.Save)}
 	_, known, err := t.Get(commitIDKey(s.Folder, header.ID))
-	charge := max(cmd.Charge, int64(len(cmd.Changes))*GuestChangeOverhead, GuestChangeOverhead)
+	overhead := int64(max(len(cmd.Changes), 1)) * GuestChangeOverhead
+	charge := max(cmd.Charge, overhead)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -103,7 +105,7 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 		return refused(ReasonShareEnded), nil
 	case !s.Write:
 		return refused(ReasonReadOnly), nil
-	case s.Quota > 0 && charge > s.Quota-s.Used:
+	case !s.affords(charge):
 		return refused(ReasonOverQuota), nil
 	}
 
@@ -111,13 +113,14 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 	var save guestSave
 	out, err := t.runCommit(e, header, func(c *commit) error {
 		lookback := maxGuestLookback / max(len(cmd.Changes), 256)
-		save = guestSave{c: c, tree: &guestTree{Tree: c.base, share: s, lookback: lookback}}
+		save = guestSave{c: c, tree: &guestTree{Tree: c.base, share: s, lookback: lookback}, least: overhead}
 		return save.apply(cmd.Changes)
 	})
 	if err != nil || out.Kind == Refused {
 		out.Detail = bytesOrNil(save.forbidden)
 		return out, err
 	}
+	charge = max(charge, save.least)
 	t.set(commitIDKey(s.Folder, header.ID), []byte{})
 	t.set(shareKey(keyUsage, s.ID), packRow(&rowUsage{Used: s.Used + min(charge, math.MaxInt64-s.Used)}))
 	if out.Revision != 0 {
@@ -125,6 +128,8 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 	}
 	return out, nil
 }
+
+func (s Share) affords(charge int64) bool { return s.Quota == 0 || charge <= s.Quota-s.Used }
 
 // guestSave applies one GuestCommitCmd. It completes the changes, runs the ordinary rules on what the guest
 // can see, and then judges their result, so it does not matter by which route a change has its effect.
@@ -136,6 +141,8 @@ type guestSave struct {
 	// based has the changes whose old content is visible. Only they can give a conflict a base.
 	based     []entry.Change
 	forbidden id.Path
+	// least is the lowest possible charge: the overhead, and the growth of each file.
+	least int64
 }
 
 func (g *guestSave) forbid(p id.Path) error {
@@ -169,6 +176,11 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 		if err := g.checkValue(&result.Versions[i]); err != nil {
 			return err
 		}
+		growth := liveSize(result.Versions[i]) - liveSize(c.base.Head(result.Versions[i].ID))
+		g.least += min(max(0, growth), math.MaxInt64-g.least)
+	}
+	if !g.tree.share.affords(g.least) {
+		return refusalError(ReasonOverQuota)
 	}
 	for i, alias := range result.Aliases {
 		result.Aliases[i].Version = g.tree.share.ID.scope(aliasDomain, alias.Version)
@@ -176,6 +188,13 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 	c.conflicts.reported = result.Conflicts
 	c.conflicts.changes = g.based
 	return c.write(result)
+}
+
+func liveSize(v entry.Version) int64 {
+	if !v.IsLive() {
+		return 0
+	}
+	return v.Size
 }
 
 // complete fills in what a guest does not know, so that the rules see an ordinary change.

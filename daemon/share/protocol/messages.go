@@ -167,6 +167,8 @@ type Save struct {
 	// ID is the same for every attempt, and differs between saves.
 	ID      [16]byte `codec:"id,omitempty"`
 	Changes []Change `codec:"changes,omitempty"`
+	// Offset is the number of bytes that are left out at the start of the content; see Resume.
+	Offset int64 `codec:"offset,omitempty"`
 }
 
 // Change is like entry.Change.
@@ -177,7 +179,8 @@ type Change struct {
 	Old     Value           `codec:"old,omitempty"`
 	New     Value           `codec:"new,omitempty"`
 	// Upload is true if the content of New follows. Otherwise a file must keep the content of Old, or
-	// take that of the version Source.
+	// take that of the version Source. In an upload, Source is what ranges refer to. An entry can be the
+	// Source of only one upload in a save.
 	Upload bool       `codec:"upload,omitempty"`
 	Source VersionRef `codec:"source,omitempty"`
 }
@@ -188,11 +191,13 @@ type Receipt struct {
 	Revision uint64 `codec:"revision,omitempty"`
 }
 
-// Refusal is a final answer. Repeating the call is useless until the Grant changes.
+// Refusal is a final answer. Repeating the call is useless until the Grant changes, except after NoSpace.
 type Refusal struct {
 	Code Code `codec:"code,omitempty"`
 	// Path is the path concerned, if there is one.
 	Path string `codec:"path,omitempty"`
+	// Offset belongs to Resume.
+	Offset int64 `codec:"offset,omitempty"`
 }
 
 // Error implements error.
@@ -221,6 +226,11 @@ const (
 	// NotVisible means that a request names a version or content that the guest cannot see or that is gone.
 	NotVisible Code = "not_visible"
 	Invalid    Code = "invalid"
+	// Resume means that the member has the first Refusal.Offset bytes of the save's content from an earlier
+	// attempt, and that the guest must repeat the call with that Save.Offset.
+	Resume Code = "resume"
+	// NoSpace means that the member's disk has no room for the save at present.
+	NoSpace Code = "no_space"
 	// Unsupported means that the member does not know the call.
 	Unsupported Code = "unsupported"
 )

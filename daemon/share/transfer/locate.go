@@ -73,13 +73,17 @@ func (p *Puller) locate(ctx context.Context, want []fetch.Want) (_ []protocol.Pa
 	return l.parts, err
 }
 
-// versionOf returns a version that has the content file, or zero. It prefers the head of e, which is never pruned.
 func (l *locator) versionOf(e entry.ID, file chunks.File) (protocol.VersionRef, error) {
-	head := l.entries.At(e, l.entries.Revision(e))
-	if head.IsLive() && !head.Purged && head.Hash == file.Content {
+	return versionWith(l.view, l.entries, l.folder, e, file.Content)
+}
+
+// versionWith is like mirrorSource, but prefers the head of e.
+func versionWith(v *meta.View, entries *history.Tree, folder id.Folder, e entry.ID, hash id.Digest) (protocol.VersionRef, error) {
+	head := entries.At(e, entries.Revision(e))
+	if head.IsLive() && !head.Purged && head.Hash == hash {
 		return protocol.VersionRef{Entry: e, Version: head.Version.Version}, nil
 	}
-	return mirrorSource(l.view, l.folder, file.Content)
+	return mirrorSource(v, folder, hash)
 }
 
 // mirrorSource returns a recent version with the given whole-file hash, or zero.

@@ -232,7 +232,7 @@ func (r *Receiver) openSpool(g *guest, p *plan, save protocol.Save) (err error) 
 	for _, u := range p.uploads {
 		least += max(0, u.size-u.base.Size)
 	}
-	if err := r.spools.checkRoom(max(0, 2*least-have)); err != nil { // in the spool, and then in the store
+	if err := r.spools.admit(2*least - have); err != nil { // in the spool, and then in the store
 		return err
 	}
 	if g.spool == nil {

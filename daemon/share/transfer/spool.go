@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/bits"
 	"os"
 
@@ -27,25 +28,33 @@ type spoolDir struct {
 	reserve vfs.Reserve
 }
 
-// checkRoom returns ErrNoSpace unless the given bytes fit without touching twice the reserve, which leaves the
-// owner's own saves some room.
-func (d spoolDir) checkRoom(bytes int64) error {
+// room returns how many bytes fit without touching twice the reserve, which leaves the owner's own saves some room.
+func (d spoolDir) room() (int64, error) {
 	if err := os.MkdirAll(d.path, 0o700); err != nil {
-		return err
+		return 0, err
 	}
 	dir, err := vfs.OpenReal(d.path)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer dir.Close()
 	free, total, err := dir.Space()
 	if measured := err == nil && total > 0; !measured {
-		return nil // If the disk fills up, a write fails.
+		return math.MaxInt64, nil // If the disk fills up, a write fails.
 	}
-	room := free - min(free, 2*d.reserve.Of(total))
-	// A guest can probe for the limit, and the exact free space would show what happens in other folders.
-	imprecision := max(0, bits.Len64(room)-3)
-	if uint64(bytes) > room>>imprecision<<imprecision {
+	free -= min(free, 2*d.reserve.Of(total))
+	return int64(min(free, math.MaxInt64)), nil
+}
+
+// admit returns ErrNoSpace if an upload that needs the given bytes is not worth starting. A guest can probe
+// for the limit, so that is rounded down: the exact free space would show what happens in other folders.
+func (d spoolDir) admit(bytes int64) error {
+	room, err := d.room()
+	if err != nil {
+		return err
+	}
+	imprecision := max(0, bits.Len64(uint64(room))-3)
+	if bytes > room>>imprecision<<imprecision {
 		return ErrNoSpace
 	}
 	return nil
@@ -87,8 +96,12 @@ func (s *spool) extend(rest io.Reader, limit int64) io.Reader {
 func (s *spool) write(data []byte) error {
 	after := s.size + int64(len(data))
 	if after/measureBytes > s.size/measureBytes {
-		if err := s.dir.checkRoom(after); err != nil { // Storing the content takes as much again.
+		room, err := s.dir.room()
+		if err != nil {
 			return err
+		}
+		if room < after { // Storing the content takes as much again.
+			return ErrNoSpace
 		}
 	}
 	if _, err := s.file.WriteAt(data, s.size); err != nil {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -130,10 +129,11 @@ func (u *Uploader) send(ctx context.Context, owner protocol.Owner, s outgoing) (
 		return receipt, err
 	}
 	receipt, err = u.sendFrom(ctx, owner, s, max(0, refusal.Offset))
-	if code := codeIn(err); code != "" && code != protocol.NoSpace { // The earlier attempt may have differed from this one.
-		return u.sendFrom(ctx, owner, s, 0)
+	switch codeIn(err) {
+	case "", protocol.NoSpace, ContentGone:
+		return receipt, err
 	}
-	return receipt, err
+	return u.sendFrom(ctx, owner, s, 0) // The earlier attempt may have differed from this one.
 }
 
 func (u *Uploader) sendFrom(ctx context.Context, owner protocol.Owner, s outgoing, offset int64) (protocol.Receipt, error) {
@@ -141,21 +141,20 @@ func (u *Uploader) sendFrom(ctx context.Context, owner protocol.Owner, s outgoin
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	content, pipe := io.Pipe()
-	written := make(chan error, 1)
+	gone := make(chan bool, 1)
 	go func() {
 		err := u.write(writing, pipe, s.files, offset)
+		unreadable := errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt)
+		gone <- unreadable && writing.Err() == nil
 		pipe.CloseWithError(err)
-		written <- err
 	}()
 	receipt, err := owner.Commit(ctx, s.save, content)
 	stop()
 	_ = content.Close()
-	writeErr := <-written
-	gone := errors.Is(writeErr, chunks.ErrMissing) || errors.Is(writeErr, chunks.ErrCorrupt)
-	if err == nil || !gone || codeIn(err) != "" {
-		return receipt, err
+	if <-gone && err != nil && codeIn(err) == "" {
+		return receipt, refuse(ContentGone)
 	}
-	return receipt, fmt.Errorf("%w: %w", writeErr, refuse(ContentGone))
+	return receipt, err
 }
 
 // write writes the content of a save, from offset on.

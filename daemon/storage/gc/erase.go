@@ -27,6 +27,16 @@ func (c *Collector) Erase(ctx context.Context) error {
 	return cloneErr
 }
 
+// Collect frees unreferenced content, without pruning or evicting anything.
+func (c *Collector) Collect(ctx context.Context) error {
+	if err := c.running.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer c.running.Release(1)
+	_, _, err := c.collect(ctx, api.GCRequest{})
+	return err
+}
+
 // ArchiveWithPurged returns a previous home whose history has content that was purged from f,
 // or "" if there is none. If there are such directories, it reads all history.
 func (c *Collector) ArchiveWithPurged(ctx context.Context, f meta.Folder) (string, error) {
