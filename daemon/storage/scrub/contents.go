@@ -227,7 +227,7 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 
 // pullNodes implements chunks.Fetch.
 func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
-	return fetch.PullNodes(ctx, c.chunks, c.peers, c.folder.ID, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
+	return fetch.PullNodes(ctx, c.chunks, c.repairer.puller, c.folder.ID, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
 }
 
 // missing yields the objects of f that are not stored locally, stopping at the first missing
@@ -276,15 +276,27 @@ func (c *contentCheck) firstVisit(d id.Digest) bool {
 	return true
 }
 
-// newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket.
+// newIncomplete describes version x, or returns nil if its commit is unknown or it is left to a bucket or
+// to the owner of a shared folder.
 func (c *contentCheck) newIncomplete(x meta.Version, e entry.Entry) (*incomplete, error) {
 	commit, ok, err := c.view.Commit(c.folder.ID, x.Revision)
 	if err != nil || !ok {
 		return nil, err
 	}
-	own, err := c.view.SameNode(c.self, commit.Node)
-	// An author needs the content only until a keeper has it, and not for a rename or rollback.
 	at := meta.Position{Revision: x.Revision, ID: x.ID}
+	if c.folder.IsMirror() && !c.replication.Keeper(c.self).Holds(at) {
+		return nil, nil
+	}
+	author := commit.Node
+	byGuest, err := c.view.IsGuest(author)
+	if err != nil {
+		return nil, err
+	}
+	if byGuest { // The member that took the save answers for it.
+		author = commit.Proposer()
+	}
+	own, err := c.view.SameNode(c.self, author)
+	// An author needs the content only until a keeper has it, and not for a rename or rollback.
 	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.replication.Claimed(at) && !acceptedLoss(c.folder)
 	own = own || c.replication.Keeper(c.self).Holds(at)
 	for _, k := range c.replication.Keepers {
