@@ -87,6 +87,8 @@ func ConfirmAdmission(ctx context.Context, ident *transport.Identity, r join.Res
 // JoinError adds a reason code to an error from package join.
 func JoinError(dir string, err error) error {
 	switch {
+	case errors.Is(err, join.ErrShareToken):
+		return reason.Errorf(reason.TokenIsForShare, "join: %w", err)
 	case errors.Is(err, join.ErrBadToken):
 		return reason.Errorf(reason.TokenMalformed, "join: %w", err)
 	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):

@@ -189,6 +189,7 @@ const (
 	StillCommitting    Code = "still_committing"
 	NoReplacementVoter Code = "no_replacement_voter"
 	TokenMalformed     Code = "token_malformed"
+	TokenIsForShare    Code = "token_is_for_share"
 	NoLongerMember     Code = "no_longer_member"
 	CommitNotProposed  Code = "commit_not_proposed"
 	CommitUnconfirmed  Code = "commit_unconfirmed" // Detail

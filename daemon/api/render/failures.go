@@ -218,6 +218,7 @@ var clusterFailures = table{
 	reason.StillCommitting:    {hint: "run `lockstep folder pause` on it and try again, or use --force to remove it anyway"},
 	reason.NoReplacementVoter: {hint: "start another machine, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`"},
 	reason.TokenMalformed:     {hint: "copy the whole token that `lockstep invite` printed"},
+	reason.TokenIsForShare:    {hint: "accept it with `lockstep share accept TOKEN PATH`"},
 	reason.NoLongerMember:     {hint: "your files are untouched, but changes made here are no longer synced"},
 	reason.CommitNotProposed:  {hint: "nothing was changed; try again when `lockstep status` shows enough machines online"},
 	reason.CommitUnconfirmed:  {hint: "{detail:plain}; see `lockstep node ls`"},

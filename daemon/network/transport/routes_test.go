@@ -177,7 +177,7 @@ func TestRelayRefusals(t *testing.T) {
 		}
 	})
 	t.Run("for a stranger", func(t *testing.T) {
-		for _, proto := range []Proto{ProtoMember, ProtoJoin} {
+		for _, proto := range []Proto{ProtoMember, ProtoJoin, ProtoGuest} {
 			hop, err := a.openDirect(t.Context(), relay.Self(), toB, onStream)
 			must(t, err)
 			c, err := clientHandshake(t.Context(), hop, stranger, b.Self(), proto)

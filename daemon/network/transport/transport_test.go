@@ -127,6 +127,7 @@ func assertNoConnection(t *testing.T, tr *Transport) {
 	case <-tr.raftListener.queue:
 	case <-tr.peerListener.queue:
 	case <-tr.joinListener.queue:
+	case <-tr.guestListener.queue:
 	default:
 		if len(tr.links.neighbors()) == 0 {
 			return
