@@ -28,9 +28,9 @@ func addressRank(book *addrbook.Book, node id.Node, addr string) (rank int) {
 	return rank
 }
 
-// tokenAddresses returns up to limit addresses of node, the best first. They include a public
+// BestAddresses returns up to limit addresses of node, the best first. They include a public
 // one if there is any, because the new machine may be on another network.
-func tokenAddresses(book *addrbook.Book, node id.Node, limit int) []string {
+func BestAddresses(book *addrbook.Book, node id.Node, limit int) []string {
 	addrs := book.Lookup(node)
 	slices.SortStableFunc(addrs, func(a, b string) int { return addressRank(book, node, b) - addressRank(book, node, a) })
 	if public := slices.IndexFunc(addrs, portmap.IsPublic); public >= limit {
@@ -43,7 +43,7 @@ func tokenAddresses(book *addrbook.Book, node id.Node, limit int) []string {
 func tokenMembers(book *addrbook.Book, nodes []id.Node, online func(id.Node) bool) (out []join.Member) {
 	rank := make(map[id.Node]int)
 	for _, n := range nodes {
-		addrs := tokenAddresses(book, n, otherAddresses)
+		addrs := BestAddresses(book, n, otherAddresses)
 		if len(addrs) == 0 {
 			continue
 		}

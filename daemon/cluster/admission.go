@@ -76,7 +76,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	self := a.opts.Members.Self()
 	t := join.Token{
 		Cluster: a.opts.Cluster, Secret: secret, Role: role, Index: a.opts.Machine.AppliedIndex(),
-		Inviter: self, Addresses: tokenAddresses(a.opts.Addresses, self, inviterAddresses),
+		Inviter: self, Addresses: BestAddresses(a.opts.Addresses, self, inviterAddresses),
 		Others: tokenMembers(a.opts.Addresses, a.opts.Members.Nodes(), a.opts.Peers.Online),
 	}
 	if err := t.Check(); err != nil {

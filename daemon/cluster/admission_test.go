@@ -73,7 +73,7 @@ func TestTokenKeepsPublicAddress(t *testing.T) {
 		book.Set(nas, addrbook.Verified, "192.168.1.2:7417", "[fd00::2]:7417"),
 		book.Set(nas, addrbook.Announced, "100.100.1.1:7417", "203.0.113.7:24816"),
 	)
-	got := tokenAddresses(book, nas, otherAddresses)
+	got := BestAddresses(book, nas, otherAddresses)
 	if want := []string{"192.168.1.2:7417", "203.0.113.7:24816"}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}

@@ -33,6 +33,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/node/memory"
 	"github.com/lockstep-sync/lockstep/daemon/node/replication"
+	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/status/alerts"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
@@ -122,6 +123,9 @@ type node struct {
 	repairer  *scrub.Repairer
 	backup    *backup.Service
 
+	// host serves the guests of this cluster's folders.
+	host *host.Server
+
 	// Status.
 	changes     *status.Notifier
 	alerts      *alerts.Service
@@ -175,6 +179,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	if err := n.wireStorage(); err != nil {
 		return abort(err)
 	}
+	n.wireHost()
 	n.wireStatus(d.diskErrors, previousExit)
 	n.wireBackend()
 	n.detector.Start(n.raft, n.quorum) // Raft may now trigger heartbeats, which use the backend
@@ -279,6 +284,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.keepers.Run,
 		n.remotes.Run,
 		n.introducer.Run,
+		n.host.Run,
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
 		},

@@ -50,6 +50,7 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	})
 	n.transport = transport.New(transport.Options{
 		Identity: n.ident, Listener: listener, Members: cluster.Trusted{Members: n.members}, Proofs: proofs, Addresses: n.addresses, Log: n.log,
+		IsGuest: func(key id.Node) bool { return n.host.IsGuest(key) },
 	})
 	n.previousAddresses = n.addresses.Get(n.self, addrbook.Announced) // discovery replaces them
 	listen := listener.Addr().(*net.TCPAddr).AddrPort()
@@ -325,7 +326,7 @@ func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector, Follower: n.follower, Exchange: n.exchange, Remotes: n.remotes, Purger: n.purger,
-		Keeper: n.keepers, HistoryReader: n.leases, Uptime: n.uptime,
+		Keeper: n.keepers, HistoryReader: n.leases, Uptime: n.uptime, Guests: n.host,
 	}
 }
 

@@ -48,6 +48,8 @@ type Heartbeat struct {
 	Erasure Erasure `json:"erasure,omitzero"`
 	// Supersession is the newest such record that the sender has seen.
 	Supersession Supersession `json:"supersession,omitzero"`
+	// Guests says when the sender last heard from each guest. Package share/host defines the format.
+	Guests []byte `json:"guests,omitempty"`
 	// Raft lets the two nodes omit Raft's own heartbeats.
 	Raft raftnode.View `json:"raft,omitzero"`
 	// Sent is the sender's wall-clock time. It is used to report clock skew and to keep a fast

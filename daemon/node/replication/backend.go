@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/share/host"
 	"github.com/lockstep-sync/lockstep/daemon/storage/purge"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -39,6 +40,7 @@ type Backend struct {
 	Exchange *exchange.Service
 	Remotes  *remote.Service
 	Purger   *purge.Service
+	Guests   *host.Server
 
 	// Requests about keepers and leases go to the components that own that state.
 	peers.Keeper
@@ -106,6 +108,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Remotes:      b.Remotes.States(),
 		Erasure:      b.Purger.Erasure(),
 		Supersession: b.Remotes.Supersession(),
+		Guests:       b.Guests.Report(),
 		Lineage:      b.Detector.Report(to),
 	}
 }

@@ -1,0 +1,30 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/share/host"
+	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
+)
+
+// wireHost creates the server for guests.
+func (n *node) wireHost() {
+	puller := history.NewPuller(n.members, n.quorum, n.peers)
+	waitLeader := func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout) // the guest can then try another member
+		defer cancel()
+		return n.quorum.WaitLeader(ctx)
+	}
+	receiver := transfer.NewReceiver(transfer.ReceiverOptions{
+		Machine: n.machine, Chunks: n.chunks, Peers: puller, Proposer: n.proposer, WaitLeader: waitLeader, Collect: n.collector.Sweep,
+		Dir: filepath.Join(n.home.ScratchDir(), "uploads"), Reserve: n.settings.Reserve, Now: n.quorum.LeaderTime,
+	})
+	n.host = host.New(host.Options{
+		Listener: n.transport.GuestListener(), Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
+		Peers: n.peers, Proposer: n.proposer, Addresses: n.addresses, Changed: n.changes.Notify, Log: n.log,
+		Source: &transfer.Source{Machine: n.machine, Chunks: n.chunks, Peers: puller}, Receiver: receiver,
+	})
+}

@@ -1,0 +1,193 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// What one guest may ask of a member, per second and at once. Package protocol limits its connections
+// and concurrent calls.
+const (
+	commitRate  = 50
+	commitBurst = 200
+	// A new feed may have to read the whole folder.
+	followRate  = 2
+	followBurst = 20
+	// A cursor beyond the head costs a log entry to check.
+	barrierInterval = time.Minute
+	barrierBurst    = 3
+
+	logInterval = time.Minute
+	logBurst    = 5
+)
+
+// guest is what a member keeps about an active share whose guest has connected.
+type guest struct {
+	name   string
+	folder id.Folder
+	// access ends when the share does, with the error for the guest as its cause.
+	access context.Context
+	end    context.CancelCauseFunc
+
+	commits, follows, barriers, logLines *rate.Limiter
+
+	turns *semaphore.Weighted // for sending a run of a feed
+	feeds []*openFeed         // oldest first; guarded by Server.mu
+}
+
+func newGuest(share meta.Share) *guest {
+	g := &guest{
+		name:     share.Name,
+		folder:   share.Folder,
+		turns:    semaphore.NewWeighted(feedsPerGuest),
+		commits:  rate.NewLimiter(commitRate, commitBurst),
+		follows:  rate.NewLimiter(followRate, followBurst),
+		barriers: rate.NewLimiter(rate.Every(barrierInterval), barrierBurst),
+		logLines: rate.NewLimiter(rate.Every(logInterval), logBurst),
+	}
+	g.access, g.end = context.WithCancelCause(context.Background())
+	return g
+}
+
+func (g *guest) wakeFeeds() {
+	for _, f := range g.feeds {
+		signal(f.wake)
+	}
+}
+
+// folderMark changes whenever a folder's feed has news.
+type folderMark struct {
+	head      meta.Base
+	purges    uint64
+	conflicts id.Digest
+}
+
+func markOf(v *meta.View, f id.Folder) (folderMark, error) {
+	head, headErr := v.Head(f)
+	folder, _, folderErr := v.Folder(f)
+	conflicts, conflictsErr := v.ConflictsDigest(f)
+	mark := folderMark{head: head.Base(), purges: folder.Purges, conflicts: conflicts}
+	return mark, errors.Join(headErr, folderErr, conflictsErr)
+}
+
+// runHub passes changes of the state on to the guests that they concern, until ctx is done. A feed that
+// is woken in vain sends nothing.
+func (s *Server) runHub(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-s.recheck:
+	}
+	applied, stopApplied := s.opts.Machine.Watch()
+	defer stopApplied()
+	records, stopRecords := s.opts.Machine.WatchRecords()
+	defer stopRecords()
+	var marks map[id.Folder]folderMark
+	addresses := s.opts.Addresses.Changed()
+	expiry := s.checkGuests()
+	for {
+		marks = s.checkFolders(marks)
+		select {
+		case <-ctx.Done():
+			return
+		case <-applied:
+			continue
+		case <-addresses:
+			addresses = s.opts.Addresses.Changed()
+		case <-records:
+		case <-expiry:
+		case <-s.recheck:
+		}
+		expiry = s.checkGuests()
+	}
+}
+
+// checkFolders wakes the feeds of the folders whose marks differ from old, and returns the new marks.
+func (s *Server) checkFolders(old map[id.Folder]folderMark) map[id.Folder]folderMark {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.opts.Machine.View()
+	defer v.Close()
+	marks := make(map[id.Folder]folderMark)
+	for _, g := range s.guests {
+		mark, known := marks[g.folder]
+		if !known {
+			mark, _ = markOf(v, g.folder) // An error changes the mark, so the feeds run into it too.
+			marks[g.folder] = mark
+		}
+		if before, ok := old[g.folder]; !ok || before != mark {
+			g.wakeFeeds()
+		}
+	}
+	return marks
+}
+
+// checkGuests ends the access of the guests that may no longer be served, and lets the feeds of the others
+// compare their grants. The result is signalled when the next of them expires.
+func (s *Server) checkGuests() <-chan time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.opts.Machine.View()
+	defer v.Close()
+	var next time.Time
+	for key, g := range s.guests {
+		share, err := s.activeShare(v, key)
+		if err != nil {
+			g.end(err)
+			delete(s.guests, key)
+			continue
+		}
+		g.wakeFeeds()
+		if share.Expires.IsZero() {
+			continue
+		}
+		if next.IsZero() || share.Expires.Before(next) {
+			next = share.Expires
+		}
+	}
+	if next.IsZero() {
+		return nil
+	}
+	return time.After(next.Sub(s.now()))
+}
+
+// followLeader maintains s.current until ctx is done.
+func (s *Server) followLeader(ctx context.Context) {
+	changed, stop := s.opts.Raft.WatchLeader()
+	defer stop()
+	for {
+		s.setCurrent(s.catchUp(ctx))
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// catchUp waits until this member has applied what its leader had. It reports false if there is no leader.
+func (s *Server) catchUp(ctx context.Context) bool {
+	leader := s.opts.Raft.Leader()
+	if leader.IsZero() {
+		return false
+	}
+	ctx, cancel := s.opts.Raft.WhileLeader(ctx, leader)
+	defer cancel()
+	return s.opts.Raft.WaitApplied(ctx, s.opts.Quorum.AppliedIndex(leader)) == nil
+}
+
+func (s *Server) setCurrent(current bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current.Store(current)
+	if len(s.guests) > 0 {
+		signal(s.recheck)
+	}
+}

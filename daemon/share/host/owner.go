@@ -1,0 +1,169 @@
+package host
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/portmap"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// acceptRate and acceptBurst limit the log entries that all holders of unused invitations can cause, per second.
+const (
+	acceptRate  = 10
+	acceptBurst = 256
+)
+
+// owner implements protocol.Owner for one key. protocol.Serve cancels its calls when the guest's access ends.
+type owner struct {
+	server *Server
+	key    id.Node
+}
+
+// Accept implements protocol.Owner. Only an invitation that is still open leads to a proposal.
+func (o owner) Accept(ctx context.Context, secret protocol.Secret) (protocol.Grant, error) {
+	grant, err := o.grantFor(secret)
+	if !errors.Is(err, errNotRedeemed) {
+		return grant, err
+	}
+	out, err := o.redeem(ctx, secret)
+	if err != nil {
+		return protocol.Grant{}, err
+	}
+	grant, err = o.grantFor(secret)
+	switch {
+	case !errors.Is(err, errNotRedeemed):
+		return grant, err
+	case out.Reason == meta.ReasonKeyTaken:
+		return protocol.Grant{}, &protocol.Refusal{Code: protocol.Invalid}
+	}
+	return protocol.Grant{}, fmt.Errorf("redeem an invitation: %s", out.Reason)
+}
+
+var errNotRedeemed = errors.New("the invitation is still open")
+
+// grantFor returns the grant if the key has redeemed the secret, and errNotRedeemed if it still can.
+func (o owner) grantFor(secret protocol.Secret) (protocol.Grant, error) {
+	s := o.server
+	v := s.opts.Machine.View()
+	defer v.Close()
+	if err := s.checkMember(v); err != nil {
+		return protocol.Grant{}, err
+	}
+	share, ok, err := v.ShareOfInvitation(secret.Hash())
+	switch {
+	case err != nil:
+		return protocol.Grant{}, err
+	case !ok:
+		return protocol.Grant{}, &protocol.Refusal{Code: protocol.UnknownGuest}
+	case !share.Guest.IsZero() && share.Guest != o.key:
+		return protocol.Grant{}, &protocol.Refusal{Code: protocol.Used}
+	}
+	if err := s.checkNotEnded(share); err != nil {
+		return protocol.Grant{}, err
+	}
+	if share.Guest == o.key {
+		s.presence.touch(share.ID)
+		return s.grantOf(v, share)
+	}
+	taken, err := v.IsGuest(o.key)
+	if err != nil {
+		return protocol.Grant{}, err
+	}
+	if taken {
+		return protocol.Grant{}, &protocol.Refusal{Code: protocol.Invalid}
+	}
+	return protocol.Grant{}, errNotRedeemed
+}
+
+func (o owner) redeem(ctx context.Context, secret protocol.Secret) (meta.Outcome, error) {
+	s := o.server
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
+		return meta.Outcome{}, err
+	}
+	if err := s.accepts.Wait(ctx); err != nil {
+		return meta.Outcome{}, err
+	}
+	return s.opts.Proposer.Do(ctx, meta.ShareCmd{Op: meta.ShareAccept, Invitation: secret.Hash(), Guest: o.key})
+}
+
+// Read implements protocol.Owner.
+func (o owner) Read(ctx context.Context, parts []protocol.Part, got func(int, []byte) error) error {
+	_, share, err := o.server.lookUp(o.key)
+	if err != nil {
+		return err
+	}
+	return o.server.opts.Source.Read(ctx, share, parts, got)
+}
+
+// Commit implements protocol.Owner.
+func (o owner) Commit(ctx context.Context, save protocol.Save, content io.Reader) (protocol.Receipt, error) {
+	s := o.server
+	g, share, err := s.lookUp(o.key)
+	if err != nil {
+		return protocol.Receipt{}, err
+	}
+	if err := g.commits.Wait(ctx); err != nil {
+		return protocol.Receipt{}, err
+	}
+	receipt, err := s.opts.Receiver.Commit(ctx, share, save, content)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g.wakeFeeds() // Its usage can change without a revision.
+	return receipt, err
+}
+
+func (s *Server) grantOf(v *meta.View, share meta.Share) (protocol.Grant, error) {
+	folder, _, err := v.Folder(share.Folder)
+	if err != nil {
+		return protocol.Grant{}, err
+	}
+	return protocol.Grant{
+		Folder: folder.Name, Guest: share.Name, Owner: s.opts.Members.NameInHistory(share.CreatedBy),
+		Write: share.Write, Expires: share.Expires, Quota: share.Quota, Used: share.Used,
+		Members: s.contacts(protocol.MaxContacts, addrbook.MaxAddresses),
+	}, nil
+}
+
+// The members and addresses of each in an invitation, which must stay short enough to paste.
+const (
+	tokenMembers   = 3
+	tokenAddresses = 4
+)
+
+// TokenContacts returns the members to name in an invitation. It has a public address if any member has one.
+func (s *Server) TokenContacts() []protocol.Contact { return s.contacts(tokenMembers, tokenAddresses) }
+
+// contacts returns up to limit members with their best addresses: this one, and then those with a public
+// address. The order depends on nothing else that changes, such as who is online.
+func (s *Server) contacts(limit, addresses int) []protocol.Contact {
+	self := s.opts.Members.Self()
+	var all []protocol.Contact
+	for _, r := range s.opts.Members.Records() {
+		if best := cluster.BestAddresses(s.opts.Addresses, r.ID, addresses); len(best) > 0 {
+			all = append(all, protocol.Contact{Key: r.ID, Addresses: best})
+		}
+	}
+	rank := func(c protocol.Contact) int {
+		switch {
+		case c.Key == self:
+			return 0
+		case slices.ContainsFunc(c.Addresses, portmap.IsPublic):
+			return 1
+		}
+		return 2
+	}
+	slices.SortFunc(all, func(a, b protocol.Contact) int { return cmp.Or(rank(a)-rank(b), bytes.Compare(a.Key[:], b.Key[:])) })
+	return all[:min(len(all), limit)]
+}

@@ -1,0 +1,219 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// presenceNote names the report in the local store.
+	presenceNote = "guest-contacts"
+	// reportGap is the least time between changes of the report, however often guests come and go.
+	reportGap = 2 * time.Second
+	// saveInterval bounds what a crash loses while a guest stays connected. It lets an idle disk spin down.
+	saveInterval = 6 * time.Hour
+)
+
+// LastContact returns when a share's guest was last in contact with any member, or the zero time, and
+// whether it is connected to one now.
+func (s *Server) LastContact(share meta.ShareID) (last time.Time, online bool) {
+	c := s.presence.everywhere()[tagOf(share)]
+	return c.last, c.online
+}
+
+// Report returns the value of peers.Heartbeat.Guests, which the caller must not modify. It stays the
+// same while no guest connects or disconnects.
+func (s *Server) Report() []byte {
+	s.presence.mu.Lock()
+	defer s.presence.mu.Unlock()
+	return s.presence.report
+}
+
+// shareTag is the start of a share's random ID.
+type shareTag [8]byte
+
+func tagOf(share meta.ShareID) shareTag { return shareTag(share[:]) }
+
+// contact says when a guest was last heard of.
+type contact struct {
+	last   time.Time
+	online bool
+}
+
+// A report has a record for each share: its tag, and then the last contact in seconds since 1970 as a
+// big-endian 32-bit number, which is 0 while the guest is connected.
+const recordSize = len(shareTag{}) + 4
+
+func encodeReport(contacts map[shareTag]contact) []byte {
+	var b []byte
+	for _, tag := range slices.SortedFunc(maps.Keys(contacts), func(x, y shareTag) int { return bytes.Compare(x[:], y[:]) }) {
+		var seconds uint32
+		if c := contacts[tag]; !c.online {
+			seconds = uint32(max(c.last.Unix(), 1))
+		}
+		b = binary.BigEndian.AppendUint32(append(b, tag[:]...), seconds)
+	}
+	return b
+}
+
+// decodeReport adds a report to contacts. Its sender was last known to stand by it at the time asOf, and is
+// still there if online is true.
+func decodeReport(contacts map[shareTag]contact, report []byte, asOf time.Time, online bool) {
+	for record := range slices.Chunk(report[:min(len(report), meta.MaxShares*recordSize)], recordSize) {
+		if len(record) < recordSize {
+			return
+		}
+		tag := shareTag(record)
+		seconds := binary.BigEndian.Uint32(record[len(tag):])
+		last := time.Unix(int64(seconds), 0)
+		if seconds == 0 || last.After(asOf) {
+			last = asOf
+		}
+		c := contacts[tag]
+		if last.After(c.last) {
+			c.last = last
+		}
+		if seconds == 0 && online {
+			c.online = true
+		}
+		contacts[tag] = c
+	}
+}
+
+// presence keeps track of when guests were in contact.
+type presence struct {
+	opts    Options
+	changed chan struct{}
+
+	mu     sync.Mutex // guards the fields below
+	last   map[shareTag]time.Time
+	feeds  map[shareTag]int // the number of open feeds, if positive
+	report []byte
+}
+
+func newPresence(o Options) *presence {
+	p := &presence{opts: o, changed: make(chan struct{}, 1), last: make(map[shareTag]time.Time), feeds: make(map[shareTag]int)}
+	p.report, _ = o.Local.Note(presenceNote) // failures of the store are reported elsewhere
+	saved := make(map[shareTag]contact)
+	decodeReport(saved, p.report, time.Now(), false)
+	for tag, c := range saved {
+		p.last[tag] = c.last
+	}
+	return p
+}
+
+// touch records a contact.
+func (p *presence) touch(share meta.ShareID) { p.update(tagOf(share), 0) }
+
+// connect counts the guest as online until disconnect is called.
+func (p *presence) connect(share meta.ShareID) (disconnect func()) {
+	p.update(tagOf(share), 1)
+	return func() { p.update(tagOf(share), -1) }
+}
+
+func (p *presence) update(tag shareTag, feeds int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last[tag] = time.Now()
+	p.feeds[tag] += feeds
+	if p.feeds[tag] == 0 || feeds != 0 {
+		signal(p.changed)
+	}
+	if p.feeds[tag] == 0 {
+		delete(p.feeds, tag)
+	}
+}
+
+// here returns this member's own knowledge.
+func (p *presence) here() map[shareTag]contact {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	contacts := make(map[shareTag]contact, len(p.last))
+	for tag, last := range p.last {
+		contacts[tag] = contact{last: last}
+	}
+	for tag := range p.feeds {
+		contacts[tag] = contact{last: time.Now(), online: true}
+	}
+	return contacts
+}
+
+// everywhere adds the last heartbeat of each other member.
+func (p *presence) everywhere() map[shareTag]contact {
+	contacts := p.here()
+	for _, member := range p.opts.Members.Nodes() {
+		h, ok := p.opts.Peers.Last(member)
+		if !ok {
+			continue
+		}
+		online := p.opts.Peers.Online(member)
+		asOf := time.Now()
+		if !online {
+			asOf = p.opts.Peers.LastSeen(member)
+		}
+		decodeReport(contacts, h.Guests, asOf, online)
+	}
+	return contacts
+}
+
+// run renews and saves the report after changes, until ctx is done.
+func (p *presence) run(ctx context.Context) {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.changed:
+		case <-due:
+		}
+		contacts := p.withoutRevoked(p.here())
+		report := encodeReport(contacts)
+		p.mu.Lock()
+		p.report = report
+		due = nil
+		if len(p.feeds) > 0 {
+			due = time.After(saveInterval)
+		}
+		p.mu.Unlock()
+		p.opts.Peers.Kick()
+		p.opts.Changed()
+		p.save()
+		_ = ctxutil.Sleep(ctx, reportGap)
+	}
+}
+
+// save stores what all members have reported, for the next start.
+func (p *presence) save() {
+	contacts := p.everywhere()
+	if len(contacts) == 0 {
+		return
+	}
+	for tag, c := range contacts {
+		contacts[tag] = contact{last: c.last}
+	}
+	if err := p.opts.Local.SetNote(presenceNote, encodeReport(p.withoutRevoked(contacts)), false); err != nil {
+		p.opts.Log.Debug("cannot save when guests were last in contact", "error", err)
+	}
+}
+
+// withoutRevoked returns the contacts of the shares that are not revoked, which are limited in number.
+func (p *presence) withoutRevoked(contacts map[shareTag]contact) map[shareTag]contact {
+	v := p.opts.Machine.View()
+	defer v.Close()
+	shares, _ := v.Shares() // failures of the store are reported elsewhere
+	kept := make(map[shareTag]contact)
+	for _, share := range shares {
+		if c, ok := contacts[tagOf(share.ID)]; ok && !share.Revoked {
+			kept[tagOf(share.ID)] = c
+		}
+	}
+	return kept
+}

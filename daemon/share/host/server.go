@@ -1,0 +1,211 @@
+// Package host is a member's side of sharing: it serves guests, and knows when each was last in contact.
+//
+// A guest's key is all that identifies it. Every call, and every run of its feed, reads the share from the
+// state again. One goroutine, the hub, ends the access of guests whose shares have ended and wakes the
+// feeds that have news. It sleeps until the first guest connects.
+package host
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// Options holds the dependencies of a Server.
+type Options struct {
+	// Listener is the transport's guest listener.
+	Listener  net.Listener
+	Machine   *meta.Machine
+	Local     *local.DB
+	Raft      *raftnode.Node
+	Members   *cluster.Members
+	Quorum    *cluster.Quorum
+	Peers     *peers.Peers
+	Proposer  *propose.Proposer
+	Addresses *addrbook.Book
+	Source    *transfer.Source
+	Receiver  *transfer.Receiver
+	// Changed is called soon after a guest has connected or disconnected.
+	Changed func()
+	Log     *slog.Logger
+}
+
+// Server serves the guests of all shares. It is safe for concurrent use.
+type Server struct {
+	opts     Options
+	presence *presence
+
+	// current is true while this member has a leader, and has caught up with it once. It ignores
+	// later lag, which would tell guests when other folders are busy.
+	current atomic.Bool
+	// recheck makes the hub look at all guests. Its first signal starts the hub.
+	recheck chan struct{}
+
+	readers, backlog *semaphore.Weighted // see feed.go
+	accepts          *rate.Limiter
+	strangerLog      *rate.Limiter
+
+	// mu is held while a view is compared with guests, so that no guest is added from an older view
+	// than the hub has dealt with.
+	mu     sync.Mutex
+	guests map[id.Node]*guest // those that have connected since their share became active
+}
+
+// New returns a Server. It accepts no connection until Run is called.
+func New(o Options) *Server {
+	o.Log = o.Log.With("component", "guests")
+	return &Server{
+		opts:        o,
+		presence:    newPresence(o),
+		recheck:     make(chan struct{}, 1),
+		readers:     semaphore.NewWeighted(maxFeedReaders),
+		backlog:     semaphore.NewWeighted(maxBacklog),
+		accepts:     rate.NewLimiter(acceptRate, acceptBurst),
+		strangerLog: rate.NewLimiter(rate.Every(logInterval), logBurst),
+		guests:      make(map[id.Node]*guest),
+	}
+}
+
+// Run serves guests until ctx is done. It must be called at most once.
+func (s *Server) Run(ctx context.Context) error {
+	up, down := s.opts.Peers.Limits()
+	options := protocol.ServeOptions{Admit: s.admit, Limits: protocol.Limits{Up: up, Down: down}, Failed: s.logFailure}
+	ownerFor := func(key id.Node) protocol.Owner { return owner{s, key} }
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer s.opts.Receiver.Close()
+		defer s.presence.save()
+		err := protocol.Serve(ctx, s.opts.Listener, ownerFor, options)
+		if errors.Is(err, net.ErrClosed) { // The transport has stopped, and reports why.
+			return nil
+		}
+		return err
+	})
+	g.Go(func() error { s.runHub(ctx); return nil })
+	g.Go(func() error { s.followLeader(ctx); return nil })
+	g.Go(func() error { s.presence.run(ctx); return nil })
+	return g.Wait()
+}
+
+// IsGuest reports whether key has an active share.
+func (s *Server) IsGuest(key id.Node) bool {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	_, err := s.activeShare(v, key)
+	return err == nil
+}
+
+var errRemoved = errors.New("this machine is not a member of the cluster")
+
+// checkMember fails if this machine has been removed, because it would never learn of a revocation.
+func (s *Server) checkMember(v *meta.View) error {
+	_, isMember, err := v.Node(s.opts.Members.Self())
+	if err != nil {
+		return err
+	}
+	if !isMember || s.opts.Quorum.Removed() {
+		return errRemoved
+	}
+	return nil
+}
+
+// activeShare returns the share of key, or the reason why this machine does not serve it.
+func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
+	if err := s.checkMember(v); err != nil {
+		return meta.Share{}, err
+	}
+	share, ok, err := v.ShareOfGuest(key)
+	if err != nil {
+		return meta.Share{}, err
+	}
+	if !ok {
+		return meta.Share{}, &protocol.Refusal{Code: protocol.UnknownGuest}
+	}
+	return share, s.checkNotEnded(share)
+}
+
+// checkNotEnded returns the refusal for a share that has ended.
+func (s *Server) checkNotEnded(share meta.Share) error {
+	switch share.State(s.now()) {
+	case meta.ShareInvited, meta.ShareActive:
+		return nil
+	case meta.ShareExpired:
+		return &protocol.Refusal{Code: protocol.Expired}
+	case meta.ShareSuspended:
+		return &protocol.Refusal{Code: protocol.Suspended}
+	}
+	return &protocol.Refusal{Code: protocol.Revoked}
+}
+
+// now returns the time by which the log decides whether a share has expired.
+func (s *Server) now() time.Time { return s.opts.Quorum.LeaderTime() }
+
+// admit implements protocol.ServeOptions.Admit.
+func (s *Server) admit(key id.Node) (context.Context, error) {
+	g, _, err := s.lookUp(key)
+	if err != nil {
+		return nil, err
+	}
+	return g.access, nil
+}
+
+// lookUp returns the guest with the given key and its share, which is active.
+func (s *Server) lookUp(key id.Node) (*guest, meta.Share, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.opts.Machine.View()
+	defer v.Close()
+	share, err := s.activeShare(v, key)
+	if err != nil {
+		return nil, share, err
+	}
+	g := s.guests[key]
+	if g == nil {
+		g = newGuest(share)
+		s.guests[key] = g
+		signal(s.recheck)
+	}
+	s.presence.touch(share.ID)
+	return g, share, nil
+}
+
+// logFailure logs a few of the failed calls of each guest, and of all strangers together.
+func (s *Server) logFailure(key id.Node, err error) {
+	s.mu.Lock()
+	g := s.guests[key]
+	s.mu.Unlock()
+	switch {
+	case errors.Is(err, context.Canceled), errors.Is(err, errReplaced):
+	case g != nil && g.logLines.Allow():
+		s.opts.Log.Info("a guest's request failed", "guest", g.name, "error", err)
+	case g == nil && s.strangerLog.Allow():
+		s.opts.Log.Debug("refused a key without a share", "key", key, "error", err)
+	}
+}
+
+// signal sends on a channel of capacity 1 without blocking.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
