@@ -19,7 +19,7 @@ func (n *node) wireHost() {
 		return n.quorum.WaitLeader(ctx)
 	}
 	receiver := transfer.NewReceiver(transfer.ReceiverOptions{
-		Machine: n.machine, Chunks: n.chunks, Peers: puller, Proposer: n.proposer, WaitLeader: waitLeader, Collect: n.collector.Sweep,
+		Machine: n.machine, Chunks: n.chunks, Peers: puller, Proposer: n.proposer, WaitLeader: waitLeader, Collect: n.collector.Collect,
 		Dir: filepath.Join(n.home.ScratchDir(), "uploads"), Reserve: n.settings.Reserve, Now: n.quorum.LeaderTime,
 	})
 	n.host = host.New(host.Options{

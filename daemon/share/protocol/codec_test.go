@@ -30,7 +30,7 @@ var (
 		Kind: entry.File, Parent: entry.ID{5}, Name: "caf\xe9", Size: 6, Hash: id.Digest{7}, Tree: id.Digest{8},
 		Target: "t", Executable: true, ModTime: entry.Time{Seconds: -9, Nanos: 10},
 	}
-	sampleSave = Save{ID: [16]byte{11}, Changes: []Change{{
+	sampleSave = Save{ID: [16]byte{11}, Offset: 29, Changes: []Change{{
 		Entry: entry.ID{12}, Version: entry.VersionID{13}, Base: entry.VersionID{14}, Old: sampleValue, New: sampleValue,
 		Upload: true, Source: sampleRef,
 	}}}
@@ -64,7 +64,7 @@ func samples() []sample {
 		{kindRead, &readRequest{[]Part{{Of: sampleRef, Offset: 1 << 33, Node: true, Depth: 2}}}},
 		{kindCommit, &sampleSave},
 		{kindResult, &result{}},
-		{kindResult, &result{Refusal: &Refusal{Code: Forbidden, Path: "a/b"}}},
+		{kindResult, &result{Refusal: &Refusal{Code: Forbidden, Path: "a/b", Offset: 30}}},
 		{kindResult, &result{Unavailable: true}},
 		{kindResult, &result{Grant: &sampleGrant}},
 		{kindResult, &result{Receipt: &Receipt{Revision: 28}}},
