@@ -59,7 +59,7 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 	if p := cmd.Parent(); p != nil {
 		parent = p.Name()
 	}
-	addsFolder := cmd.Name() == "up" || cmd.Name() == "add"
+	addsFolder := cmd.Name() == "up" || cmd.Name() == "add" || cmd.Name() == "accept"
 	switch {
 	case word == "KEY=VALUE" && parent == "node":
 		return completeNodeSetting(args[1:], toComplete)
@@ -76,6 +76,10 @@ func (c *completer) word(cmd *cobra.Command, word string, args []string, toCompl
 		return c.fromDaemon(toComplete, folderNames)
 	case word == "NAME" && parent == "node":
 		return c.fromDaemon(toComplete, nodeNames)
+	case word == "NAME" && parent == "share" && cmd.Name() != "add":
+		return c.fromDaemon(toComplete, func(ctx context.Context, svc api.Service) ([]string, error) {
+			return guestNames(ctx, svc, args[0])
+		})
 	case word == "ID" && parent == "conflicts":
 		return c.fromDaemon(toComplete, conflictIDs)
 	case word == "PATH" && addsFolder, word == "DIR", word == "NEWPATH":

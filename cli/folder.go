@@ -83,6 +83,9 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 		if m := f.Settings["mode"]; m != "" && m != "both" {
 			state += " (" + m + " only)"
 		}
+		if f.Share != nil {
+			path += fmt.Sprintf("  (shared by %q, %s)", f.Share.Owner, accessLabel(f.Share.Write))
+		}
 		if only := f.Settings["only"]; only != "" && only != "*" {
 			path += "  only=" + printable(only)
 		}
@@ -102,7 +105,7 @@ if there is not enough space, nothing is changed.
 
 With --everywhere, the folder is removed from all machines. You can undo that
 for 30 days with "lockstep folder restore". After that its history is erased. To
-erase it sooner, run "lockstep folder destroy".`,
+erase it sooner, run "lockstep folder destroy". Its shares end for good.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderRm(cmd.Context(), a, api.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
@@ -135,6 +138,7 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 		format = "stopped syncing %s on all machines; no files were deleted\nto undo this within 30 days, run `lockstep folder restore %[1]s`\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
+	printGuestsOfRemoved(a.out.stdout, res)
 	if res.HistoryDir != "" {
 		fmt.Fprintf(a.out.stderr, "warning: part of this machine's history could not be moved and remains in %s\n"+
 			"hint: keep that directory if you may need the history\n", printable(res.HistoryDir))

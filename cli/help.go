@@ -14,7 +14,7 @@ var everydayCommands = []struct {
 	title string
 	names []string
 }{
-	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "stop"}},
+	{"Sync:", []string{"up", "ui", "status", "folder", "invite", "share", "stop"}},
 	{"See what changed:", []string{"log", "diff", "ls"}},
 	{"Get something back:", []string{"undo", "rollback", "restore"}},
 	{"Solve a problem:", []string{"conflicts", "why", "doctor"}},

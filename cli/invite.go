@@ -16,7 +16,10 @@ import (
 // maxTTL limits how long a leaked invite token can be used.
 const maxTTL = 7 * 24 * time.Hour
 
-const fullAccessNotice = "the new machine gets full access to every folder, so keep the token private"
+const (
+	fullAccessNotice   = "the new machine gets full access to every folder, so keep the token private"
+	shareInsteadNotice = "to give a friend just one folder, use `lockstep share add` instead"
+)
 
 func newInviteCommand(a *app) *cobra.Command {
 	var r api.InviteRequest
@@ -27,7 +30,8 @@ func newInviteCommand(a *app) *cobra.Command {
 		Long: `Print a single-use token. On the new machine, pass it to "lockstep up --join" or
 "lockstep join". Anyone who has the token can join, and gets full access to
 every folder. The new machine must be able to connect to this one or to another
-member that the token lists.
+member that the token lists. To give someone just one folder, use
+"lockstep share add" instead.
 
 With --role auto, the cluster decides whether the new machine votes. See
 "lockstep node --help" for the roles.`,
@@ -65,7 +69,8 @@ func runInvite(ctx context.Context, a *app, r api.InviteRequest) error {
 		return printJSON(a.out.stdout, inv)
 	}
 	printInviteNotice(a.out.stderr, inv)
-	fmt.Fprintf(a.out.stderr, "this token works once and expires at %s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires), fullAccessNotice)
+	fmt.Fprintf(a.out.stderr, "this token works once and expires at %s\n%s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n",
+		formatTime(inv.Expires), fullAccessNotice, shareInsteadNotice)
 	_, err = fmt.Fprintln(a.out.stdout, inv.Token)
 	return err
 }

@@ -143,6 +143,9 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 	if res.Removed {
 		sb.WriteString("warning: this machine was removed earlier, so it cannot check that the others have its files and history\n")
 	}
+	if !res.Last {
+		printSuspendedShares(&sb, res.Suspended, res.DryRun)
+	}
 	if len(res.NotArchived) > 0 {
 		fmt.Fprintf(&sb, "warning: some history of %s could not be archived; keep the files and the .lockstep directory there\n", strings.Join(res.NotArchived, ", "))
 	}

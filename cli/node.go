@@ -80,7 +80,8 @@ machine's ID.
 The cluster then rejects the machine's connections and its unused invite tokens.
 Its files and history are not erased. If it is a voter, another machine must be
 able to take over its vote. The machines that it invited remain members, and
-the command lists them.
+the command lists them. The shares that it created or last changed are suspended
+until you resume them with "lockstep share set".
 
 Data that only that machine stores is first copied to the remaining machines. If
 that cannot be completed, the command fails; run it again to continue, or use
@@ -157,6 +158,7 @@ func printNodeRemoval(w io.Writer, res api.NodeRemoveResult) error {
 	if res.Voter {
 		noteSoleVoter(w, res.Voters)
 	}
+	printSuspendedShares(w, res.Suspended, res.DryRun)
 	return printRemainingAccess(w, res)
 }
 

@@ -32,7 +32,10 @@ run "lockstep rejoin" on the side that should give way.
 
 After a theft, add --remove-others. Every other machine then needs a new invite,
 and the command works even if a majority is online. This is implied on a machine
-that was removed.`,
+that was removed.
+
+All shares are suspended, because this machine may have missed a revocation.
+Resume those that you still want with "lockstep share set".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
@@ -75,6 +78,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		format = "this machine would become the only member; excluded machines: %s\n"
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, others)
+	printSuspendedShares(a.out.stdout, res.Suspended, o.dryRun)
 	if err != nil || o.dryRun || len(res.Others) == 0 {
 		return err
 	}

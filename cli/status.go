@@ -248,6 +248,7 @@ func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 		if f.Only != "" {
 			writeLeftOut(w, indent, f)
 		}
+		writeSharing(w, indent, f)
 		if f.Replication != nil && !copiesAwaitMachines(f) {
 			wrapPhrase(w, indent, len(indent), f.Replication.Summary)
 		}

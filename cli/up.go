@@ -109,7 +109,7 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 			return err
 		}
 		if err := checkFolderPath(a.env, string(r.Path), home); err != nil {
-			return err
+			return fmt.Errorf("up: %w", err)
 		}
 	}
 	if _, err := o.log.logger(io.Discard, node.DefaultSettings()); err != nil {
@@ -208,25 +208,25 @@ func (u *upCommand) applyToken(ctx context.Context) error {
 // not create dir, which may belong to an existing folder on an unmounted disk.
 func checkFolderPath(env *environment, dir, home string) error {
 	if isBelow(dir, home) {
-		return fmt.Errorf("up: %s is inside Lockstep's home directory %s; choose another directory or a different --home", dir, home)
+		return fmt.Errorf("%s is inside Lockstep's home directory %s; choose another directory or a different --home", dir, home)
 	}
 	if isBelow(home, dir) {
-		return fmt.Errorf("up: Lockstep's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
+		return fmt.Errorf("Lockstep's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
 	}
 	st, err := os.Stat(dir)
 	switch {
 	case err == nil && st.IsDir():
 		return nil
 	case err == nil:
-		return fmt.Errorf("up: %s is not a directory", dir)
+		return fmt.Errorf("%s is not a directory", dir)
 	case !errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("up: %s cannot be read: %w", dir, err)
+		return fmt.Errorf("%s cannot be read: %w", dir, err)
 	}
 	if rel, in := env.belowUserHome(dir); in && rel != "" {
 		return nil
 	}
 	if st, err := os.Stat(filepath.Dir(dir)); err != nil || !st.IsDir() {
-		return fmt.Errorf("up: neither %s nor its parent directory exists; create it first", dir)
+		return fmt.Errorf("neither %s nor its parent directory exists; create it first", dir)
 	}
 	return nil
 }

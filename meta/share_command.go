@@ -287,7 +287,7 @@ func (t *txn) updateShares(update func(*Share)) error {
 // suspendSharesOf suspends what a removed member has granted, because it may have been stolen.
 func (t *txn) suspendSharesOf(r NodeRecord) error {
 	return t.updateShares(func(s *Share) {
-		if s.CreatedBy == r.ID || s.ChangedBy == r.ID {
+		if s.GrantedBy(r.ID) {
 			s.Suspended = true
 			s.SuspendedFor = r.Name
 		}

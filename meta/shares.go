@@ -57,14 +57,33 @@ func (s ShareState) String() string {
 	return [...]string{"invited", "active", "expired", "suspended", "revoked"}[s-ShareInvited]
 }
 
+// InvitationLifetime is how long an invitation can be accepted.
+const InvitationLifetime = 7 * 24 * time.Hour
+
+// Deadline returns when the share expires or, if that is sooner, its unused invitation. It is zero for never.
+func (s Share) Deadline() time.Time {
+	if !s.Guest.IsZero() || s.Created.IsZero() {
+		return s.Expires
+	}
+	acceptBy := s.Created.Add(InvitationLifetime)
+	if s.Expires.IsZero() || acceptBy.Before(s.Expires) {
+		return acceptBy
+	}
+	return s.Expires
+}
+
+// GrantedBy reports whether the member n created or last changed the share, so that its removal suspends it.
+func (s Share) GrantedBy(n id.Node) bool { return s.CreatedBy == n || s.ChangedBy == n }
+
 // State returns the share's state at the given time.
 func (s Share) State(now time.Time) ShareState {
+	deadline := s.Deadline()
 	switch {
 	case s.Revoked:
 		return ShareRevoked
 	case s.Suspended:
 		return ShareSuspended
-	case !s.Expires.IsZero() && !now.Before(s.Expires):
+	case !deadline.IsZero() && !now.Before(deadline):
 		return ShareExpired
 	case s.Guest.IsZero():
 		return ShareInvited

@@ -17,6 +17,7 @@ var classes = map[reason.Code]Code{
 	reason.InvalidSetting:     CodeUsage,
 	reason.InvalidAddress:     CodeUsage,
 	reason.AmbiguousNode:      CodeUsage,
+	reason.AcceptJoinToken:    CodeUsage,
 	reason.RemoveSelf:         CodeUsage,
 
 	reason.TimedOut:            CodeTimeout,

@@ -38,6 +38,8 @@ type NodeRemoveResult struct {
 	Admitted []AdmittedNode `json:"admitted"`
 	// OpenInvites counts the other machines' invites that can still be used.
 	OpenInvites int `json:"open_invites"`
+	// Suspended lists the shares that it created or last changed, which its removal suspends.
+	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }
 
 // NodeSetRequest changes a node's settings. Omitted settings keep their values.
@@ -104,4 +106,6 @@ type RecoverResult struct {
 	// OthersRemoved is true if they need new invites to return.
 	OthersRemoved bool `json:"others_removed"`
 	DryRun        bool `json:"dry_run"`
+	// Suspended lists the shares, all of which a recovery suspends.
+	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }

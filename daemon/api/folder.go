@@ -54,6 +54,8 @@ type Folder struct {
 	Bytes        uint64      `json:"bytes"`
 	// Settings holds the effective settings on this node.
 	Settings map[string]string `json:"settings"`
+	// Share is as in FolderStatus.
+	Share *AcceptedShare `json:"share,omitempty"`
 }
 
 // FolderRemoveRequest removes a folder from this node, or from the whole cluster.
@@ -75,6 +77,8 @@ type FolderRemoveResult struct {
 	NotPacked int `json:"not_packed,omitempty"`
 	// HistoryDir is the directory inside Path that still holds history, if there is one.
 	HistoryDir string `json:"history_dir,omitempty"`
+	// Guests names those with whom the folder is shared. Their shares end only if Everywhere is true.
+	Guests []string `json:"guests,omitempty"`
 }
 
 // FolderPlan compares a local directory with the existing folder that it is about to join. It

@@ -49,4 +49,6 @@ type LeaveResult struct {
 	DryRun       bool   `json:"dry_run"`
 	// Last is true if the cluster has no other machine.
 	Last bool `json:"last,omitempty"`
+	// Suspended is as in NodeRemoveResult.
+	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }

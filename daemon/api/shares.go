@@ -68,16 +68,21 @@ type Guest struct {
 	LastContact time.Time `json:"last_contact,omitzero"`
 }
 
+// ShareName identifies a share by its folder and its guest.
+type ShareName struct {
+	Folder string `json:"folder"`
+	Name   string `json:"name"`
+}
+
 // ShareAddRequest invites a guest to a folder.
 type ShareAddRequest struct {
 	Folder string `json:"folder"`
 	// Name is the name under which the guest's changes appear.
 	Name  string `json:"name"`
 	Write bool   `json:"write,omitempty"`
-	// Expires is a duration such as "30d", a date, a time or "never". Empty means "never".
-	Expires string `json:"expires,omitempty"`
-	// Quota is a size such as "5GB", or "none". Empty means "none".
-	Quota string `json:"quota,omitempty"`
+	// Expires and Quota are as in Guest.
+	Expires time.Time `json:"expires,omitzero"`
+	Quota   int64     `json:"quota,omitempty"`
 }
 
 // ShareInvitation is a new share and its single-use token.
@@ -96,9 +101,11 @@ type ShareSetRequest struct {
 	Folder string `json:"folder"`
 	Name   string `json:"name"`
 	Write  *bool  `json:"write,omitempty"`
-	// Expires and Quota are as in ShareAddRequest.
-	Expires string `json:"expires,omitempty"`
-	Quota   string `json:"quota,omitempty"`
+	// Quota is in bytes, and 0 removes the limit.
+	Quota *int64 `json:"quota,omitempty"`
+	// Expires and NeverExpires exclude each other.
+	Expires      time.Time `json:"expires,omitzero"`
+	NeverExpires bool      `json:"never_expires,omitempty"`
 	// Resume ends a suspension.
 	Resume bool `json:"resume,omitempty"`
 }

@@ -24,7 +24,7 @@ type Status struct {
 	// Unsubscribed names the cluster's folders that this node does not sync.
 	Unsubscribed []string  `json:"unsubscribed"`
 	Freshness    Freshness `json:"freshness"`
-	// NoticeReasons describes recent damage to this node's data and its repair.
+	// NoticeReasons describes recent damage to this node's data and its repair, and shares that need the owner.
 	NoticeReasons []*reason.Reason `json:"notice_reasons,omitempty"`
 	// Notices holds the text of each of NoticeReasons.
 	Notices []string    `json:"notices,omitempty"`
@@ -222,6 +222,8 @@ type FolderStatus struct {
 	// names the members that supplied the data.
 	ReceiveRate int64    `json:"receive_rate"`
 	Sources     []string `json:"sources"`
+	// Guests names those who have an active share of the folder.
+	Guests []string `json:"guests,omitempty"`
 	// Transfers lists the files that are using the network. Short transfers are left out.
 	Transfers []Transfer `json:"transfers,omitempty"`
 	// Share is set if someone else shares the folder with this machine. Replication is then nil.

@@ -138,6 +138,13 @@ func (s *Service) FolderRemove(ctx context.Context, r api.FolderRemoveRequest) (
 	if e != nil {
 		res.Path = e.Root()
 	}
+	shares, err := cluster.ShareNames(s.manager.opts.Machine, func(share meta.Share) bool { return share.Folder == rec.ID })
+	if err != nil {
+		return res, err
+	}
+	for _, share := range shares {
+		res.Guests = append(res.Guests, share.Name)
+	}
 	if r.DryRun {
 		return res, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node/admin"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	shareadmin "github.com/lockstep-sync/lockstep/daemon/share/admin"
 	"github.com/lockstep-sync/lockstep/daemon/storage/offload"
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 )
@@ -27,6 +28,9 @@ func (n *node) api() api.Handlers {
 	offloader := offload.New(offload.Options{
 		Machine: n.machine, Quorum: n.quorum, Folders: n.folders, Keepers: n.keepers,
 		Collector: n.collector, Checkpoints: n.checkpoints, WaitError: n.waiter.WaitError,
+	})
+	shares := shareadmin.New(shareadmin.Options{
+		Machine: n.machine, Members: n.members, Quorum: n.quorum, Proposer: n.proposer, Folders: n.folders, Host: n.host,
 	})
 	joiner := rejoin.NewJoiner(n.home, n.addresses, n.members, n.machine, n.standings, n.failed.send)
 
@@ -94,6 +98,11 @@ func (n *node) api() api.Handlers {
 	api.OpNodeSet.Handle(h, memberAdmin.NodeSet)
 	api.OpNodeLead.Handle(h, memberAdmin.NodeLead)
 	api.OpRecover.Handle(h, memberAdmin.Recover)
+
+	api.OpShareAdd.Handle(h, n.diagnostics.AdviseShare(shares.Add))
+	api.OpShareSet.Handle(h, shares.Set)
+	api.OpShareRemove.Handle(h, shares.Remove)
+	api.OpShares.Handle(h, shares.List)
 	return h
 }
 

@@ -20,6 +20,9 @@ func SampleSettings() string { return config.Sample() }
 // FormatRate formats bytes per second in the syntax of config.toml.
 func FormatRate(n int64) string { return config.FormatRate(n) }
 
+// ParseSize parses a number of bytes in the syntax of config.toml.
+func ParseSize(s string) (int64, error) { return config.ParseSize(s) }
+
 // FormatSize formats bytes in the syntax of config.toml.
 func FormatSize(n int64) string { return config.FormatSize(n) }
 

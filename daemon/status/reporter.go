@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
@@ -134,6 +135,11 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	} else {
 		st.Node.Reasons = r.Cluster.Interruptions.reasons(st.Folders)
 	}
+	shares, err := cluster.Shares(r.Machine)
+	if err != nil {
+		return st, err
+	}
+	addGuests(&st, shares, time.Now())
 	all, err := v.Folders()
 	for _, rec := range all {
 		if !rec.Removed && engines[rec.ID] == nil {

@@ -532,3 +532,11 @@ const (
 const (
 	Other Code = "other" // Detail
 )
+
+// Notices for the owner of a shared folder. Detail is the guest's name.
+const (
+	SharesSuspended   Code = "shares_suspended"    // Count, and the first one's Folder and Detail
+	GuestNearQuota    Code = "guest_near_quota"    // Folder, Detail, Bytes, TotalBytes
+	GuestNeedsAddress Code = "guest_needs_address" // Cause
+	GuestCannotReach  Code = "guest_cannot_reach"  // Cause
+)

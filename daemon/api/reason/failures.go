@@ -223,3 +223,11 @@ const (
 	DaemonUnresponsive  Code = "daemon_unresponsive"
 	UIOff               Code = "ui_off"
 )
+
+// Failures of commands that create, change or accept shares.
+const (
+	AcceptJoinToken Code = "accept_join_token"
+	NoSuchGuest     Code = "no_such_guest"
+	GuestNameTaken  Code = "guest_name_taken"
+	GuestExists     Code = "guest_exists" // Folder, Detail (the guest's name)
+)

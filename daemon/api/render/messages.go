@@ -26,6 +26,7 @@ var tables = []table{
 	guestMessages,
 	portMappingMessages,
 	tentativeMessages,
+	ownerMessages,
 	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,
 }
 

@@ -11,7 +11,8 @@ import (
 
 const autoSize = "auto"
 
-func sizeOf(s string) (int64, error) {
+// ParseSize parses a number of bytes, such as "500 MiB" or "20GB".
+func ParseSize(s string) (int64, error) {
 	n, err := humanize.ParseBytes(s)
 	if err != nil || n > 1<<60 || strings.Contains(s, ",") { // "1,5 GB" would be read as 15 GB.
 		return 0, fmt.Errorf(`invalid size %q: use a value such as "500 MiB" or "20 GB"`, s)
@@ -24,13 +25,13 @@ func (c *Config) setReserve(s string) error {
 		c.Reserve = vfs.AutoReserve
 		return nil
 	}
-	n, err := sizeOf(s)
+	n, err := ParseSize(s)
 	c.Reserve = vfs.Reserve(n)
 	return err
 }
 
 func (c *Config) setCacheSize(s string) (err error) {
-	c.CacheSize, err = sizeOf(s)
+	c.CacheSize, err = ParseSize(s)
 	return err
 }
 

@@ -186,6 +186,11 @@ func (s *Service) Recover(_ context.Context, r api.RecoverRequest) (api.RecoverR
 	case s.opts.Quorum.LogEmpty():
 		return res, reason.Errorf(reason.NothingToRecover, "%s: this machine has not received any cluster data yet", action)
 	}
+	suspended, err := cluster.ShareNames(s.opts.Machine, func(meta.Share) bool { return true })
+	if err != nil {
+		return res, err
+	}
+	res.Suspended = suspended
 	if !r.DryRun {
 		s.opts.Fail(&cluster.FatalError{Remedy: cluster.Recover, Reason: api.Message(reason.New(reason.RecoverRequested)), RemoveOthers: res.OthersRemoved})
 	}

@@ -21,6 +21,11 @@ const sendTimeout = 15 * time.Second
 func (s *Service) Leave(ctx context.Context, r api.LeaveRequest) (api.LeaveResult, error) {
 	res := api.LeaveResult{Name: s.opts.Members.Name(s.opts.Members.Self()), DryRun: r.DryRun}
 	res.Removed = s.opts.Quorum.Removed()
+	suspended, err := s.sharesGrantedBy(s.opts.Members.Self())
+	if err != nil {
+		return res, err
+	}
+	res.Suspended = suspended
 	if !res.Removed {
 		if err := s.depart(ctx, r, &res); err != nil {
 			return res, err

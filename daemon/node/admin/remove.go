@@ -40,6 +40,9 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 	if res.Admitted, err = s.opts.Members.AdmittedThrough(node); err != nil {
 		return res, err
 	}
+	if res.Suspended, err = s.sharesGrantedBy(node); err != nil {
+		return res, err
+	}
 	invites, err := s.opts.Admission.Invites(ctx, api.InvitesRequest{})
 	for _, inv := range invites {
 		if inv.Node != res.Name {
@@ -47,6 +50,10 @@ func (s *Service) NodeRemove(ctx context.Context, r api.NodeRemoveRequest) (api.
 		}
 	}
 	return res, err
+}
+
+func (s *Service) sharesGrantedBy(node id.Node) ([]api.ShareName, error) {
+	return cluster.ShareNames(s.opts.Machine, func(share meta.Share) bool { return share.GrantedBy(node) })
 }
 
 // findAndRemove removes the member or lost node that r names.

@@ -65,6 +65,13 @@ func (h handlers) folderMove(ctx context.Context, r api.FolderMoveRequest) (res 
 	return api.OpFolderMove.Call(ctx, h.node, r)
 }
 
+func (h handlers) shareAccept(ctx context.Context, r api.ShareAcceptRequest) (res api.ShareAcceptResult, err error) {
+	if r.Path, err = localPath(r.Path); err != nil {
+		return res, err
+	}
+	return api.OpShareAccept.Call(ctx, h.node, r)
+}
+
 type directoriesRequest struct {
 	Path api.RawPath `json:"path" doc:"An absolute path, or one that starts with ~. The default is the user's home directory."`
 }

@@ -71,6 +71,7 @@ func (h handlers) adapters() map[*api.Operation]adapter {
 		api.OpRemovedFolders.Operation:  asList(h.node, api.OpRemovedFolders),
 		api.OpFolderAdd.Operation:       adapt(h.folderAdd),
 		api.OpFolderMove.Operation:      adapt(h.folderMove),
+		api.OpShareAccept.Operation:     adapt(h.shareAccept),
 		api.OpFolderAllow.Operation:     adapt(h.folderAllow),
 		api.OpLog.Operation:             adapt(h.log),
 		api.OpShow.Operation:            adapt(h.show),

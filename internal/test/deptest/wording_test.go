@@ -15,7 +15,7 @@ const renderPackage = "daemon/api/render"
 // components report failures with package reason, and leave the advice to package render.
 var components = []string{
 	"daemon/storage", "daemon/history", "daemon/manager", "daemon/folder", "daemon/cluster", "daemon/network",
-	"daemon/home", "daemon/node/admin",
+	"daemon/home", "daemon/node/admin", "daemon/share/admin",
 }
 
 var (

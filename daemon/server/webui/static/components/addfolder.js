@@ -8,7 +8,7 @@ import { Dialog, notify } from "./actions.js";
 import { Field, Icon, Loaded, Notice } from "./basic.js";
 
 /** DirectoryField asks for a directory on the daemon's machine. */
-export function DirectoryField({ value, onValue, help }) {
+export function DirectoryField({ value, onValue, help, placeholder = "~/Documents" }) {
   const [browsing, setBrowsing] = useState(null);
   function open(path) {
     setBrowsing(path);
@@ -17,7 +17,7 @@ export function DirectoryField({ value, onValue, help }) {
   return html`<${Field}
       label="Directory"
       help=${help}
-      placeholder="~/Documents"
+      placeholder=${placeholder}
       required
       value=${value}
       onValue=${onValue}

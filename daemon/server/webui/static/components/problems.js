@@ -141,6 +141,7 @@ function remedy(problem, status) {
     case "local_only_changes":
       return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder.local_only };
     case "paths_blocked":
+      if (folder.share) return { hint: "", paths: folder.blocked }; // The ignore rules are the owner's.
       return {
         hint: "Fix the cause and syncing resumes, or ignore these paths",
         actions: link(folderURL(folder.name, "settings", "", { focus: "rules" }), "Edit ignore rules"),

@@ -3,6 +3,7 @@ import { call } from "../lib/api.js";
 import { bytes, count, dateTime, number } from "../lib/format.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
+import { shareOf } from "../lib/status.js";
 import { html, useEffect, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { Badge, Card, Field, Loaded, Notice, Sentence } from "./basic.js";
@@ -21,6 +22,7 @@ function Remaining({ of }) {
 /** PurgeOption offers to purge a path. It is folded away, because purging is rare and destructive. */
 export function PurgeOption({ folder, path }) {
   const [open, setOpen] = useState(false);
+  if (shareOf(folder)) return null;
   return html`<div class="inline end">
     ${open && html`<button class="danger" onClick=${() => openDialog(PurgeDialog, { folder, path })}>Purge from history…</button>`}
     <button class="quiet" aria-expanded=${open} onClick=${() => setOpen(!open)}>Advanced</button>

@@ -60,6 +60,7 @@ function measure(status, previous) {
 /** folderState returns a label and a tone. Only the daemon decides whether a folder is in sync. */
 export function folderState(folder) {
   if (live.value.error) return { label: "Unknown", tone: "neutral" };
+  if (folder.share?.state === "stopped") return { label: "Share stopped", tone: "warn" };
   if (folder.state === "halted") return { label: "Stopped", tone: "bad" };
   if (folder.state === "paused") return { label: "Paused", tone: "neutral" };
   if (["folder_superseded", "folder_split"].includes(folder.reasons[0].code)) return { label: "Out of sync", tone: "bad" };
@@ -81,4 +82,23 @@ export function totalsNote({ state, local_changes, tentative }) {
   const hasSaves = tentative?.own_saves > 0 || tentative?.carried_saves > 0;
   const isCutOff = state === "offline" && local_changes > 0;
   return hasSaves || isCutOff ? " (not counting queued saves)" : "";
+}
+
+/** accessName describes the rights of a guest, or of an accepted share. */
+export const accessName = ({ write }) => (write ? "Read and write" : "Read only");
+
+/** sharingNote follows a folder's size, and says who shares it or with whom it is shared. */
+export function sharingNote({ share, guests = [] }) {
+  if (share) return ` · Shared by ${share.owner}, ${accessName(share).toLowerCase()}`;
+  if (guests.length === 0) return "";
+  return ` · Shared with ${guests.length > 3 ? `${guests.length} guests` : guests.join(", ")}`;
+}
+
+/** shareOf returns the share through which this machine has the named folder, if it is someone else's. */
+export const shareOf = (name) => live.value.status?.folders.find((folder) => folder.name === name)?.share;
+
+/** canEdit reports whether changes to the named folder can be sent, so that undoing and restoring work. */
+export function canEdit(name) {
+  const share = shareOf(name);
+  return !share || (share.write && share.state !== "stopped");
 }

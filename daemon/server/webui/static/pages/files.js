@@ -13,6 +13,7 @@ import { useDebounced, useStore } from "../lib/hooks.js";
 import { PAGE_SIZE, useListing } from "../lib/listing.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
+import { canEdit } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
 const kindIcons = { directory: "folder", file: "file", symlink: "link" };
@@ -132,7 +133,7 @@ export function Files({ folder, path, query }) {
       download(versionAt(name, entryPath, shown), entry.kind === "directory" ? "zip-link" : "link");
     return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${linkTo(entry)} event=${entry} select=${select} notHere=${isMarked(entryPath)}>
       ${entry.kind !== "symlink" && html`<${Button} class="quiet" icon="download" title="Download" aria-label="Download ${label}" action=${save} />`}
-      ${past && html`<${Button} class="quiet" icon="rotate-ccw" title="Restore" aria-label="Restore ${label}" action=${restore(entryPath)} />`}
+      ${past && canEdit(name) && html`<${Button} class="quiet" icon="rotate-ccw" title="Restore" aria-label="Restore ${label}" action=${restore(entryPath)} />`}
     <//>`;
   }
   function tile(entry, i) {
@@ -162,9 +163,7 @@ export function Files({ folder, path, query }) {
     ? html`<button aria-label="Restore selected" disabled=${!shown} onClick=${apply("rollback", revision(shown))}>Restore</button>`
     : html`<button aria-label="Undo selected" title="Undo the last change to each" onClick=${apply("undo")}>Undo</button>`;
   const pastActions = html`<a class="button" href=${urlWith({ rev: null, time: null })}>Back to now</a>
-    <button disabled=${!shown} onClick=${restore(path)}>
-      ${path ? "Restore this directory" : "Roll back to here"}
-    </button>`;
+    ${canEdit(name) && html`<button disabled=${!shown} onClick=${restore(path)}>${path ? "Restore this directory" : "Roll back to here"}</button>`}`;
   return html`${
       past &&
       html`<${Notice} actions=${pastActions}>
@@ -196,7 +195,7 @@ export function Files({ folder, path, query }) {
     <//>
     <${SelectionBar} selection=${selection} all=${view === "grid" && pages.data && selectPage(pages.data.items)}>
       <${Button} class="primary" aria-label="Download selected" disabled=${!shown} action=${() => zip(selection.paths)}>Download<//>
-      ${goBack}
+      ${canEdit(name) && goBack}
     <//>
     ${past && path && html`<${PurgeOption} folder=${name} path=${path} />`}`;
 }
@@ -238,7 +237,7 @@ export function Deleted({ folder }) {
       >`;
     const select = selection.checkbox(`Select ${display(path)}`, [path]);
     return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted} select=${select}>
-      ${entry.purged ? html`<${Badge} label="Purged" />` : actions}
+      ${entry.purged ? html`<${Badge} label="Purged" />` : canEdit(name) && actions}
     <//>`;
   }
   function table(page) {
@@ -253,9 +252,9 @@ export function Deleted({ folder }) {
       ><${ListingNote} pages=${pages} /><${Loaded} from=${pages}>${table}<//><${ListingPager} pages=${pages}
     /><//>
     <${SelectionBar} selection=${selection}>
-      <button class="primary" aria-label="Recover selected" onClick=${() => applyToSelection(selection, pages, { folder: name, operation: "undelete" })}>Recover</button>
+      <button class="primary" aria-label="Recover selected" disabled=${!canEdit(name)} onClick=${() => applyToSelection(selection, pages, { folder: name, operation: "undelete" })}>Recover</button>
     <//>
-    <${Purges} folder=${name} />`;
+    ${!folder.share && html`<${Purges} folder=${name} />`}`;
 }
 
 /** EntryTable lists EntryRows. If onOrder is set, its headings change the order, which is a key of orders. */

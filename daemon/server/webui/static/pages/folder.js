@@ -8,10 +8,11 @@ import { IgnoredHere, StillSynced } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
-import { folderState, totalsNote } from "../lib/status.js";
+import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { Deleted, Files } from "./files.js";
 import { Settings } from "./settings.js";
+import { Sharing } from "./sharing.js";
 import { Space } from "./space.js";
 import { Timeline } from "./timeline.js";
 import { Versions } from "./versions.js";
@@ -23,17 +24,18 @@ const pages = new Map(
     versions: Versions,
     deleted: Deleted,
     space: Space,
+    sharing: Sharing,
     settings: Settings,
   }),
 );
-const tabs = { files: "Files", timeline: "Timeline", deleted: "Deleted", space: "Space", settings: "Settings" };
+const tabs = { files: "Files", timeline: "Timeline", deleted: "Deleted", space: "Space", sharing: "Sharing", settings: "Settings" };
 
 export function Folder({ status, folder, tab, path, query }) {
   const current = Object.hasOwn(tabs, tab) ? tab : "files";
   return html`<${PageHeader}
       title=${folder.name}
       badge=${html`<${Badge} ...${folderState(folder)} />`}
-      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}"
+      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}"
     >
       <${PauseButton} folder=${folder} />
     <//>

@@ -1,12 +1,13 @@
 import { Button, Dialog, notify, openDialog } from "../components/actions.js";
 import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
+import { Command } from "../components/command.js";
 import { Invites } from "../components/invites.js";
 import { call } from "../lib/api.js";
 import { bytes, count, dateTime } from "../lib/format.js";
 import { useLoad, useStore } from "../lib/hooks.js";
 import { live } from "../lib/status.js";
-import { html, useRef, useState } from "../lib/view.js";
-import { LeaveDialog } from "./setup.js";
+import { html, useState } from "../lib/view.js";
+import { LeaveDialog, SuspendedShares } from "./setup.js";
 
 export function Machines({ status }) {
   const { cluster, messages } = status;
@@ -103,7 +104,8 @@ export const InviteButton = (props) =>
 const INVITE_TTL_NS = 3600e9;
 
 function InviteDialog() {
-  const { folders, cluster } = useStore(live).status;
+  const { folders: all, cluster } = useStore(live).status;
+  const folders = all.filter((folder) => !folder.share);
   const [known] = useState(cluster.nodes.map((member) => member.id));
   const [folder, setFolder] = useState(folders[0]?.name ?? "Lockstep");
   const invite = useLoad((signal) => call("invite", { role: "auto", ttl_ns: INVITE_TTL_NS }, signal));
@@ -116,25 +118,12 @@ function InviteDialog() {
       <p>Or run <code>lockstep ui</code> there, and paste the command as the invite.</p>
       ${notice && html`<p class="muted"><${Sentence} text=${notice} /></p>`}
       <${Notice} tone="warn"
-        >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}.<//
+        >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}.
+        To give a friend just one folder, use that folder's Sharing tab instead.<//
       >`;
   return html`<${Dialog} title="Invite a machine">
     ${joined ? html`<${Notice} role="status">${joined.name} has joined.<//>` : html`<${Loaded} from=${invite}>${instructions}<//>`}
   <//>`;
-}
-
-function Command({ text }) {
-  const ref = useRef();
-  const [copied, setCopied] = useState(false);
-  async function copy() {
-    getSelection().selectAllChildren(ref.current);
-    if (!navigator.clipboard) return; // It is missing on plain HTTP, except on loopback.
-    await navigator.clipboard.writeText(text);
-    setCopied(true);
-  }
-  return html`<div class="command">
-    <code ref=${ref}>${text}</code><${Button} icon="copy" action=${copy}>${copied ? "Copied" : "Copy"}<//>
-  </div>`;
 }
 
 const votes = { auto: "Automatic", always: "Prefer this machine", never: "Never" };
@@ -186,6 +175,7 @@ function RemoveDialog({ member }) {
   >
     <p>It stops syncing and keeps the files that it has. It needs a new invite to come back.</p>
     <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
+    <${SuspendedShares} shares=${preview.data?.suspended_shares} />
     ${preview.data?.admitted?.length > 0 && html`<p>These machines joined through it, and keep their access: ${preview.data.admitted.map(({ name }) => name).join(", ")}.</p>`}
     ${
       atRisk.length > 0 &&

@@ -1,3 +1,4 @@
+import { AcceptShareDialog } from "../components/acceptshare.js";
 import { Button, openDialog } from "../components/actions.js";
 import { AddFolderDialog } from "../components/addfolder.js";
 import { Alerts } from "../components/alerts.js";
@@ -11,7 +12,7 @@ import { StillSynced } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
-import { folderState, totalsNote } from "../lib/status.js";
+import { folderState, sharingNote, totalsNote } from "../lib/status.js";
 import { html } from "../lib/view.js";
 import { InviteButton, MachineRow } from "./machines.js";
 
@@ -25,6 +26,7 @@ export function Overview({ status }) {
       title="Overview"
       subtitle="${count(folders.length, "folder")} on ${node.name} · ${online} of ${count(cluster.nodes.length, "machine")} online"
     >
+      <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>
       <${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
     <//>
     <${Banners}>
@@ -68,7 +70,7 @@ function FolderRow({ folder, status }) {
         <a class="title" href=${folderURL(name)}>${name}</a><${Badge} ...${folderState(folder)} />
         ${lacksCopies(replication) && html`<${Badge} tone="warn" label="Too few copies" />`}
       </div>
-      <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}</p>
+      <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}${totalsNote(folder)}${sharingNote(folder)}</p>
       <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>
       <p class="muted"><${Sentence} text=${replication?.summary} /></p>
       ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}

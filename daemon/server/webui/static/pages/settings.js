@@ -32,28 +32,24 @@ const fields = {
   },
 };
 
-export function Settings({ folder: { name }, query }) {
+export function Settings({ folder: { name, share, guests }, query }) {
   const settings = useLoad((signal) => call("folder/set", { name }, signal));
-  const rules = useLoad((signal) => call("ignore/get", { folder: name }, signal));
   const group = (title, scope) =>
     html`<${Card} title=${title}>
       <${Loaded} from=${settings}
         >${(data) => html`<${SettingsForm} name=${name} settings=${data.settings.filter((s) => s.scope === scope)} />`}<//
       >
     <//>`;
-  return html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
-    <${Card} title="Ignore rules"
-      ><${Loaded} from=${rules}
-        >${(data) => html`<${IgnoreForm} name=${name} rules=${data} focus=${query.focus === "rules"} />`}<//
-      ><//
-    >
+  const own = html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
+    <${IgnoreRules} name=${name} focus=${query.focus === "rules"} />`;
+  return html`${share ? group("On this machine", "node") : own}
     <${Card}>
       <div class="padded inline">
         <div class="grow">
           <h2>Stop syncing here</h2>
           <p class="muted">The files stay on this machine, and the other machines keep syncing.</p>
         </div>
-        <button class="danger" onClick=${() => openDialog(RemoveDialog, { name })}>Remove folder</button>
+        <button class="danger" onClick=${() => openDialog(RemoveDialog, { name, share, guests })}>Remove folder</button>
       </div>
     <//>`;
 }
@@ -89,6 +85,13 @@ function SettingsForm({ name, settings }) {
   <//>`;
 }
 
+function IgnoreRules({ name, focus }) {
+  const rules = useLoad((signal) => call("ignore/get", { folder: name }, signal));
+  return html`<${Card} title="Ignore rules"
+    ><${Loaded} from=${rules}>${(data) => html`<${IgnoreForm} name=${name} rules=${data} focus=${focus} />`}<//><//
+  >`;
+}
+
 function IgnoreForm({ name, rules, focus }) {
   const [saved, setSaved] = useState(rules);
   const [text, setText] = useState(rules.text);
@@ -113,13 +116,14 @@ function IgnoreForm({ name, rules, focus }) {
   <//>`;
 }
 
-function RemoveDialog({ name }) {
+function RemoveDialog({ name, share, guests }) {
   async function remove() {
     await call("folder/rm", { name });
     notify(`This machine no longer syncs ${name}`);
     navigate("#/");
   }
   return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
-    <p>No files are deleted. You can add the folder again later.</p>
+    <p>No files are deleted. ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}</p>
+    ${guests && html`<p>It stays shared with ${guests.join(", ")}. To end that, use the Sharing tab first.</p>`}
   <//>`;
 }

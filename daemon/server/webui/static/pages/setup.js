@@ -1,5 +1,6 @@
 // The page of a machine that belongs to no cluster, and the dialog that takes it out of one.
-import { Dialog, Form } from "../components/actions.js";
+import { AcceptShareDialog, InvitationField, invitationIn } from "../components/acceptshare.js";
+import { Dialog, Form, openDialog } from "../components/actions.js";
 import { Card, Field, Loaded, Notice } from "../components/basic.js";
 import { call } from "../lib/api.js";
 import { Store, useLoad, useStore } from "../lib/hooks.js";
@@ -17,7 +18,7 @@ const departure = new Store(null);
 const tokenIn = (text) => text.match(/lockstep\d+-\S+/)?.[0] ?? text;
 
 export function SetUp() {
-  const [joining, setJoining] = useState(false);
+  const [way, setWay] = useState("begin");
   const [invite, setInvite] = useState("");
   const [name, setName] = useState("");
   const left = useStore(departure);
@@ -26,21 +27,25 @@ export function SetUp() {
   }, []);
 
   async function setUp() {
+    // A guest begins a cluster of its own, even if it has taken its invitation for an invite.
+    const invitation = way !== "begin" && invitationIn(invite);
+    if (way === "accept" && !invitation) throw new Error("this is not an invitation to a shared folder, which begins with lockstep-share");
+    navigate("#/"); // Later, this would close the dialog.
     settingUp.set(true);
     try {
-      await call("setup", { name: name.trim(), token: joining ? tokenIn(invite) : "" });
+      await call("setup", { name: name.trim(), token: way === "join" && !invitation ? tokenIn(invite) : "" });
       // If the machine cannot catch up, the overview says why.
       await call("status", { linearizable: true }).catch(() => {});
       live.set({ ...live.value, needsSetUp: false });
       departure.set(null);
-      navigate("#/");
+      if (invitation) openDialog(AcceptShareDialog, { invitation });
     } finally {
       settingUp.set(false);
     }
   }
 
   const choice = (value, label) =>
-    html`<button type="button" aria-pressed=${joining === value} onClick=${() => setJoining(value)}>${label}</button>`;
+    html`<button type="button" aria-pressed=${way === value} onClick=${() => setWay(value)}>${label}</button>`;
   const inviteField = html`<${Field}
     label="Invite"
     placeholder="lockstep1-…"
@@ -51,12 +56,14 @@ export function SetUp() {
   />`;
   return html`${left && html`<${Departure} ...${left} />`}
     <${Card}>
-      <${Form} submit=${joining ? "Join" : "Begin"} action=${setUp}>
+      <${Form} submit=${{ begin: "Begin", join: "Join", accept: "Continue" }[way]} action=${setUp}>
         <h1>Set up this machine</h1>
         <div class="segmented" role="group" aria-label="How to start">
-          ${choice(false, "This is my first")}${choice(true, "I have an invite")}
+          ${choice("begin", "This is my first")}${choice("join", "I have an invite")}${choice("accept", "Accept a share")}
         </div>
-        ${joining ? inviteField : html`<p>Begin here. Next, you add a folder and invite your other machines.</p>`}
+        ${way === "begin" && html`<p>Begin here. Next, you add a folder and invite your other machines.</p>`}
+        ${way === "join" && inviteField}
+        ${way === "accept" && html`<${InvitationField} value=${invite} onValue=${setInvite} />`}
         <${Field}
           label="Name of this machine"
           placeholder="laptop"
@@ -90,6 +97,13 @@ function risksOf({ unsent, files_at_risk, history_at_risk, cut_off }) {
   ].filter(Boolean);
 }
 
+/** SuspendedShares names the shares that a machine's removal would suspend. */
+export function SuspendedShares({ shares }) {
+  if (!shares?.length) return null;
+  const names = shares.map(({ folder, name }) => `${name} (${folder})`).join(", ");
+  return html`<p>It granted the shares with these guests, which are suspended until you resume them: ${names}.</p>`;
+}
+
 export function LeaveDialog() {
   const preview = useLoad((signal) => call("leave", { force: true, dry_run: true }, signal));
   const [force, setForce] = useState(false);
@@ -105,6 +119,7 @@ export function LeaveDialog() {
   }
   return html`<${Dialog} title="Leave the cluster?" submit="Leave" danger action=${leave} disabled=${!preview.data}>
     <p>This machine stops syncing and keeps its files. It needs a new invite to come back.</p>
+    ${!preview.data?.last && html`<${SuspendedShares} shares=${preview.data?.suspended_shares} />`}
     <${Loaded} from=${preview}>${warnings}<//>
   <//>`;
 }

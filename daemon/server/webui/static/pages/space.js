@@ -14,8 +14,8 @@ export function Space({ folder }) {
   const describe = ({ folders, largest, checkpoints }) =>
     html`<p class="padded">
         The history of ${name} takes <strong>${bytes(folders[0].stored_bytes)}</strong> on this
-        machine${!folder.only && `, beside ${bytes(folders[0].working_bytes)} of current files`}. To keep less, change
-        ${" "}<a href=${folderURL(name, "settings")}>History to keep</a>.
+        machine${!folder.only && `, beside ${bytes(folders[0].working_bytes)} of current files`}.
+        ${!folder.share && html` To keep less, change <a href=${folderURL(name, "settings")}>History to keep</a>.`}
       </p>
       ${checkpoints > 0 &&
       html`<p class="padded">

@@ -9,6 +9,7 @@ import { clock, count, dateTime, day, number, revisionName, revisionTitle } from
 import { useLoad, usePages } from "../lib/hooks.js";
 import { display, pathOf, target } from "../lib/path.js";
 import { folderURL, navigate } from "../lib/router.js";
+import { canEdit } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
 const SAMPLE_SIZE = 3;
@@ -102,8 +103,8 @@ function Commit({ folder, head, commit, tags }) {
     </div>
     <div class="inline">
       <a class="button" aria-label="Browse ${revisionName(rev)}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
-      <button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>
-      ${hasSuccessor && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
+      ${canEdit(folder) && html`<button aria-label=${undoLabel} onClick=${() => openDialog(UndoDialog, { folder, rev })}>Undo</button>`}
+      ${hasSuccessor && canEdit(folder) && html`<button aria-label="Roll back to here, ${revisionName(rev)}" onClick=${rollBack}>Roll back to here</button>`}
     </div>
   </li>`;
 }

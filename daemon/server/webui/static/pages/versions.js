@@ -10,6 +10,7 @@ import { bytes, dateTime, revisionTitle } from "../lib/format.js";
 import { useLoad, usePages, useStore } from "../lib/hooks.js";
 import { display, pathOf, target, versionAt } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
+import { canEdit } from "../lib/status.js";
 import { html, useState } from "../lib/view.js";
 
 const hasContent = (version) => version?.kind === "file" && version.action !== "delete" && !version.to && !version.purged;
@@ -79,7 +80,7 @@ function Version({ folder, version, previous, latest, mode, setMode }) {
   }
   if (version.action === "delete") {
     return html`<${Empty} icon="trash" title="Deleted on ${version.node}">
-      ${previous && !previous.purged && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
+      ${previous && !previous.purged && canEdit(folder) && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
     <//>`;
   }
   if (version.purged) return html`<${Empty} icon="trash" title="This version was purged" />`;
@@ -115,7 +116,7 @@ function Version({ folder, version, previous, latest, mode, setMode }) {
       }
       <div class="inline">
         ${hasContent(version) && html`<${Button} icon="download" action=${() => download(content(version))}>Download<//>`}
-        ${!isLatest && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${path !== pathOf(latest) && " under old name"}<//>`}
+        ${!isLatest && canEdit(folder) && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${path !== pathOf(latest) && " under old name"}<//>`}
       </div>
     </header>
     ${preview()}`;

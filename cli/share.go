@@ -1,0 +1,449 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/cli/timespec"
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+)
+
+func newShareCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "share",
+		Short: "Share one folder with someone else, or accept a share",
+		Long: `Give another person, a work laptop or a rented server one folder, read-only or
+read-write. Such a guest sees nothing of your other folders, or of this folder's
+past. To add a machine that you trust with everything, use "lockstep invite".`,
+		Example: `  lockstep share add photos alice --write
+  lockstep share accept TOKEN ~/photos`,
+	}
+	cmd.AddCommand(newShareAddCommand(a), newShareAcceptCommand(a), newShareLsCommand(a), newShareSetCommand(a), newShareRmCommand(a))
+	return requireSubcommand(cmd)
+}
+
+// shareLimits holds the flags that limit a share. Each is empty if it was not given.
+type shareLimits struct{ expires, quota string }
+
+func (l *shareLimits) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&l.expires, "expires", "", "end the share at `TIME`: 30d, 2027-06-30 or never")
+	cmd.Flags().StringVar(&l.quota, "quota", "", "let the guest add `SIZE` in all: 500MiB, 5GiB or none")
+}
+
+// expiry returns the time that --expires names, or zero for never.
+func (l shareLimits) expiry(now time.Time) (time.Time, error) {
+	if l.expires == "" || l.expires == "never" {
+		return time.Time{}, nil
+	}
+	if age, ok := timespec.ParseAge(l.expires); ok && age > 0 {
+		return now.Add(age), nil
+	}
+	if t, ok := timespec.Parse(l.expires, now); ok && t.After(now) {
+		return t, nil
+	}
+	return time.Time{}, badUsage("invalid --expires %q: use a duration such as 12h or 30d, a future date such as %s, or never",
+		l.expires, now.AddDate(0, 1, 0).Format(time.DateOnly))
+}
+
+// bytes returns the size that --quota names, or 0 for none.
+func (l shareLimits) bytes() (int64, error) {
+	if l.quota == "" || l.quota == "none" {
+		return 0, nil
+	}
+	n, err := node.ParseSize(l.quota)
+	if err != nil || n == 0 { // Someone who types 0 does not mean unlimited.
+		return 0, badUsage("invalid --quota %q: use a size such as 500MiB or 5GiB, or none", l.quota)
+	}
+	return n, nil
+}
+
+func newShareAddCommand(a *app) *cobra.Command {
+	var write bool
+	var limits shareLimits
+	cmd := &cobra.Command{
+		Use:   "add FOLDER NAME",
+		Short: "Invite a guest to one folder",
+		Long: `Print an invitation to FOLDER, which the guest passes to "lockstep share accept".
+It works once, for one machine, within seven days. Anyone who has it can use it.
+The guest's changes appear in history under NAME. Running this again before the
+guest has accepted replaces the invitation.
+
+The guest gets the files that the folder has now, and every version from now on.
+It must be able to connect to one of your machines.
+
+A quota counts all that the guest has ever added, because history keeps it.`,
+		Example: `  lockstep share add photos alice
+  lockstep share add trip bob --write --quota 5GiB --expires 30d`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runShareAdd(cmd.Context(), a, api.ShareAddRequest{Folder: folderArg(args[0]), Name: args[1], Write: write}, limits)
+		},
+	}
+	cmd.Flags().BoolVar(&write, "write", false, "let the guest add, change and delete files")
+	limits.flags(cmd)
+	return cmd
+}
+
+// folderArg returns the name in a FOLDER argument, which may end in a colon.
+func folderArg(arg string) string { return strings.TrimSuffix(arg, ":") }
+
+func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shareLimits) (err error) {
+	if r.Expires, err = limits.expiry(a.env.now()); err != nil {
+		return err
+	}
+	if r.Quota, err = limits.bytes(); err != nil {
+		return err
+	}
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	invitation, err := api.OpShareAdd.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, invitation)
+	}
+	fmt.Fprint(a.out.stderr, explainInvitation(invitation))
+	_, err = fmt.Fprintln(a.out.stdout, invitation.Token)
+	return err
+}
+
+// explainInvitation says what the guest will see, and how it accepts.
+func explainInvitation(inv api.ShareInvitation) string {
+	var sb strings.Builder
+	say := func(format string, args ...any) { wrapPhrase(&sb, "", 2, fmt.Sprintf(format, args...)) }
+	say("invited %s to %s: %s", inv.Name, inv.Folder, shareTerms(inv.Guest))
+	if inv.Replaced {
+		say("the earlier invitation for %s no longer works", inv.Name)
+	}
+	say("%s will see the files that %s has now, all later versions, and the names and addresses of your machines", inv.Name, inv.Folder)
+	say("%s will not see your other folders, earlier versions, files that are already deleted, or ignored files that have never synced", inv.Name)
+	if inv.Notice != "" {
+		wrapPhrase(&sb, "warning: ", 2, oneLine(inv.Notice))
+	}
+	say("send this invitation privately; it works once, until %s", formatTime(inv.AcceptBy))
+	say("on the guest's machine, run: lockstep share accept TOKEN PATH")
+	return sb.String()
+}
+
+func accessLabel(write bool) string {
+	if write {
+		return "read-write"
+	}
+	return "read-only"
+}
+
+// shareTerms describes a guest's rights and limits.
+func shareTerms(g api.Guest) string {
+	terms := accessLabel(g.Write)
+	if g.Quota > 0 {
+		terms += ", with a quota of " + size(g.Quota)
+	}
+	if !g.Expires.IsZero() {
+		terms += ", until " + formatTime(g.Expires)
+	}
+	return terms
+}
+
+type shareSetOptions struct {
+	write, readOnly, resume bool
+	limits                  shareLimits
+}
+
+func newShareSetCommand(a *app) *cobra.Command {
+	var o shareSetOptions
+	cmd := &cobra.Command{
+		Use:   "set FOLDER NAME",
+		Short: "Change a guest's rights, quota or expiry",
+		Long: `Change the share of FOLDER with the guest NAME. What you do not name stays as it
+is. A guest whose share has expired continues if you extend it.
+
+Removing a machine suspends the shares that it created or last changed, and
+"lockstep recover" suspends all shares. Use --resume for those you still want.`,
+		Example: `  lockstep share set photos alice --write --quota 10GiB
+  lockstep share set trip bob --read-only --expires never`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("write") && !o.write {
+				o.readOnly = true
+			}
+			r, err := o.request(folderArg(args[0]), args[1], a.env.now())
+			if err != nil {
+				return err
+			}
+			return runShareSet(cmd.Context(), a, r)
+		},
+	}
+	cmd.Flags().BoolVar(&o.write, "write", false, "let the guest add, change and delete files")
+	cmd.Flags().BoolVar(&o.readOnly, "read-only", false, "stop taking the guest's changes")
+	cmd.Flags().BoolVar(&o.resume, "resume", false, "resume a suspended share")
+	o.limits.flags(cmd)
+	return cmd
+}
+
+func (o shareSetOptions) request(folder, name string, now time.Time) (api.ShareSetRequest, error) {
+	r := api.ShareSetRequest{Folder: folder, Name: name, Resume: o.resume, NeverExpires: o.limits.expires == "never"}
+	switch {
+	case o == shareSetOptions{}:
+		return r, badUsage("share set: say what to change: --write, --read-only, --quota, --expires or --resume")
+	case o.write && o.readOnly:
+		return r, badUsage("share set: --write and --read-only cannot be used together")
+	case o.write || o.readOnly:
+		r.Write = &o.write
+	}
+	quota, err := o.limits.bytes()
+	if err != nil {
+		return r, err
+	}
+	if o.limits.quota != "" {
+		r.Quota = &quota
+	}
+	r.Expires, err = o.limits.expiry(now)
+	return r, err
+}
+
+func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	g, err := api.OpShareSet.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, g)
+	}
+	fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", g.Folder, g.Name, shareTerms(g))
+	return printShareAdvice(a.out.stdout, []api.Guest{g})
+}
+
+// printShareAdvice says how to revive the first share that is suspended, and the first that has expired.
+func printShareAdvice(w io.Writer, guests []api.Guest) error {
+	var sb strings.Builder
+	advised := make(map[api.GuestState]bool)
+	for _, g := range guests {
+		var format string
+		switch {
+		case advised[g.State]:
+			continue
+		case g.State == api.GuestSuspended:
+			format = "the share with %[2]s is suspended; to resume it, run `lockstep share set %[1]s %[2]s --resume`"
+		case g.State == api.GuestExpired && g.Accepted:
+			format = "the share with %[2]s has expired; to extend it, run `lockstep share set %[1]s %[2]s --expires TIME`"
+		case g.State == api.GuestExpired:
+			format = "the invitation for %[2]s has expired; for a new one, run `lockstep share add %[1]s %[2]s`"
+		default:
+			continue
+		}
+		advised[g.State] = true
+		wrapPhrase(&sb, "", 2, fmt.Sprintf(format, g.Folder, g.Name))
+	}
+	_, err := io.WriteString(w, sb.String())
+	return err
+}
+
+func newShareRmCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "rm FOLDER NAME",
+		Short: "Revoke a guest's access or invitation",
+		Long: `Stop sharing FOLDER with the guest NAME. The guest keeps the files that it has,
+and its changes stay in your history. A machine of yours that is cut off from
+the others lets the guest read until it hears of this.
+
+To give up a folder that someone shares with you, use "lockstep folder rm".`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runShareRm(cmd.Context(), a, api.ShareRemoveRequest{Folder: folderArg(args[0]), Name: args[1]})
+		},
+	}
+}
+
+func runShareRm(ctx context.Context, a *app, r api.ShareRemoveRequest) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	g, err := api.OpShareRemove.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	if a.out.json {
+		return printJSON(a.out.stdout, g)
+	}
+	format := "revoked the invitation to %s for %s\n"
+	if g.Accepted {
+		format = "stopped sharing %s with %s, who keeps the files received so far\n"
+	}
+	_, err = fmt.Fprintf(a.out.stdout, format, g.Folder, g.Name)
+	return err
+}
+
+func newShareLsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls [FOLDER]",
+		Short: "List your guests, and the folders that others share with you",
+		Args:  cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runShareLs(cmd.Context(), a, api.SharesRequest{Folder: folderArg(strings.Join(args, ""))})
+		},
+	}
+}
+
+func runShareLs(ctx context.Context, a *app, r api.SharesRequest) error {
+	svc, err := a.daemon.service()
+	if err != nil {
+		return err
+	}
+	shares, err := api.OpShares.Call(ctx, svc, r)
+	if err != nil {
+		return err
+	}
+	w := a.out.stdout
+	if a.out.json {
+		return printJSON(w, shares)
+	}
+	if len(shares.Guests)+len(shares.Accepted) == 0 {
+		_, err := fmt.Fprintln(w, "nothing is shared; invite a guest with `lockstep share add FOLDER NAME`")
+		return err
+	}
+	if len(shares.Guests) > 0 {
+		if err := printGuests(w, shares.Guests); err != nil {
+			return err
+		}
+	}
+	if len(shares.Accepted) == 0 {
+		return nil
+	}
+	if len(shares.Guests) > 0 {
+		fmt.Fprintln(w)
+	}
+	return printAcceptedShares(w, shares.Accepted)
+}
+
+func printGuests(w io.Writer, guests []api.Guest) error {
+	t := newTable("FOLDER", "GUEST", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT")
+	for _, g := range guests {
+		expires := g.Expires
+		if !g.Accepted {
+			expires = g.AcceptBy
+		}
+		t.add(g.Folder, g.Name, string(g.State), accessLabel(g.Write), usageLabel(g.Used, g.Quota), formatMinute(expires), contactLabel(g.Online, g.LastContact))
+	}
+	if err := t.print(w); err != nil {
+		return err
+	}
+	return printShareAdvice(w, guests)
+}
+
+func printAcceptedShares(w io.Writer, folders []api.SharedFolder) error {
+	t := newTable("FOLDER", "SHARED BY", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT")
+	for _, f := range folders {
+		s := f.Share
+		t.add(f.Name, printable(s.Owner), string(s.State), accessLabel(s.Write), usageLabel(s.Used, s.Quota), formatMinute(s.Expires),
+			contactLabel(s.State == api.LinkConnected, s.LastContact))
+	}
+	return t.print(w)
+}
+
+func usageLabel(used, quota int64) string {
+	if quota == 0 {
+		return size(used)
+	}
+	return size(used) + " of " + size(quota)
+}
+
+func contactLabel(online bool, last time.Time) string {
+	if online {
+		return "now"
+	}
+	return formatMinute(last)
+}
+
+// formatMinute is like formatTime without the seconds.
+func formatMinute(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.Local().Format("2006-01-02 15:04")
+}
+
+// writeSharing says who shares a folder with this machine, or with whom it is shared.
+func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
+	if len(f.Guests) > 0 {
+		wrapPhrase(w, indent, len(indent), "shared with "+listNames(f.Guests))
+	}
+	s := f.Share
+	if s == nil {
+		return
+	}
+	text := fmt.Sprintf("shared by %q, %s", s.Owner, accessLabel(s.Write))
+	if s.Write && s.Quota > 0 {
+		text += ", " + usageLabel(s.Used, s.Quota) + " used"
+	}
+	if !s.Expires.IsZero() {
+		text += ", until " + formatMinute(s.Expires)
+	}
+	wrapPhrase(w, indent, len(indent), text)
+}
+
+// listNames joins names, and abbreviates a long list.
+func listNames(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// printSuspendedShares names the shares that a command has suspended, or would in a dry run.
+func printSuspendedShares(w io.Writer, shares []api.ShareName, dryRun bool) {
+	if len(shares) == 0 {
+		return
+	}
+	var names []string
+	for _, s := range shares {
+		names = append(names, fmt.Sprintf("%s (%s)", s.Name, s.Folder))
+	}
+	format := "the shares with these guests are suspended: %s; resume each that you still want with `lockstep share set FOLDER NAME --resume`"
+	if dryRun {
+		format = "the shares with these guests would be suspended until you resume them: %s"
+	}
+	var sb strings.Builder
+	wrapPhrase(&sb, "", 2, fmt.Sprintf(format, listNames(names)))
+	fmt.Fprint(w, sb.String())
+}
+
+// printGuestsOfRemoved says what the removal of a folder means for its guests.
+func printGuestsOfRemoved(w io.Writer, res api.FolderRemoveResult) {
+	if len(res.Guests) == 0 {
+		return
+	}
+	format := "it is still shared with %s; to end that, run `lockstep share rm " + res.Name + " NAME`"
+	switch {
+	case res.Everywhere && res.DryRun:
+		format = "it would no longer be shared with %s, even if you restored it"
+	case res.Everywhere:
+		format = "it is no longer shared with %s, even if you restore it; guests keep their files"
+	}
+	var sb strings.Builder
+	wrapPhrase(&sb, "", 2, fmt.Sprintf(format, listNames(res.Guests)))
+	fmt.Fprint(w, sb.String())
+}
+
+// guestNames lists the guests of a folder for completion.
+func guestNames(ctx context.Context, svc api.Service, folder string) (out []string, err error) {
+	shares, err := api.OpShares.Call(ctx, svc, api.SharesRequest{Folder: folderArg(folder)})
+	for _, g := range shares.Guests {
+		out = append(out, g.Name)
+	}
+	return out, err
+}

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Share is a share with the name of its folder.
+type Share struct {
+	meta.Share
+	FolderName string
+}
+
+// Shares returns the shares that are not revoked, sorted by the names of their folders and guests.
+func Shares(m *meta.Machine) ([]Share, error) {
+	v := m.View()
+	defer v.Close()
+	all, err := v.Shares()
+	if err != nil {
+		return nil, err
+	}
+	var out []Share
+	for _, share := range all {
+		if share.Revoked {
+			continue
+		}
+		folder, _, err := v.Folder(share.Folder)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, Share{share, folder.Name})
+	}
+	slices.SortFunc(out, func(a, b Share) int {
+		return cmp.Or(strings.Compare(a.FolderName, b.FolderName), strings.Compare(a.Name, b.Name))
+	})
+	return out, nil
+}
+
+// ShareNames names those of Shares that match.
+func ShareNames(m *meta.Machine, match func(meta.Share) bool) ([]api.ShareName, error) {
+	shares, err := Shares(m)
+	var out []api.ShareName
+	for _, share := range shares {
+		if match(share.Share) {
+			out = append(out, api.ShareName{Folder: share.FolderName, Name: share.Name})
+		}
+	}
+	return out, err
+}

@@ -1,0 +1,49 @@
+import { call } from "../lib/api.js";
+import { count } from "../lib/format.js";
+import { html, useState } from "../lib/view.js";
+import { Dialog, notify } from "./actions.js";
+import { DirectoryField } from "./addfolder.js";
+import { Field, Notice } from "./basic.js";
+
+/** invitationIn finds an invitation to a shared folder in a pasted command. It returns undefined if there is none. */
+export const invitationIn = (text) => text.match(/lockstep-share\d+-\S+/)?.[0];
+
+/** InvitationField asks for an invitation to a shared folder. */
+export function InvitationField(props) {
+  return html`<${Field} label="Invitation" placeholder="lockstep-share1-…" required help="Paste what the folder's owner has sent you." ...${props} />`;
+}
+
+/** AcceptShareDialog starts syncing a folder that someone else shares. It asks before sending existing files. */
+export function AcceptShareDialog({ invitation = "" }) {
+  const [form, setForm] = useState({ token: invitation, path: "", name: "", only: "", trust: false });
+  const [preview, setPreview] = useState(null);
+  const control = (key) => ({ value: form[key], onValue: (value) => setForm({ ...form, [key]: value }) });
+
+  async function accept() {
+    const request = preview?.request ?? { ...form, token: invitationIn(form.token) ?? form.token, name: form.name.trim() };
+    if (!preview) {
+      const result = await call("share/accept", { ...request, dry_run: true });
+      if (result.write && result.existing > 0) {
+        setPreview({ ...result, request });
+        return false;
+      }
+    }
+    const { name, owner } = await call("share/accept", { ...request, send_existing: Boolean(preview) });
+    notify(`Accepted ${name} from ${owner}`);
+  }
+
+  const fields = html`<${InvitationField} ...${control("token")} />
+    <${DirectoryField} ...${control("path")} placeholder="~/Shared" help="Where the files go on this machine. A new directory is best." />
+    <${Field} label="Name" ...${control("name")} help="Optional. The default is the owner's name for the folder." />
+    <${Field} label="Paths to sync" placeholder="Everything" ...${control("only")} />
+    <label class="check">
+      <input type="checkbox" checked=${form.trust} onChange=${() => setForm({ ...form, trust: !form.trust })} />
+      Trust the owner and its guests with symbolic links, executable bits and Git directories, which can run programs as you
+    </label>`;
+  const question =
+    preview &&
+    html`<${Notice} tone="warn">
+      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to ${preview.owner} and the other guests.
+    <//>`;
+  return html`<${Dialog} title="Accept a share" submit=${preview ? "Send and accept" : "Accept"} action=${accept}>${question || fields}<//>`;
+}

@@ -1,0 +1,17 @@
+import { html, useRef, useState } from "../lib/view.js";
+import { Button } from "./actions.js";
+
+/** Command shows text with a button that copies it. */
+export function Command({ text }) {
+  const ref = useRef();
+  const [copied, setCopied] = useState(false);
+  async function copy() {
+    getSelection().selectAllChildren(ref.current);
+    if (!navigator.clipboard) return; // It is missing on plain HTTP, except on loopback.
+    await navigator.clipboard.writeText(text);
+    setCopied(true);
+  }
+  return html`<div class="command">
+    <code ref=${ref}>${text}</code><${Button} icon="copy" action=${copy}>${copied ? "Copied" : "Copy"}<//>
+  </div>`;
+}

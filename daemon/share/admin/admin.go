@@ -1,0 +1,220 @@
+// Package admin implements the operations with which a folder's owner invites guests, lists them,
+// changes their rights and revokes them.
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Folders finds the cluster's folders. It is implemented by *manager.Manager.
+type Folders interface {
+	ByName(name string) (meta.Folder, error)
+}
+
+// Host knows how guests reach this cluster. It is implemented by *host.Server.
+type Host interface {
+	TokenContacts() []protocol.Contact
+	LastContact(meta.ShareID) (last time.Time, online bool)
+}
+
+// Options holds the dependencies of a Service.
+type Options struct {
+	Machine  *meta.Machine
+	Members  *cluster.Members
+	Quorum   *cluster.Quorum
+	Proposer *propose.Proposer
+	Folders  Folders
+	Host     Host
+}
+
+// Service handles the owner's operations on shares. It is safe for concurrent use.
+type Service struct{ opts Options }
+
+// New returns a Service.
+func New(opts Options) *Service { return &Service{opts} }
+
+// Add handles api.OpShareAdd.
+func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvitation, error) {
+	const action = "share folder"
+	var none api.ShareInvitation
+	if err := id.CheckName(r.Name); err != nil {
+		return none, reason.Errorf(reason.InvalidRequest, "%s: invalid %w", action, err)
+	}
+	if err := s.checkLimits(action, r.Quota, r.Expires); err != nil {
+		return none, err
+	}
+	folder, earlier, exists, err := s.find(ctx, r.Folder, r.Name)
+	if err != nil {
+		return none, err
+	}
+	if exists && !earlier.Guest.IsZero() {
+		return none, reason.Errorf(reason.GuestExists, "%s: %s has already accepted an invitation to %s", action, r.Name, folder.Name).
+			WithFolder(folder.Name).WithDetail(r.Name)
+	}
+	token := protocol.Token{
+		Secret: protocol.NewSecret(), Folder: folder.Name, Owner: s.opts.Members.Name(s.opts.Members.Self()),
+		Write: r.Write, Members: s.opts.Host.TokenContacts(),
+	}
+	if len(token.Members) == 0 {
+		return none, fmt.Errorf("%s: this machine has no network address to put in the invitation", action)
+	}
+	if exists {
+		if _, err := s.commit(ctx, action, meta.ShareCmd{Op: meta.ShareRevoke, ID: earlier.ID}); err != nil {
+			return none, err
+		}
+	}
+	cmd := meta.ShareCmd{
+		Op: meta.ShareAdd, Folder: folder.ID, Name: r.Name, Invitation: token.Secret.Hash(),
+		Write: r.Write, Quota: r.Quota, Expires: r.Expires,
+	}
+	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
+	share, err := s.commit(ctx, action, cmd)
+	if err != nil {
+		return none, err
+	}
+	return api.ShareInvitation{Guest: s.describe(folder.Name, share), Token: token.String(), Replaced: exists}, nil
+}
+
+// Set handles api.OpShareSet.
+func (s *Service) Set(ctx context.Context, r api.ShareSetRequest) (api.Guest, error) {
+	const action = "change share"
+	if r.NeverExpires && !r.Expires.IsZero() {
+		return api.Guest{}, reason.Errorf(reason.InvalidRequest, "%s: a share cannot both expire and never expire", action)
+	}
+	cmd := setCommand(r)
+	if err := s.checkLimits(action, cmd.Quota, cmd.Expires); err != nil {
+		return api.Guest{}, err
+	}
+	return s.change(ctx, action, r.Folder, r.Name, cmd)
+}
+
+func setCommand(r api.ShareSetRequest) meta.ShareCmd {
+	cmd := meta.ShareCmd{Op: meta.ShareSet, Resume: r.Resume}
+	if r.Write != nil {
+		cmd.Set |= meta.SetWrite
+		cmd.Write = *r.Write
+	}
+	if r.Quota != nil {
+		cmd.Set |= meta.SetQuota
+		cmd.Quota = *r.Quota
+	}
+	if r.NeverExpires || !r.Expires.IsZero() {
+		cmd.Set |= meta.SetExpires
+		cmd.Expires = r.Expires
+	}
+	return cmd
+}
+
+// Remove handles api.OpShareRemove.
+func (s *Service) Remove(ctx context.Context, r api.ShareRemoveRequest) (api.Guest, error) {
+	return s.change(ctx, "revoke share", r.Folder, r.Name, meta.ShareCmd{Op: meta.ShareRevoke})
+}
+
+// List handles api.OpShares, except for the shares that this machine has accepted. It needs no quorum.
+func (s *Service) List(_ context.Context, r api.SharesRequest) (api.Shares, error) {
+	out := api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{}}
+	if r.Folder != "" {
+		if _, err := s.opts.Folders.ByName(r.Folder); err != nil {
+			return out, err
+		}
+	}
+	shares, err := cluster.Shares(s.opts.Machine)
+	for _, share := range shares {
+		if r.Folder == "" || share.FolderName == r.Folder {
+			out.Guests = append(out.Guests, s.describe(share.FolderName, share.Share))
+		}
+	}
+	return out, err
+}
+
+func (s *Service) checkLimits(action string, quota int64, expires time.Time) error {
+	if quota < 0 {
+		return reason.Errorf(reason.InvalidRequest, "%s: a quota cannot be negative", action)
+	}
+	if !expires.IsZero() && !expires.After(s.opts.Quorum.LeaderTime()) {
+		return reason.Errorf(reason.InvalidRequest, "%s: the share would have expired already; choose a time in the future", action)
+	}
+	return nil
+}
+
+// find returns a folder, and its share with the named guest if there is one. It catches up first,
+// because another machine may just have created that share or admitted its guest.
+func (s *Service) find(ctx context.Context, folderName, guest string) (meta.Folder, meta.Share, bool, error) {
+	if _, err := s.opts.Quorum.Freshness(ctx, true); err != nil {
+		return meta.Folder{}, meta.Share{}, false, err
+	}
+	folder, err := s.opts.Folders.ByName(folderName)
+	if err != nil {
+		return folder, meta.Share{}, false, err
+	}
+	shares, err := cluster.Shares(s.opts.Machine)
+	for _, share := range shares {
+		if share.Folder == folder.ID && share.Name == guest {
+			return folder, share.Share, true, nil
+		}
+	}
+	return folder, meta.Share{}, false, err
+}
+
+// change commits cmd for the share of the named folder and guest.
+func (s *Service) change(ctx context.Context, action, folderName, guest string, cmd meta.ShareCmd) (api.Guest, error) {
+	folder, share, exists, err := s.find(ctx, folderName, guest)
+	if err != nil {
+		return api.Guest{}, err
+	}
+	if !exists {
+		return api.Guest{}, reason.Errorf(reason.NoSuchGuest, "%s: %s is not shared with %q", action, folder.Name, guest)
+	}
+	cmd.ID = share.ID
+	share, err = s.commit(ctx, action, cmd)
+	if err != nil {
+		return api.Guest{}, err
+	}
+	return s.describe(folder.Name, share), nil
+}
+
+// commit commits cmd and returns its share.
+func (s *Service) commit(ctx context.Context, action string, cmd meta.ShareCmd) (meta.Share, error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	out, err := s.opts.Proposer.Do(ctx, cmd)
+	switch {
+	case err != nil && cmd.Op == meta.ShareAdd:
+		return meta.Share{}, s.opts.Quorum.CommitError(action, err, "no invitation was issued; try again later")
+	case err != nil:
+		return meta.Share{}, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
+	case out.Kind == meta.Refused && out.Reason == meta.ReasonNameTaken:
+		return meta.Share{}, reason.Errorf(reason.GuestNameTaken, "%s: one of your machines or guests is already called %s", action, cmd.Name)
+	case out.Kind == meta.Refused:
+		return meta.Share{}, fmt.Errorf("%s: %s", action, out.Reason)
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	share, _, err := v.Share(cmd.ID)
+	return share, err
+}
+
+func (s *Service) describe(folder string, share meta.Share) api.Guest {
+	guest := api.Guest{
+		Folder: folder, Name: share.Name, State: api.GuestState(share.State(s.opts.Quorum.LeaderTime()).String()),
+		Accepted: !share.Guest.IsZero(), Write: share.Write, Quota: share.Quota, Used: share.Used, Expires: share.Expires,
+		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
+	}
+	if guest.Accepted {
+		guest.LastContact, guest.Online = s.opts.Host.LastContact(share.ID)
+	} else {
+		guest.AcceptBy = share.Deadline()
+	}
+	return guest
+}

@@ -1,0 +1,65 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// addGuests names each folder's guests in st, and adds notices about the shares that need the owner.
+func addGuests(st *api.Status, shares []cluster.Share, now time.Time) {
+	var suspended *reason.Reason
+	guests := make(map[string][]string)
+	for _, share := range shares {
+		switch share.State(now) {
+		case meta.ShareSuspended:
+			if suspended == nil {
+				suspended = &reason.Reason{Code: reason.SharesSuspended, Folder: share.FolderName, Detail: share.Name}
+				st.NoticeReasons = append(st.NoticeReasons, suspended)
+			}
+			suspended.Count++
+		case meta.ShareActive:
+			guests[share.FolderName] = append(guests[share.FolderName], share.Name)
+			if isNearQuota(share.Share) {
+				st.NoticeReasons = append(st.NoticeReasons, &reason.Reason{
+					Code: reason.GuestNearQuota, Folder: share.FolderName, Detail: share.Name, Bytes: share.Used, TotalBytes: share.Quota,
+				})
+			}
+		}
+	}
+	for i := range st.Folders {
+		st.Folders[i].Guests = guests[st.Folders[i].Name]
+	}
+}
+
+// isNearQuota reports whether a writer has less than a tenth of its quota left. A save that would exceed
+// the quota is never sent, so the owner cannot wait for that.
+func isNearQuota(share meta.Share) bool {
+	return share.Write && share.Quota > 0 && share.Quota-share.Used < max(share.Quota/10, meta.GuestChangeOverhead)
+}
+
+// AdviseShare is like AdviseInvite, for api.OpShareAdd.
+func (d *Diagnostics) AdviseShare(
+	create func(context.Context, api.ShareAddRequest) (api.ShareInvitation, error),
+) func(context.Context, api.ShareAddRequest) (api.ShareInvitation, error) {
+	return func(ctx context.Context, r api.ShareAddRequest) (api.ShareInvitation, error) {
+		d.Process.Mapper.Refresh(ctx)
+		invitation, err := create(ctx, r)
+		if err != nil {
+			return api.ShareInvitation{}, err
+		}
+		if cause := d.outsideAdvice(); cause != nil {
+			invitation.Cause = &reason.Reason{Code: reason.GuestCannotReach, Cause: cause}
+			if cause.Code == reason.NoPublicAddress { // Its message plays the matter down.
+				invitation.Cause.Code = reason.GuestNeedsAddress
+			}
+			invitation.Notice = render.Text(invitation.Cause)
+		}
+		return invitation, nil
+	}
+}

@@ -1,0 +1,50 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func TestStatusMentionsGuests(t *testing.T) {
+	now := time.Now()
+	key := id.Node{1}
+	var shares []cluster.Share
+	for _, share := range []meta.Share{
+		{Name: "invited", Created: now},
+		{Name: "expired", Guest: key, Expires: now},
+		{Name: "reader", Guest: key, Quota: 1 << 20, Used: 1 << 20},
+		{Name: "roomy", Guest: key, Write: true, Quota: 1 << 20, Used: 1 << 19},
+		{Name: "unlimited", Guest: key, Write: true, Used: 1 << 30},
+		{Name: "full", Guest: key, Write: true, Quota: 1 << 20, Used: 1000 << 10},
+		{Name: "first", Guest: key, Suspended: true},
+		{Name: "second", Suspended: true},
+	} {
+		shares = append(shares, cluster.Share{Share: share, FolderName: "docs"})
+	}
+	st := api.Status{Folders: []api.FolderStatus{{Name: "docs"}, {Name: "private"}}}
+	addGuests(&st, shares, now)
+
+	if got, want := st.Folders[0].Guests, []string{"reader", "roomy", "unlimited", "full"}; !slices.Equal(got, want) {
+		t.Errorf("guests of docs: got %q, want %q", got, want)
+	}
+	if got := st.Folders[1].Guests; got != nil {
+		t.Errorf("guests of a private folder: %q", got)
+	}
+	if len(st.NoticeReasons) != 2 {
+		t.Fatalf("got the notices %v, want two", st.NoticeReasons)
+	}
+	text := render.Text(st.NoticeReasons...)
+	for _, want := range []string{`"full" has used 1000 KiB`, "2 shares are suspended", "lockstep share set docs first --resume"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q does not contain %q", text, want)
+		}
+	}
+}
