@@ -121,6 +121,9 @@ func waitOutcome(f api.WaitFolder, all bool) string {
 		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped}
 		return fmt.Sprintf("all local changes are committed as of revision %d; %s", f.Revision, render.Text(skipped))
 	}
+	if f.Owner != "" {
+		return render.Text(&reason.Reason{Code: reason.InSyncWithOwner, Nodes: []string{f.Owner}, Revision: f.Revision})
+	}
 	if !all || len(f.Nodes) == 1 {
 		return fmt.Sprintf("in sync at revision %d on this machine", f.Revision)
 	}

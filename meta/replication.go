@@ -27,6 +27,10 @@ type Replication struct {
 	Keepers []Keeper
 }
 
+// OwnerKeeper is the ID of a mirror's only keeper. It stands for the owner's cluster, which holds all that
+// it has sent.
+var OwnerKeeper = id.Node(id.Sum([]byte("lockstep owner of a mirror")))
+
 // Replication returns the replication state of folder f.
 func (v *View) Replication(f id.Folder) (Replication, error) { return v.d.replication(f) }
 
@@ -39,6 +43,11 @@ func (d reader) replication(f id.Folder) (Replication, error) {
 	state, err := d.state(f)
 	if err != nil {
 		return r, err
+	}
+	if folder.IsMirror() {
+		head := id.Revision(state.Revision)
+		owner := Keeper{ID: OwnerKeeper, Writer: OwnerKeeper, Offer: OfferFull, Active: true, Watermark: head}
+		return Replication{Copies: 1, Head: head, Keepers: []Keeper{owner}}, nil
 	}
 	keepers, err := d.keepers(f)
 	if err != nil {

@@ -230,6 +230,9 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 	if err := s.prepare(ctx, e, r, &cmd); err != nil {
 		return res, namePausedFolder(err, r.Folder)
 	}
+	if f.IsMirror() {
+		return s.resolveByEditing(ctx, e, r, cmd)
+	}
 	op, requestCtx := "resolve "+r.ID(), ctx
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()

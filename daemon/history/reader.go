@@ -73,6 +73,9 @@ func (s liveSource) freshness(ctx context.Context, linearizable bool) (api.Fresh
 
 // unavailable returns an error whose code says where the content may be.
 func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err error) error {
+	if f.IsMirror() {
+		return reason.Errorf(reason.ContentAtOwner, "the content is not on this machine, and the owner did not supply it").WithFolder(f.Name)
+	}
 	author := c.Node
 	isGuest, _ := v.IsGuest(author) // on error, fall back to a less specific hint
 	carriedByPeer := !s.members.IsMember(author) && c.Proposer() != s.members.Self()

@@ -14,7 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/home/diskguard"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -194,7 +193,7 @@ func (d *daemon) newNode(fatal func(error)) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings, err := config.Load(string(d.home))
+	settings, err := loadSettings(d.home)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 // monitor calls run while serving the web UI and metrics and sending notifications, as configured. All
 // use the control socket, so they keep working while the node is halted or rejoining.
 func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (err error) {
-	settings, err := config.Load(string(d.home))
+	settings, err := loadSettings(d.home)
 	if err != nil {
 		return err
 	}

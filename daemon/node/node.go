@@ -65,6 +65,7 @@ type node struct {
 	log      *slog.Logger
 	now      func() time.Time
 	started  time.Time
+	role     role
 
 	// Callbacks that cannot return an error use these to stop the node.
 	failed  signal[error]                    // stops it in order
@@ -142,6 +143,10 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 		return err
 	}
 	n.self = n.ident.ID()
+	if n.role, err = n.chooseRole(); err != nil {
+		return err
+	}
+	defer func() { err = n.role.stopped(err) }()
 	if err := n.openStores(n.home.MetaDir()); err != nil {
 		return err
 	}
@@ -155,7 +160,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 			err = errors.Join(err, closeErr)
 		}
 	}()
-	listener, err := n.home.Listen(&n.cfg, n.log)
+	listener, err := n.role.listen()
 	if err != nil {
 		return err
 	}
@@ -219,7 +224,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	trimmer := &memory.Trimmer{
 		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.remotes.ReleaseMemory, Log: n.log,
 	}
-	handlers := n.api()
+	handlers := n.role.api(n.api())
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
@@ -272,7 +277,7 @@ func (n *node) runCluster(ctx context.Context) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	startAll(ctx, g, n.folders.RecreateMissing) // the engines wait for this, so it goes first
+	startAll(ctx, g, n.releaseEngines) // the engines wait for this, so it goes first
 	n.detector.GreetPeers(ctx)
 	startAll(ctx, g,
 		n.proposer.Run,
@@ -281,15 +286,22 @@ func (n *node) runCluster(ctx context.Context) error {
 		n.admission.Run,
 		n.standings.Run,
 		n.exchange.Run,
-		n.keepers.Run,
 		n.remotes.Run,
 		n.introducer.Run,
-		n.host.Run,
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
 		},
 	)
+	startAll(ctx, g, n.role.services()...)
 	return g.Wait()
+}
+
+// releaseEngines lets the engines start, once history has their folders.
+func (n *node) releaseEngines(ctx context.Context) error {
+	if n.role.awaitHistory(ctx) != nil {
+		return nil // shutting down
+	}
+	return n.folders.RecreateMissing(ctx)
 }
 
 // waitForFailure returns the first failure that is reported outside the services' Run methods.

@@ -60,7 +60,7 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	})
 	n.discovery, err = discovery.New(discovery.Options{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listen,
-		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS, Changed: n.mapper.NetworkChanged,
+		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS, Changed: n.role.networkChanged,
 		Book: n.addresses, Members: n.members.Nodes, Transport: n.transport, Log: n.log,
 	})
 	if err != nil {
@@ -72,7 +72,7 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	}
 	n.backend = &replication.Backend{} // filled in by wireBackend
 	n.peers = peers.New(peers.Options{
-		Transport: n.transport, Backend: n.backend, Members: n.members, Log: n.log,
+		Transport: n.transport, Backend: n.backend, Members: n.members, Origin: n.role.origin(), Log: n.log,
 		LimitUp: n.settings.LimitUp, LimitDown: n.settings.LimitDown, Now: n.now,
 	})
 	n.members.OnChange = n.membersChanged
@@ -161,7 +161,7 @@ func (n *node) wireCluster() error {
 	}
 	n.proposer = propose.New(propose.Options{
 		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Log: n.log,
-		Sender:    replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers},
+		Sender:    n.role.sender(replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers}),
 		OnDurable: func(f id.Folder) { n.exchange.QueueGrew(f) },
 	})
 	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{
@@ -190,14 +190,14 @@ func (n *node) wireFolders() error {
 	n.folders = manager.NewManager(manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Raft: n.raft, Log: n.log,
-		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, CacheRoom: func() int64 { return n.collector.CacheRoom() },
+		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, Guest: n.role.policy, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake(); n.exchange.Wake() },
 		AskKeepers: func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },
 	})
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Uptime: n.memberUptime, Log: n.log,
-		BucketsDown: func() []id.Node { return n.remotes.Down() },
+		BucketsDown: func() []id.Node { return n.remotes.Down() }, ConfirmOwner: n.role.confirmOwner,
 	})
 	n.exchange = exchange.New(exchange.Options{
 		Key: n.ident.Key(), Machine: n.machine, Raft: n.raft, Members: n.members, Peers: n.peers, Proposer: n.proposer,
@@ -250,10 +250,10 @@ func (n *node) wireStorage() (err error) {
 	})
 	n.history = history.New(history.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
-		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
+		Quorum: n.role.quorum(), Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
 	})
 	n.conflicts = history.NewConflictService(history.ConflictOptions{
-		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.quorum,
+		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.role.quorum(),
 	})
 	n.backup = backup.New(backup.Options{
 		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
@@ -312,7 +312,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings,
 	}
 	reporter := &status.Reporter{
-		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List,
+		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List, Share: n.role.share,
 		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
 	}
 	n.reporter = reporter

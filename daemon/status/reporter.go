@@ -57,7 +57,7 @@ type Process struct {
 	PreviousExit *reason.Reason
 }
 
-// Reporter serves the status and why requests. All exported fields are required.
+// Reporter serves the status and why requests. All exported fields but Share are required.
 type Reporter struct {
 	Process  Process
 	Cluster  *ClusterReporter
@@ -75,6 +75,7 @@ type Reporter struct {
 	Notices func() []*reason.Reason
 	// Alerts is alerts.Service.List.
 	Alerts func() []api.Alert
+	Share  Share
 
 	lag lagTracker
 }
@@ -126,7 +127,9 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		if fst.Transfers, err = r.Cluster.transfers(v, f, copies); err != nil {
 			return st, err
 		}
-		fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
+		if fst.Share == nil {
+			fst.Replication = new(r.Cluster.replication(f, fst.Name, copies))
+		}
 		st.Folders = append(st.Folders, fst)
 	}
 	slices.SortFunc(st.Folders, func(a, b api.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -226,6 +229,9 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if st.State == api.StateOffline {
 		st.Tentative = r.tentative(e, info)
 	}
+	if r.Share != nil {
+		applyShare(&st, r.Share.Status(), info)
+	}
 	st.Nodes = r.Cluster.progress(f, st)
 	r.lag.annotate(f, st.Nodes)
 	return st, nil
@@ -295,6 +301,9 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		if caveat := summary.HeadUnknown(c); caveat != nil {
 			res.PeerReasons = append(res.PeerReasons, caveat)
 		}
+		if st.Share != nil && st.Share.Cause != nil {
+			res.PeerReasons = append(res.PeerReasons, &reason.Reason{Code: reason.HeadUnknown, Cause: st.Share.Cause})
+		}
 	}
 	res.Waiting = waiting
 	for _, x := range below {
@@ -332,12 +341,16 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, s
 	switch {
 	case !x.Author.IsZero():
 		w.Cause = &reason.Reason{Code: reason.CarriedSaveWaits, Nodes: []string{r.Cluster.Members.NameInHistory(x.Author)}, Cause: w.Cause}
+	case x.Step == folder.Queued && st.Share != nil && st.Share.Cause != nil:
+		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: st.Share.Cause}
 	case x.Step == folder.Queued && st.Tentative != nil && !c.Removed:
 		w.Cause = &reason.Reason{Code: reason.PathAwaitsHistory, Cause: summary.QuorumReturn(c)}
 	case x.Step == folder.Queued && !c.HasQuorum:
 		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: summary.QuorumCause(c)}
 	case x.Step == folder.Receiving && x.Head.Entry.Kind != entry.Absent:
 		w.Sources = r.Cluster.sources(rec.ID)
+	case x.Step == folder.Missing && st.Share != nil:
+		w.Holders = []api.WhyHolder{{Name: st.Share.Owner, Online: st.Share.Cause == nil}}
 	case x.Step == folder.Missing:
 		w.Holders = r.Cluster.holders(rec.ID, x.Head.Revision)
 	}

@@ -22,17 +22,18 @@ const (
 
 // States of a folder that someone else shares. Nodes has the owner's machine.
 const (
-	InSyncWithOwner   Code = "in_sync_with_owner"  // Nodes, Revision
-	AwaitingOwner     Code = "awaiting_owner"      // Nodes
-	SendingToOwner    Code = "sending_to_owner"    // Count
-	OwnerUnreachable  Code = "owner_unreachable"   // Nodes, Time
-	OwnerUnavailable  Code = "owner_unavailable"   // Nodes
-	OwnerIncompatible Code = "owner_incompatible"  // Nodes
-	OwnerRevoked      Code = "owner_revoked"       // Nodes, Folder
-	OwnerShareExpired Code = "owner_share_expired" // Nodes
-	OwnerSuspended    Code = "owner_suspended"     // Nodes
-	OwnerRefuses      Code = "owner_refuses"       // Nodes, Folder
-	OwnerSentInvalid  Code = "owner_sent_invalid"  // Nodes, Folder
+	InSyncWithOwner     Code = "in_sync_with_owner"    // Nodes, Revision
+	AwaitingOwner       Code = "awaiting_owner"        // Nodes
+	SendingToOwner      Code = "sending_to_owner"      // Count
+	OwnerUnreachable    Code = "owner_unreachable"     // Nodes, Time
+	OwnerUnavailable    Code = "owner_unavailable"     // Nodes
+	OwnerIncompatible   Code = "owner_incompatible"    // Nodes
+	OwnerRevoked        Code = "owner_revoked"         // Nodes, Folder
+	OwnerShareExpired   Code = "owner_share_expired"   // Nodes
+	OwnerSuspended      Code = "owner_suspended"       // Nodes
+	OwnerRefuses        Code = "owner_refuses"         // Nodes, Folder
+	OwnerKeepsDiverging Code = "owner_keeps_diverging" // Nodes
+	OwnerSentInvalid    Code = "owner_sent_invalid"    // Nodes, Folder
 )
 
 // The state of a folder that syncs without a quorum.

@@ -32,6 +32,10 @@ var guestMessages = table{
 		text: "{nodes} no longer accepts this machine",
 		hint: "the files stay on this machine; to go on, run `lockstep folder rm {folder}` and ask the owner for a new invitation",
 	},
+	reason.OwnerKeepsDiverging: {
+		text: "the history on {nodes} has been replaced more than once",
+		hint: "the files stay on this machine, and are compared with it again within about an hour",
+	},
 	reason.OwnerSentInvalid: {
 		text: "{nodes} sent changes that are not valid, so they were not applied",
 		hint: "the files stay on this machine; tell the owner, or run `lockstep folder rm {folder}`",

@@ -102,7 +102,7 @@ func SyncVerdict(rev uint64, nodes []api.FolderNode) *reason.Reason {
 // IsInSync reports whether verdict, which is the first reason of a folder's summary, says that the
 // folder is in sync.
 func IsInSync(verdict *reason.Reason) bool {
-	return verdict.Is(reason.InSync) || verdict.Is(reason.InSyncAlone) || verdict.Is(reason.AllCommitted)
+	return slices.ContainsFunc([]reason.Code{reason.InSync, reason.InSyncAlone, reason.InSyncWithOwner, reason.AllCommitted}, verdict.Is)
 }
 
 // HeadUnknown returns why newer revisions than this node knows of may exist, or nil if it is up to

@@ -22,6 +22,9 @@ func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Re
 	if f.State == api.StateHalted {
 		return append(reasonList{haltReason(f)}, peerProblems(f.Nodes)...)
 	}
+	if f.Share != nil {
+		return slices.Concat(guestActivity(f, now), conditions(f))
+	}
 	return slices.Concat(activity(f, c, now), transfers(f.Transfers), conditions(f), peerProblems(f.Nodes))
 }
 
@@ -76,9 +79,13 @@ func (l *reasonList) addTimeLeft(bytes, rate int64) {
 	}
 }
 
+// sendableChanges leaves out the local changes that wait for the user, which conditions reports.
+func sendableChanges(f api.FolderStatus) int {
+	return f.LocalChanges - heldDeletions(f) - len(f.LocalOnly) - len(f.Transactions)
+}
+
 func activity(f api.FolderStatus, c api.ClusterStatus, now time.Time) (out reasonList) {
-	// Changes that wait for the user are reported by conditions.
-	changes := f.LocalChanges - heldDeletions(f) - len(f.LocalOnly) - len(f.Transactions)
+	changes := sendableChanges(f)
 	upgrade := UpgradeNeeded(c)
 	cannotCommit := f.State == api.StateOffline || c.Removed
 	switch {
@@ -339,6 +346,9 @@ func strandedReason(f api.FolderStatus) reason.Reason {
 }
 
 func haltReason(f api.FolderStatus) *reason.Reason {
+	if f.Share != nil && f.Share.State == api.LinkStopped && f.Share.Cause != nil {
+		return f.Share.Cause
+	}
 	return &reason.Reason{Code: reason.Halted, Cause: causeOrText(f.Cause, f.Error)}
 }
 

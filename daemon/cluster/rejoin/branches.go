@@ -8,14 +8,13 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
-	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// archiveMeta turns the metadata store into a branch named after the new key and deletes the
+// archiveMeta turns the metadata store into a branch with the given name and deletes the
 // Raft state. It is idempotent: if the branch exists, the current store is an empty one from an
 // interrupted attempt.
-func archiveMeta(h home.Dir, next id.Node) error {
-	branch := h.BranchDir(next.Short())
+func archiveMeta(h home.Dir, name string) error {
+	branch := h.BranchDir(name)
 	var err error
 	if _, serr := os.Lstat(branch); serr == nil {
 		err = os.RemoveAll(h.MetaDir())

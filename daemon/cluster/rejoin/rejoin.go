@@ -167,7 +167,7 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 			return err
 		}
 	}
-	if err := archiveMeta(n.home, next.ID()); err != nil {
+	if err := archiveMeta(n.home, next.ID().Short()); err != nil {
 		return err
 	}
 	if err := os.Rename(filepath.Join(n.home.Path(home.NextIdentityDir), transport.KeyFile), filepath.Join(n.home.IdentityDir(), transport.KeyFile)); err != nil {

@@ -87,6 +87,8 @@ type Options struct {
 	Backend   Backend
 	Members   Members
 	Log       *slog.Logger // nil discards
+	// Origin, if set, replaces peers and buckets as the source of all objects.
+	Origin Origin
 	// LimitUp and LimitDown limit the total object traffic in bytes per second. Zero means
 	// unlimited. Other traffic is never limited.
 	LimitUp, LimitDown int64
@@ -105,6 +107,7 @@ type Peers struct {
 	transport  *transport.Transport
 	backend    Backend
 	membership Members
+	origin     Origin
 	log        *slog.Logger
 
 	interval, stallAfter, hedgeAfter time.Duration
@@ -135,7 +138,7 @@ type Peers struct {
 // exchanged with it.
 func New(o Options) *Peers {
 	p := &Peers{
-		transport: o.Transport, backend: o.Backend, membership: o.Members, log: o.Log,
+		transport: o.Transport, backend: o.Backend, membership: o.Members, origin: o.Origin, log: o.Log,
 		interval: o.HeartbeatEvery, stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, now: o.Now, decode: o.Decode,
 		memory: semaphore.NewWeighted(memoryInFlight), remoteSlots: semaphore.NewWeighted(streamsPerMember),
 		up: newUpload(o.LimitUp), down: newDownload(o.LimitDown),

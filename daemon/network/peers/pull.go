@@ -47,6 +47,9 @@ func (p *Peers) PullObjects(ctx context.Context, folder id.Folder, prefer []id.N
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
+	if p.origin != nil {
+		return p.pullFromOrigin(ctx, folder, want, got)
+	}
 	fromPeers := func(remote bool) Source[Object] {
 		return func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
 			return p.pull(ctx, folder, prefer, remote, want, got)

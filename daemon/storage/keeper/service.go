@@ -47,7 +47,9 @@ type Options struct {
 	Uptime func(id.Node) int
 	// BucketsDown returns the buckets that are not known to work. They count as offline.
 	BucketsDown func() []id.Node
-	Log         *slog.Logger
+	// ConfirmOwner is required for mirrors. It checks that the owner's cluster can be reached, and returns its name.
+	ConfirmOwner func(context.Context) (string, error)
+	Log          *slog.Logger
 }
 
 // Service runs the keepers that this node writes, and chooses keepers while the node is the leader.

@@ -41,6 +41,13 @@ func (s *Service) PlanWithdrawal(ctx context.Context, f meta.Folder) (*Withdrawa
 	}
 	r := s.replicationOf(f.ID)
 	w := &Withdrawal{service: s, folder: f, Head: r.Head, Copies: r.Copies, WasKeeper: r.Keeper(s.self).Active}
+	if f.IsMirror() {
+		owner := r.Keeper(meta.OwnerKeeper)
+		name, err := s.opts.ConfirmOwner(ctx)
+		owner.Name = name
+		w.Holders = []meta.Keeper{owner}
+		return w, err
+	}
 	var machines, available []string
 	var asked []meta.Keeper
 	reachable := s.reachable()
@@ -110,6 +117,9 @@ func (s *Service) thoseWhoCatchUp(ctx context.Context, f id.Folder, keepers []me
 // refreshHolders reads the holders' records again, and drops those that cannot be relied on. It reports
 // whether a machine is left.
 func (w *Withdrawal) refreshHolders() bool {
+	if w.folder.IsMirror() { // Its owner cannot withdraw.
+		return true
+	}
 	s := w.service
 	r := s.replicationOf(w.folder.ID)
 	own := r.Keeper(s.self)

@@ -1,0 +1,36 @@
+package summary
+
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
+
+// guestActivity is activity for a folder that someone else shares. This machine's own cluster has no
+// bearing on that.
+func guestActivity(f api.FolderStatus, now time.Time) (out reasonList) {
+	owner := []string{f.Share.Owner}
+	isReceiving := f.PendingFiles > len(f.Blocked)
+	switch {
+	case f.State == api.StatePaused:
+	case f.Share.Cause != nil && sendableChanges(f) > 0:
+		out.add(reason.Reason{Code: reason.ChangesQueued, Count: sendableChanges(f), Cause: f.Share.Cause})
+		return out
+	case f.Share.Cause != nil:
+		return reasonList{f.Share.Cause}
+	case f.Share.State != api.LinkConnected && !isReceiving:
+		out.addNodes(reason.AwaitingOwner, owner)
+		return out
+	}
+	out = activity(f, api.ClusterStatus{HasQuorum: true}, now)
+	for i, r := range out {
+		switch {
+		case r.Code == reason.InSyncAlone:
+			out[i] = &reason.Reason{Code: reason.InSyncWithOwner, Nodes: owner, Revision: r.Revision}
+		case r.Code == reason.Ingesting && f.QueuedSaves > 0:
+			out[i] = &reason.Reason{Code: reason.SendingToOwner, Count: r.Count}
+		}
+	}
+	return out
+}

@@ -1,0 +1,263 @@
+package guest
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// unchanged lists the operations that work for a guest as they do for a member.
+var unchanged = []*api.Operation{
+	api.OpWhy.Operation, api.OpTrace.Operation, api.OpDismiss.Operation,
+	api.OpFolderFree.Operation, api.OpFolderKeep.Operation, api.OpSelection.Operation, api.OpExcluded.Operation,
+	api.OpFolderPause.Operation, api.OpFolderAllow.Operation, api.OpFolderRevert.Operation,
+	api.OpIgnored.Operation, api.OpIgnoreRules.Operation,
+	api.OpLog.Operation, api.OpActivity.Operation, api.OpCat.Operation, api.OpShow.Operation, api.OpDiff.Operation,
+	api.OpTree.Operation, api.OpList.Operation, api.OpTags.Operation, api.OpCheckpoints.Operation,
+	api.OpPurges.Operation, api.OpRemovedFolders.Operation, api.OpConflicts.Operation, api.OpConflictShow.Operation,
+	api.OpSpace.Operation, api.OpGC.Operation, api.OpVerify.Operation,
+}
+
+// editing lists the operations that change files, which a reader may only preview.
+var editing = []*api.Operation{
+	api.OpRollback.Operation, api.OpUndo.Operation, api.OpUndelete.Operation, api.OpConflictResolve.Operation,
+}
+
+// ownersActions names what some of the other operations do. All of those are refused.
+var ownersActions = map[*api.Operation]string{
+	api.OpTag.Operation:              "tag its revisions",
+	api.OpPurge.Operation:            "purge its history",
+	api.OpRetention.Operation:        "prune its history",
+	api.OpFolderForget.Operation:     "forget its paths",
+	api.OpForgetIgnored.Operation:    "forget its paths",
+	api.OpSetIgnoreRules.Operation:   "change its ignore rules",
+	api.OpBeginTransaction.Operation: "run transactions in it",
+	api.OpEndTransaction.Operation:   "run transactions in it",
+	api.OpShareAdd.Operation:         "share it",
+	api.OpShareSet.Operation:         "change who it is shared with",
+	api.OpShareRemove.Operation:      "change who it is shared with",
+}
+
+// ownSettings lists the folder settings that a guest has.
+var ownSettings = []string{"mode", "only"}
+
+// clusterEvents lists the kinds of events that would describe the private cluster.
+var clusterEvents = []string{"leader", "quorum", "node_joined", "node_online", "node_offline", "node_removed"}
+
+// API returns the operations of a share's node, given those that it would have as a member.
+func API(share *Share, member api.Handlers) api.Handlers {
+	s := service{share: share, member: member}
+	h := api.Handlers{}
+	for _, op := range api.Operations() {
+		h[op] = s.refuse
+	}
+	for _, op := range unchanged {
+		h[op] = member.Do
+	}
+	for _, op := range editing {
+		h[op] = s.edit
+	}
+	api.OpStatus.Handle(h, s.status)
+	api.OpWait.Handle(h, s.wait)
+	api.OpEvents.Handle(h, s.events)
+	api.OpFolders.Handle(h, s.folders)
+	api.OpFolderSet.Handle(h, s.folderSet)
+	api.OpFolderMove.Handle(h, s.folderMove)
+	api.OpFolderRemove.Handle(h, s.folderRemove)
+	for op, handle := range h {
+		h[op] = func(ctx context.Context, c *api.Call) error {
+			if _, err := share.until(ctx, func(now state) bool { return now.open }); err != nil {
+				return err
+			}
+			return handle(ctx, c)
+		}
+	}
+	return h
+}
+
+type service struct {
+	share  *Share
+	member api.Handlers
+}
+
+func (s service) refuse(_ context.Context, c *api.Call) error {
+	if action, ok := ownersActions[c.Op]; ok {
+		return s.onlyOwner(action)
+	}
+	return s.onlyOwner("do that")
+}
+
+func (s service) onlyOwner(action string) error {
+	now := s.share.Settings()
+	return reason.Errorf(reason.OnlyOwner, "folder %q is shared by %q, and only the owner can %s", now.Name, now.Grant.Owner, action)
+}
+
+func (s service) edit(ctx context.Context, c *api.Call) error {
+	now := s.share.get()
+	switch {
+	case isPreview(c.Request):
+	case now.isStopped():
+		return reason.Because(reason.Explained, now.cause())
+	case !now.Grant.Write:
+		return reason.Errorf(reason.GuestReadOnly, "nothing was changed, because %q shares folder %q read-only", now.Grant.Owner, now.Name)
+	}
+	return s.member.Do(ctx, c)
+}
+
+func isPreview(request any) bool {
+	switch r := request.(type) {
+	case *api.RollbackRequest:
+		return r.DryRun
+	case *api.UndoRequest:
+		return r.DryRun
+	case *api.UndeleteRequest:
+		return r.DryRun
+	}
+	return false
+}
+
+func (s service) status(ctx context.Context, r api.StatusRequest) (api.Status, error) {
+	if r.Linearizable {
+		if err := s.share.Confirm(ctx); err != nil {
+			return api.Status{}, err
+		}
+	}
+	st, err := api.OpStatus.Call(ctx, s.member, r)
+	st.Cluster = api.ClusterStatus{HasQuorum: true}
+	st.Node.Address = ""
+	st.Node.Listen = ""
+	summary.CompleteStatus(&st, time.Now())
+	return st, err
+}
+
+// wait succeeds once the mirror has what the owner had at the start, the owner has committed this
+// machine's saves, and the disk has the result.
+func (s service) wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, error) {
+	if r.Attempted {
+		return api.OpWait.Call(ctx, s.member, r)
+	}
+	start := time.Now()
+	if r.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+	}
+	now, err := s.share.ask(ctx, func(now state) bool { return now.standing == current || now.isStopped() })
+	if now.isStopped() {
+		return api.WaitResult{}, waitError(reason.WaitFailed, now)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return api.WaitResult{}, waitError(reason.WaitTimedOut, now)
+	}
+	if err != nil {
+		return api.WaitResult{}, err
+	}
+
+	ctx, stop := s.share.while(ctx, func(now state) bool { return !now.isStopped() })
+	defer stop()
+	res, err := api.OpWait.Call(ctx, s.member, api.WaitRequest{Folder: r.Folder})
+	if now := s.share.get(); now.isStopped() {
+		return api.WaitResult{}, waitError(reason.WaitFailed, now)
+	}
+	for i := range res.Folders {
+		res.Folders[i].Owner = now.Grant.Owner
+	}
+	res.ElapsedS = time.Since(start).Seconds()
+	return res, err
+}
+
+func waitError(code reason.Code, now state) error {
+	cause := now.cause()
+	if cause == nil {
+		cause = &reason.Reason{Code: reason.AwaitingOwner, Nodes: []string{now.Grant.Owner}}
+	}
+	return api.NewError(&reason.Reason{Code: code, Folder: now.Name, Cause: cause})
+}
+
+func (s service) events(ctx context.Context, r api.EventsRequest, emit func(api.Event) error) error {
+	return api.OpEvents.Call(ctx, s.member, r, func(e api.Event) error {
+		if slices.Contains(clusterEvents, e.Kind) {
+			return nil
+		}
+		return emit(e)
+	})
+}
+
+func (s service) folders(ctx context.Context, r api.FoldersRequest) ([]api.Folder, error) {
+	all, err := api.OpFolders.Call(ctx, s.member, r)
+	if err != nil {
+		return nil, err
+	}
+	st, err := api.OpStatus.Call(ctx, s.member, api.StatusRequest{})
+	for i, f := range all {
+		maps.DeleteFunc(f.Settings, func(key, _ string) bool { return !slices.Contains(ownSettings, key) })
+		if len(st.Folders) > 0 {
+			all[i].State = st.Folders[0].State
+		}
+	}
+	return all, err
+}
+
+func (s service) folderSet(ctx context.Context, r api.FolderSetRequest) (api.FolderSettings, error) {
+	for _, key := range slices.Sorted(maps.Keys(r.Set)) {
+		if !slices.Contains(ownSettings, key) {
+			return api.FolderSettings{}, s.onlyOwner("change settings other than mode and only")
+		}
+	}
+	res, err := api.OpFolderSet.Call(ctx, s.member, r)
+	res.Settings = slices.DeleteFunc(res.Settings, func(x api.FolderSetting) bool { return !slices.Contains(ownSettings, x.Key) })
+	return res, err
+}
+
+func (s service) folderMove(ctx context.Context, r api.FolderMoveRequest) (api.FolderMoveResult, error) {
+	res, err := api.OpFolderMove.Call(ctx, s.member, r)
+	if err != nil {
+		return res, err
+	}
+	return res, s.share.record(func(now *state) { now.Path = res.Path })
+}
+
+func (s service) folderRemove(ctx context.Context, r api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+	if r.Everywhere {
+		return api.FolderRemoveResult{}, s.onlyOwner("remove it from all machines")
+	}
+	return api.OpFolderRemove.Call(ctx, s.member, r)
+}
+
+// Quorum stands in for the cluster in the history commands. A guest can propose nothing but saves, so
+// they change files as they do without a quorum.
+type Quorum struct {
+	*cluster.Quorum
+	Share *Share
+}
+
+// Unreachable returns true.
+func (Quorum) Unreachable(context.Context) bool { return true }
+
+// Leader returns zero unless queued saves are about to be committed.
+func (q Quorum) Leader() id.Node {
+	if q.Share.get().standing != current {
+		return id.Node{}
+	}
+	return q.Quorum.Leader()
+}
+
+// Freshness is like that of cluster.Quorum, with the owner in place of the leader.
+func (q Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshness, error) {
+	if linearizable {
+		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout+dialTimeout)
+		defer cancel()
+		if err := q.Share.Confirm(ctx); err != nil {
+			return api.Freshness{LeaderContactS: -1}, err
+		}
+	}
+	return api.Freshness{Linearizable: linearizable, LeaderContactS: time.Since(q.Share.Status().LastContact).Seconds()}, nil
+}

@@ -1,0 +1,229 @@
+package guest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// avoidAfter is the number of failures to commit after which another member is tried.
+const avoidAfter = 3
+
+// SenderOptions holds the dependencies of a Sender. All are required.
+type SenderOptions struct {
+	Share    *Share
+	Self     id.Node
+	Machine  *meta.Machine
+	Uploader *transfer.Uploader
+	// Local proposes to the private log, and Apply is propose.Proposer.Do.
+	Local propose.Sender
+	Apply func(context.Context, meta.Command) (meta.Outcome, error)
+	Log   *slog.Logger
+}
+
+// Sender is the propose.Sender of a share's node. It lets a save into the private log only once the owner
+// has decided it and the mirror shows the result. To the engine, that is a save which another machine has
+// committed first. It is safe for concurrent use.
+type Sender struct {
+	opts   SenderOptions
+	share  *Share
+	folder id.Folder
+	// next passes deliveries to Run. An upload can take longer than any call of Propose.
+	next chan *delivery
+
+	mu     sync.Mutex
+	latest *delivery // guarded by mu
+}
+
+// delivery is the work of having the owner decide one proposal.
+type delivery struct {
+	sequence id.Sequence
+	body     meta.Body
+	decided  chan struct{}
+}
+
+// NewSender returns a Sender. Saves wait until Run is called.
+func NewSender(o SenderOptions) *Sender {
+	return &Sender{opts: o, share: o.Share, folder: o.Share.Settings().Folder, next: make(chan *delivery, 1)}
+}
+
+// Propose implements propose.Sender.
+func (s *Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+	if env.Lane == s.folder {
+		if err := s.awaitDecision(ctx, env.Sequence, body); err != nil {
+			return meta.Outcome{}, err
+		}
+	}
+	return s.opts.Local.Propose(ctx, env, body)
+}
+
+// awaitDecision waits for the turn of a proposal, and then for its delivery.
+func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body meta.Body) error {
+	var last id.Sequence
+	err := s.awaitView(ctx, func(v *meta.View) (bool, error) {
+		lane, err := v.Lane(s.opts.Self, s.folder)
+		last = lane.Last
+		return last+1 >= sequence, err
+	})
+	if err != nil || last >= sequence {
+		return err
+	}
+	d, err := s.deliveryOf(sequence, body)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-d.decided:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+var errOtherDelivery = errors.New("another save is being sent")
+
+// deliveryOf starts a delivery, unless that has been done.
+func (s *Sender) deliveryOf(sequence id.Sequence, body meta.Body) (*delivery, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d := s.latest; d != nil {
+		if d.sequence == sequence && d.body.Hash == body.Hash {
+			return d, nil
+		}
+		select {
+		case <-d.decided:
+		default:
+			return nil, errOtherDelivery
+		}
+	}
+	s.latest = &delivery{sequence: sequence, body: body, decided: make(chan struct{})}
+	s.next <- s.latest // Run has taken the previous one.
+	return s.latest, nil
+}
+
+// Run delivers saves until ctx is done, and then returns nil. It fails only if this machine's stores do.
+func (s *Sender) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case d := <-s.next:
+			err := s.deliver(ctx, d.body)
+			if ctx.Err() != nil {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			close(d.decided)
+		}
+	}
+}
+
+// deliver has the owner decide body, if that changes files. The mirror refuses the other commands.
+func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
+	cmd, err := body.Command()
+	if err != nil {
+		return err
+	}
+	save, ok := cmd.(meta.CommitCmd)
+	if !ok || len(save.Changes) == 0 {
+		return nil
+	}
+	if len(meta.Edits(save)) == 0 { // A transaction, or paths that are forgotten.
+		return s.refuse(ctx, save, protocol.Forbidden)
+	}
+	pause := backoff{least: minRetry, most: maxRetry}
+	for failures := 1; ; failures++ {
+		now, err := s.share.until(ctx, func(now state) bool { return now.standing == current })
+		if err != nil {
+			return err
+		}
+		err = s.send(ctx, now.client, save)
+		if err == nil {
+			return nil
+		}
+		refusal, refused := errors.AsType[*protocol.Refusal](err)
+		switch {
+		case refused && !concernsShare(refusal.Code):
+			return s.refuse(ctx, save, refusal.Code)
+		case refused:
+			s.share.Retry() // The feed finds out the same.
+		case failures%avoidAfter == 0:
+			s.opts.Log.Warn("cannot send a save to the owner; trying again", "error", err)
+			s.share.avoid(now.client.Member())
+		}
+		s.sleep(ctx, pause.next(), now.client)
+	}
+}
+
+// concernsShare reports whether a refusal is about the whole share. The save then stays queued, since a
+// share can be resumed.
+func concernsShare(code protocol.Code) bool {
+	ended := []protocol.Code{protocol.UnknownGuest, protocol.Revoked, protocol.Expired, protocol.Suspended, protocol.Diverged}
+	return slices.Contains(ended, code)
+}
+
+// send commits a save, and waits until the mirror has it.
+func (s *Sender) send(ctx context.Context, client *protocol.Client, save meta.CommitCmd) error {
+	receipt, err := s.opts.Uploader.Send(ctx, client, save)
+	if err != nil {
+		return err
+	}
+	if err := failpoint.Hit("share/acknowledged"); err != nil {
+		return err
+	}
+	// The revision means nothing to another member, whose history may have diverged.
+	ctx, stop := s.share.while(ctx, func(now state) bool { return now.client == client })
+	defer stop()
+	return s.awaitView(ctx, func(v *meta.View) (bool, error) {
+		cursor, err := v.MirrorCursor(s.folder)
+		return uint64(cursor.Revision) >= receipt.Revision, err
+	})
+}
+
+// refuse makes the mirror refuse a save, so that the engine drops it and compares its files again.
+func (s *Sender) refuse(ctx context.Context, save meta.CommitCmd, code protocol.Code) error {
+	s.opts.Log.Warn("the owner has refused a save; its files stay on this machine", "code", string(code), "changes", len(save.Changes))
+	if code == protocol.ReadOnly || code == protocol.OverQuota {
+		// The engine needs the new rights first. If the owner is gone by now, they come later.
+		_ = s.share.Confirm(ctx)
+	}
+	_, err := s.opts.Apply(ctx, meta.MirrorCmd{Folder: s.folder, Refused: save.ID()})
+	return err
+}
+
+// sleep waits for d, or until the link has given up on client.
+func (s *Sender) sleep(ctx context.Context, d time.Duration, client *protocol.Client) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	_, _ = s.share.until(ctx, func(now state) bool { return now.client != client })
+}
+
+// awaitView waits until done returns true or fails.
+func (s *Sender) awaitView(ctx context.Context, done func(*meta.View) (bool, error)) error {
+	applied, stop := s.opts.Machine.Watch()
+	defer stop()
+	for {
+		v := s.opts.Machine.View()
+		ok, err := done(v)
+		if err := errors.Join(err, v.Close()); err != nil || ok {
+			return err
+		}
+		select {
+		case <-applied:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package guest
+
+import (
+	"fmt"
+	"log/slog"
+	"strconv"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/rejoin"
+)
+
+// startOverInterval keeps the owner from filling this machine's disk with abandoned mirrors.
+const startOverInterval = time.Hour
+
+func (s *Share) mayStartOver() bool { return time.Since(s.get().StartedOver).Abs() > startOverInterval }
+
+// StartOver records that the mirror must be replaced. It returns the error with which to stop the node,
+// so that it restarts and calls FinishStartOver. why is a complete lower-case clause.
+func (s *Share) StartOver(why string) error {
+	now := time.Now()
+	err := s.record(func(s *state) {
+		s.StartingOver = true
+		s.StartedOver = now
+		s.Mirrored = false
+	})
+	if err != nil {
+		return err
+	}
+	return &cluster.FatalError{Remedy: cluster.Restart, Reason: why}
+}
+
+// FinishStartOver replaces the mirror with an empty one, if StartOver has asked for that. The old one
+// becomes a checkpoint. The key, the files and the queued saves stay. The stores must be closed.
+func (s *Share) FinishStartOver(log *slog.Logger, fatal func(error)) error {
+	settings := s.Settings()
+	if !settings.StartingOver {
+		return nil
+	}
+	branch := strconv.FormatInt(settings.StartedOver.UnixNano(), 36)
+	if err := rejoin.RestartLog(s.home, branch, log, fatal); err != nil {
+		return fmt.Errorf("replace the copy of the owner's history: %w", err)
+	}
+	return s.record(func(s *state) { s.StartingOver = false })
+}

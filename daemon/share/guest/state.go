@@ -1,0 +1,307 @@
+package guest
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// standing is what the connected member has said about itself.
+type standing int
+
+const (
+	unconfirmed standing = iota // its feed has not caught up yet
+	current                     // it is in contact with its cluster
+	cutOff                      // it may be behind, and cannot commit
+)
+
+// state is all that is known about the share and its owner at one moment.
+type state struct {
+	Settings
+
+	// open is true once the mirror exists.
+	open bool
+	// client is the connection to the member that is being followed, or nil.
+	client   *protocol.Client
+	standing standing
+	// reading is true while the feed has more to come.
+	reading bool
+	// failure is why the last attempt to reach the owner failed, unless a member has answered since.
+	failure reason.Code
+	// asked counts the requests for news from the owner. Those up to answered have been served.
+	asked, answered uint64
+}
+
+// refusalReasons explains the refusals that have wording of their own.
+var refusalReasons = map[protocol.Code]reason.Code{
+	protocol.Revoked:   reason.OwnerRevoked,
+	protocol.Expired:   reason.OwnerShareExpired,
+	protocol.Suspended: reason.OwnerSuspended,
+	protocol.Invalid:   reason.OwnerSentInvalid,
+	protocol.Diverged:  reason.OwnerKeepsDiverging,
+}
+
+// link returns the state of the link, and the code of its cause if it has one.
+func (s state) link() (api.LinkState, reason.Code) {
+	if code, ok := refusalReasons[s.Refused]; ok {
+		return api.LinkStopped, code
+	}
+	switch {
+	case s.Refused != "":
+		return api.LinkStopped, reason.OwnerRefuses
+	case s.failure == reason.OwnerIncompatible:
+		return api.LinkStopped, s.failure
+	case s.failure != "":
+		return api.LinkOffline, s.failure
+	case s.standing == cutOff:
+		return api.LinkOffline, reason.OwnerUnavailable
+	case s.standing == current && !s.reading:
+		return api.LinkConnected, ""
+	}
+	return api.LinkConnecting, ""
+}
+
+func (s state) isStopped() bool {
+	link, _ := s.link()
+	return link == api.LinkStopped
+}
+
+// cause returns why the link is offline or has stopped, or nil.
+func (s state) cause() *reason.Reason {
+	_, code := s.link()
+	if code == "" {
+		return nil
+	}
+	return &reason.Reason{Code: code, Folder: s.Name, Nodes: []string{s.Grant.Owner}, Time: s.LastContact}
+}
+
+// rights returns whether saves may be queued, and how many bytes of them or -1.
+func (s state) rights() (write bool, room int64) {
+	room = -1
+	if s.Grant.Quota > 0 {
+		room = max(0, s.Grant.Quota-s.Grant.Used)
+	}
+	return s.Grant.Write && s.Refused != protocol.Revoked, room
+}
+
+// Share holds the state of an accepted share while its node runs. The Link changes it, and the other
+// components read it. It is safe for concurrent use.
+type Share struct {
+	home home.Dir
+	// wake tells the Link to ask the owner now. Its capacity is 1.
+	wake chan struct{}
+	// unhelpful tells it of a member that keeps failing to commit. Its capacity is 1.
+	unhelpful chan id.Node
+
+	saving sync.Mutex // serializes changes, and is held while they are saved; lock it before mu
+
+	mu      sync.Mutex // guards the fields below
+	state   state
+	changed chan struct{} // closed and replaced by each change
+}
+
+// Open returns the share in the home directory h, or ErrNoShare.
+func Open(h home.Dir) (*Share, error) {
+	settings, err := LoadSettings(string(h))
+	if err != nil {
+		return nil, err
+	}
+	return &Share{
+		home: h, wake: make(chan struct{}, 1), unhelpful: make(chan id.Node, 1),
+		state: state{Settings: settings}, changed: make(chan struct{}),
+	}, nil
+}
+
+// watch returns the state, and a channel that is closed when it changes.
+func (s *Share) watch() (state, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state, s.changed
+}
+
+func (s *Share) get() state {
+	now, _ := s.watch()
+	return now
+}
+
+// update changes the state in memory.
+func (s *Share) update(change func(*state)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.state)
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// record is like update, but first saves the settings if that has changed them. The usage alone changes
+// too often for that. change is called twice.
+func (s *Share) record(change func(*state)) error {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	before := s.get()
+	after := before
+	change(&after)
+	before.Grant.Used = after.Grant.Used
+	if !reflect.DeepEqual(before.Settings, after.Settings) {
+		if err := after.save(s.home); err != nil {
+			return err
+		}
+	}
+	s.update(change)
+	return nil
+}
+
+// until waits for a state for which done returns true, and returns that. It fails only if ctx is done.
+func (s *Share) until(ctx context.Context, done func(state) bool) (state, error) {
+	for {
+		now, changed := s.watch()
+		if done(now) {
+			return now, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return now, context.Cause(ctx)
+		}
+	}
+}
+
+// while returns a context that is canceled once holds returns false. The caller must call stop.
+func (s *Share) while(ctx context.Context, holds func(state) bool) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer cancel()
+		_, _ = s.until(ctx, func(now state) bool { return !holds(now) })
+	})
+	return ctx, func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// Settings returns the current settings. The caller must not modify their slices.
+func (s *Share) Settings() Settings { return s.get().Settings }
+
+// Status describes the share.
+func (s *Share) Status() api.AcceptedShare {
+	now := s.get()
+	out := api.AcceptedShare{
+		Owner: now.Grant.Owner, Folder: now.Grant.Folder, Guest: now.Grant.Guest, Write: now.Grant.Write, Trusted: now.Trusted,
+		Expires: now.Grant.Expires, Quota: now.Grant.Quota, Used: now.Grant.Used, Cause: now.cause(), LastContact: now.LastContact,
+	}
+	out.State, _ = now.link()
+	if now.client != nil {
+		out.LastContact = time.Now()
+	}
+	return out
+}
+
+// Rights implements folder.GuestPolicy.Rights.
+func (s *Share) Rights() (write bool, room int64) { return s.get().rights() }
+
+// Events holds the functions that Share.Notify calls. They must not block.
+type Events struct {
+	// Changed is called when the result of Status may have changed, and RightsChanged when that of Rights has.
+	Changed, RightsChanged func()
+	// Connected is called when content that was missing may have become available.
+	Connected func()
+}
+
+// Notify reports changes until ctx is done, and then returns nil.
+func (s *Share) Notify(ctx context.Context, events Events) error {
+	var before state
+	for {
+		now, changed := s.watch()
+		events.Changed()
+		wrote, hadRoom := before.rights()
+		if write, room := now.rights(); write != wrote || room != hadRoom {
+			events.RightsChanged()
+		}
+		if now.client != nil && now.client != before.client {
+			events.Connected()
+		}
+		before = now
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// AwaitMirror waits until the mirror has caught up for the first time. Before that, files that the owner
+// has too would pass for new ones. It fails only if ctx is done.
+func (s *Share) AwaitMirror(ctx context.Context) error {
+	_, err := s.until(ctx, func(now state) bool { return now.Mirrored })
+	return err
+}
+
+// Retry has the Link check its connection, or try again if it has none. It does not block.
+func (s *Share) Retry() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// avoid has the Link move on from a member, if another one can be reached. It does not block.
+func (s *Share) avoid(member id.Node) {
+	select {
+	case s.unhelpful <- member:
+	default:
+	}
+}
+
+// ask has the Link ask the owner for news, and waits for a later state for which done returns true.
+func (s *Share) ask(ctx context.Context, done func(state) bool) (state, error) {
+	var request uint64
+	s.update(func(now *state) {
+		now.asked++
+		request = now.asked
+	})
+	s.Retry()
+	return s.until(ctx, func(now state) bool { return now.answered >= request && done(now) })
+}
+
+// Confirm waits until the mirror has all that the owner had committed at the time of the call. It fails
+// with an explanation if one attempt does not achieve that.
+func (s *Share) Confirm(ctx context.Context) error {
+	now, err := s.ask(ctx, func(now state) bool { return now.standing == current || now.cause() != nil })
+	if err != nil {
+		return err
+	}
+	if cause := now.cause(); cause != nil {
+		return reason.Because(reason.Explained, cause)
+	}
+	return nil
+}
+
+// ConfirmOwner implements keeper.Options.ConfirmOwner.
+func (s *Share) ConfirmOwner(ctx context.Context) (string, error) {
+	err := s.Confirm(ctx)
+	return s.Settings().Grant.Owner, err
+}
+
+var errNoOwner = errors.New("none of the owner's machines is connected")
+
+// Owner returns the connected member, for reading content. It waits for an attempt to connect that is
+// expected to succeed, but not for the retries after a failure.
+func (s *Share) Owner(ctx context.Context) (protocol.Owner, error) {
+	now, err := s.until(ctx, func(now state) bool { return now.client != nil || now.cause() != nil })
+	if err != nil {
+		return nil, err
+	}
+	if now.client == nil {
+		return nil, errNoOwner
+	}
+	return now.client, nil
+}
