@@ -104,6 +104,8 @@ type Options struct {
 	Log       *slog.Logger
 
 	Mode Mode
+	// Guest is nil unless the folder is another person's.
+	Guest *GuestPolicy
 	// ReadOnly is true if FS opens a read-only directory; see package rootdir. It requires ModeSend.
 	ReadOnly bool
 	// Only selects the paths that this node syncs.
@@ -167,6 +169,8 @@ type Engine struct {
 	treeChanged chan struct{}
 	// leaderChanged has a value while the loop has yet to see a change of leader.
 	leaderChanged chan struct{}
+	// rightsChanged does the same for a guest's rights.
+	rightsChanged chan struct{}
 
 	packer  *content.Packer
 	checker *integrity.Checker
@@ -210,7 +214,7 @@ func New(o Options) *Engine {
 	e := &Engine{
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request), treeChanged: make(chan struct{}, 1),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
-		leaderChanged: make(chan struct{}, 1),
+		leaderChanged: make(chan struct{}, 1), rightsChanged: make(chan struct{}, 1),
 	}
 	e.tentative = tentative.New(tentative.Options{
 		Workspace: ws, Outbox: e.outbox, Pulls: e.pulls, HasLeader: o.HasLeader, Limit: cmp.Or(o.QueueLimit, tentative.DefaultLimit),
