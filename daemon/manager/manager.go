@@ -46,6 +46,8 @@ type Options struct {
 	Log       *slog.Logger
 	// Raft, if set, lets the engines sync tentatively while there is no leader.
 	Raft Raft
+	// Guest is set on the node of an accepted share.
+	Guest *folder.GuestPolicy
 	// ScanInterval is the time between full scans of a folder.
 	ScanInterval time.Duration
 	// Reserve is the free space that incoming files leave on each disk.
@@ -257,6 +259,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		CacheRoom: m.opts.CacheRoom, Online: m.opts.Peers.Online, HeldBack: func() bool { return m.heldBack(f) },
 		HasLeader:  m.hasLeader,
+		Guest:      m.opts.Guest,
 		AskKeepers: func(ctx context.Context) { m.opts.AskKeepers(ctx, f) },
 		IsKeeper: func() bool {
 			v := m.opts.Machine.View()
