@@ -86,6 +86,7 @@ type machines struct {
 	token      string // the most recently printed invite token
 	checkpoint string // the first one that was listed
 	running    []*background
+	detached   []string // machines that may have a detached daemon
 }
 
 // background is a running background command.
@@ -112,10 +113,10 @@ func (b *background) output() []byte {
 }
 
 var (
-	token          = regexp.MustCompile(`\blockstep1-[A-Za-z0-9_-]+`)
+	token          = regexp.MustCompile(`\blockstep(-share)?1-[A-Za-z0-9_-]+`)
 	checkpointName = regexp.MustCompile(`\b\d{8}-\d{6}\b`)
 	// makesNode matches commands that would name the node after the host.
-	makesNode = regexp.MustCompile(`\blockstep (up|init|join)\b`)
+	makesNode = regexp.MustCompile(`\blockstep (up|init|join|share accept)\b`)
 	listen    = regexp.MustCompile(` --listen \S+`)
 )
 
@@ -135,7 +136,7 @@ func (m *machines) command(s step) (*exec.Cmd, error) {
 	line = strings.ReplaceAll(line, "CHECKPOINT", m.checkpoint)
 	line = makesNode.ReplaceAllStringFunc(listen.ReplaceAllString(line, ""), func(c string) string {
 		name := "--name"
-		if strings.HasSuffix(c, "up") {
+		if strings.HasSuffix(c, "up") || strings.HasSuffix(c, "accept") {
 			name = "--node-name"
 		}
 		return fmt.Sprintf("%s --listen :0 %s %s", c, name, s.machine)
@@ -171,6 +172,9 @@ func (m *machines) do(s step) ([]string, error) {
 	}
 	if s.background {
 		return m.start(s, cmd)
+	}
+	if strings.Contains(s.command, "share accept") {
+		m.detached = append(m.detached, s.machine)
 	}
 	out, err := m.output(cmd)
 	exit := 0
@@ -246,8 +250,13 @@ func (m *machines) logs() string {
 	return out.String()
 }
 
-// stop stops the background commands in reverse order.
+// stop stops the daemons that commands have detached, and then the background commands in reverse order.
 func (m *machines) stop() {
+	for _, machine := range m.detached {
+		if cmd, err := m.command(step{machine: machine, command: "lockstep stop"}); err == nil {
+			_ = cmd.Run() // it may not have started
+		}
+	}
 	for i := len(m.running) - 1; i >= 0; i-- {
 		b := m.running[i]
 		_ = b.cmd.Process.Signal(os.Interrupt) // it may already have exited

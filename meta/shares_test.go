@@ -80,6 +80,18 @@ func TestShareLifeCycle(t *testing.T) {
 	w.equal("after the folder's removal", w.share(again.ID).State(w.now), ShareRevoked)
 }
 
+func TestUnusedInvitationExpires(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	accepted := w.addGuest(nodeA, "alice")
+	unused := w.invitation("bob")
+	w.must(w.do(nodeA, unused))
+	w.now = w.now.Add(InvitationLifetime)
+	w.equal("late accept", w.reason(w.do(nodeA, acceptance(unused, id.Node{0x77}))), ReasonShareEnded)
+	w.equal("unused", w.share(unused.ID).State(w.now), ShareExpired)
+	w.equal("accepted", w.share(accepted.ID).State(w.now), ShareActive)
+}
+
 func TestGuestsAndMembersStayApart(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

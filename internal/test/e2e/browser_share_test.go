@@ -1,0 +1,89 @@
+package e2e
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// An owner invites a guest, who has never run Lockstep, and later restricts and revokes it.
+func TestBrowserSharing(t *testing.T) {
+	ctx := testContext(t, 10*time.Minute)
+	b := newBrowser(t, ctx)
+	owner := startCluster(t, ctx, 1, withoutProxies).Nodes[0]
+	writeFile(t, owner, "plan.txt", []byte("plan"))
+	lockstep(t, ctx, owner, 0, "wait")
+
+	b.signIn(owner)
+	b.click(folderName, "Sharing")
+	b.see("Not shared with anyone")
+	b.click("Invite a guest")
+	b.fill("Guest's name", "Alice")
+	b.fill("Access", "write")
+	b.fill("Quota in GiB", "0.5")
+	b.audit("share-add")
+	b.click("Create invitation")
+	b.see("Send this to alice")
+	b.audit("share-invitation")
+	command := b.call(`() => document.querySelector(".command code").textContent`)
+	b.click("Close")
+	b.see("Can accept until")
+
+	alice := newUser(t, "b")
+	alice.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
+	alice.write(t, "Trip/mine.txt", "mine")
+	t.Cleanup(func() { _ = alice.shell(context.Background(), "lockstep stop").Run() })
+	url, _ := alice.run(t, ctx, 0, "lockstep ui --print")
+	openAsGuest := func() { b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(strings.TrimSpace(url))) }
+	openAsGuest()
+	b.click("Accept a share")
+	b.fill("Invitation", command)
+	b.audit("share-setup")
+	b.click("Continue")
+	b.fill("Directory", "~/Trip")
+	b.audit("share-accept")
+	b.click("Accept")
+	b.see("already has 1 file")
+	b.click("Send and accept")
+	waitContent(t, ctx, filepath.Join(alice.dir, "Trip", "plan.txt"), "plan")
+	waitContent(t, ctx, filepath.Join(owner.Dir, "mine.txt"), "mine")
+	b.see("Shared by " + owner.Name + ", read and write")
+	b.audit("share-guest-overview")
+	b.click(folderName, "Sharing")
+	b.see("Your changes appear under the name alice")
+	b.audit("share-guest-terms")
+	b.click("Space")
+	b.see("The history of " + folderName)
+	b.click("Settings")
+	b.see("Paths to sync")
+	b.seeNo("On every machine")
+	b.seeNo("Ignore rules")
+	b.audit("share-guest-settings")
+
+	b.signIn(owner)
+	b.click(folderName, "Sharing")
+	b.see("of 512 MiB used")
+	b.audit("share-guests")
+	b.click("Change alice")
+	b.fill("Access", "read")
+	b.click("Save")
+	b.see("Read only")
+
+	openAsGuest()
+	b.see("read only")
+	b.click(folderName, "Timeline")
+	b.see("on alice")
+	b.seeNo("Undo")
+
+	b.signIn(owner)
+	b.click(folderName, "Sharing", "Revoke alice", "Stop sharing")
+	b.see("Not shared with anyone")
+
+	openAsGuest()
+	b.see("no longer shares this folder")
+	b.audit("share-guest-revoked")
+}
