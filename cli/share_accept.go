@@ -26,8 +26,8 @@ func newShareAcceptCommand(a *app) *cobra.Command {
 created if necessary. If Lockstep is not set up or not running, this sets it up
 and starts it in the background. The owner sees nothing of your other folders.
 
-If you may write to the folder, the files that are already in PATH are sent to
-the owner. You are asked first; without a terminal, you must pass --yes.
+Files that are already in PATH are sent to the owner as soon as you may write to
+the folder. You are asked first; without a terminal, you must pass --yes.
 
 The owner's symlinks, executable bits and Git directories can run programs as
 you, so they are installed only with --trust.
@@ -138,7 +138,7 @@ func (c *shareAcceptor) accept(ctx context.Context) error {
 	return err
 }
 
-// confirm gets the user's consent if the directory has files that would be sent to the owner.
+// confirm gets the user's consent if the directory has files that the owner could receive.
 func (c *shareAcceptor) confirm(ctx context.Context) error {
 	if c.app.prompt.yes {
 		c.request.SendExisting = true
@@ -150,16 +150,18 @@ func (c *shareAcceptor) confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if preview.Existing == 0 || !preview.Write {
+	if preview.Existing == 0 {
 		return nil
 	}
-	files := plural(uint64(preview.Existing), "file", "files")
-	if !c.app.prompt.shouldAsk() {
-		return api.Errorf(api.CodeUsage, "share accept: %s already has %s, which would be sent to %q", preview.Path, files, preview.Owner).
-			WithHint("choose a new directory, or use --yes to send them; the invitation is still valid")
+	risk := fmt.Sprintf("%s already has %s, which would be sent to %q", printable(preview.Path), plural(uint64(preview.Existing), "file", "files"), preview.Owner)
+	if !preview.Write {
+		risk += " if the owner ever allows writing"
 	}
-	question := fmt.Sprintf("%s already has %s. Send everything in it to %q and the other guests?", printable(preview.Path), files, preview.Owner)
-	if err := c.app.prompt.confirm(ctx, question, errors.New("share accept: nothing was sent; the invitation is still valid")); err != nil {
+	if !c.app.prompt.shouldAsk() {
+		return api.Errorf(api.CodeUsage, "share accept: %s", risk).
+			WithHint("choose a new directory, or use --yes to agree; the invitation is still valid")
+	}
+	if err := c.app.prompt.confirm(ctx, risk+". Continue?", errors.New("share accept: nothing was sent; the invitation is still valid")); err != nil {
 		return err
 	}
 	c.request.SendExisting = true

@@ -148,7 +148,7 @@ type ShareAcceptRequest struct {
 	Only string `json:"only,omitempty"`
 	// Trust installs the owner's symlinks, executable bits and Git directories.
 	Trust bool `json:"trust,omitempty"`
-	// SendExisting must be set if the share is writable and the directory has files.
+	// SendExisting must be set if the directory has files, because the owner can allow writing at any time.
 	SendExisting bool `json:"send_existing,omitempty"`
 	// DryRun checks the request without contacting the owner or changing anything. It needs no SendExisting.
 	DryRun bool `json:"dry_run,omitempty"`

@@ -23,7 +23,7 @@ export function AcceptShareDialog({ invitation = "" }) {
     const request = preview?.request ?? { ...form, token: invitationIn(form.token) ?? form.token, name: form.name.trim() };
     if (!preview) {
       const result = await call("share/accept", { ...request, dry_run: true });
-      if (result.write && result.existing > 0) {
+      if (result.existing > 0) {
         setPreview({ ...result, request });
         return false;
       }
@@ -43,7 +43,7 @@ export function AcceptShareDialog({ invitation = "" }) {
   const question =
     preview &&
     html`<${Notice} tone="warn">
-      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to ${preview.owner} and the other guests.
+      ${preview.path} already has ${count(preview.existing, "file")}. Everything in it will be sent to ${preview.owner} and the other guests${!preview.write && " if the owner ever allows writing"}.
     <//>`;
-  return html`<${Dialog} title="Accept a share" submit=${preview ? "Send and accept" : "Accept"} action=${accept}>${question || fields}<//>`;
+  return html`<${Dialog} title="Accept a share" submit=${preview ? "Accept anyway" : "Accept"} action=${accept}>${question || fields}<//>`;
 }

@@ -129,6 +129,9 @@ function remedy(problem, status) {
   const decide = [dialog(RevertDialog, "Revert"), dialog(ApproveDialog, "Review and approve")];
   const diagnose = link("#/diagnostics", "Run diagnostics");
 
+  if (folder?.share?.state === "stopped" && cause.code === folder.share.cause?.code) {
+    return { hint: "Your files stay on this machine", actions: link(folderURL(folder.name, "settings"), "Open settings") };
+  }
   switch (cause.code) {
     case "paused":
       return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
