@@ -33,15 +33,24 @@ type Node struct {
 	Run          func(context.Context, node.RunOptions) error
 	Restore      func(context.Context, node.RestoreOptions) (node.RestoreResult, error)
 	Version      string
+	// Program is the executable that runs accepted shares. If it is empty, they run in this process.
+	Program string
 }
 
 // System returns the dependencies used in production.
 func System() Deps {
+	program, err := os.Executable()
+	if err != nil {
+		program = os.Args[0]
+	}
 	return Deps{
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
 		Service: func(home string) api.Service { return api.NewClient(home) },
-		Node:    Node{Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run, Restore: node.Restore, Version: node.Version},
+		Node: Node{
+			Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run, Restore: node.Restore,
+			Version: node.Version, Program: program,
+		},
 	}
 }
 
@@ -138,7 +147,7 @@ change becomes a numbered revision that you can look at or take back.
 	addGroup("recovery", "Recovering a machine:", newRestoreBackupCommand(a), newRecoverCommand(a), newRejoinCommand(a))
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
-	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())
+	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newShareProcessCommand(a), newManCommand(a), newRevisionsTopic())
 
 	a.complete.addTo(root)
 	patchBashCompletion(root)

@@ -95,7 +95,7 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 }
 
 func newFolderRmCommand(a *app) *cobra.Command {
-	var everywhere, dryRun bool
+	var everywhere, force, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Stop syncing a folder without deleting its files",
@@ -105,13 +105,17 @@ if there is not enough space, nothing is changed.
 
 With --everywhere, the folder is removed from all machines. You can undo that
 for 30 days with "lockstep folder restore". After that its history is erased. To
-erase it sooner, run "lockstep folder destroy". Its shares end for good.`,
+erase it sooner, run "lockstep folder destroy". Its shares end for good.
+
+To get back a folder that someone else shares, you need a new invitation. It is
+not removed while the owner lacks some of your changes, unless you use --force.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFolderRm(cmd.Context(), a, api.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
+			return runFolderRm(cmd.Context(), a, api.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, Force: force, DryRun: dryRun})
 		},
 	}
 	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all machines")
+	cmd.Flags().BoolVar(&force, "force", false, "give up a shared folder even if it has unsent changes")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
@@ -139,6 +143,9 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
 	printGuestsOfRemoved(a.out.stdout, res)
+	if res.Archive != "" {
+		fmt.Fprintf(a.out.stdout, "this machine's history of it is kept in %s, which you can delete\n", printable(res.Archive))
+	}
 	if res.HistoryDir != "" {
 		fmt.Fprintf(a.out.stderr, "warning: part of this machine's history could not be moved and remains in %s\n"+
 			"hint: keep that directory if you may need the history\n", printable(res.HistoryDir))

@@ -53,7 +53,7 @@ func runLeave(ctx context.Context, a *app, r api.LeaveRequest) error {
 		return err
 	}
 	if !r.DryRun {
-		if err := stopAfterLeaving(ctx, home); err != nil {
+		if err := finishLeaving(ctx, home, res); err != nil {
 			return fmt.Errorf("this machine has left the cluster, but: %w", err)
 		}
 	}
@@ -108,14 +108,23 @@ func checkPreview(preview api.LeaveResult, force bool) error {
 	return nil
 }
 
-// stopAfterLeaving waits until the daemon has archived the node, and stops it.
-func stopAfterLeaving(ctx context.Context, home string) error {
+// finishLeaving waits until the daemon has archived the node. It then stops the daemon, unless that still
+// has shares to sync.
+func finishLeaving(ctx context.Context, home string, res api.LeaveResult) error {
+	keepsRunning := len(res.Shares) > 0
+	isArchived := func() bool { return !hasNode(home) }
+	if keepsRunning {
+		isArchived = func() bool { return hasNode(res.PreviousHome) }
+	}
 	wait, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	for hasNode(home) {
+	for !isArchived() {
 		if ctxutil.Sleep(wait, daemonPollInterval) != nil {
 			return api.Errorf(api.CodeTimeout, "its home directory is not cleared yet").WithHint("see `lockstep status`")
 		}
+	}
+	if keepsRunning {
+		return nil
 	}
 	_, err := stopDaemon(ctx, home)
 	return err
@@ -155,6 +164,10 @@ func printDeparture(w io.Writer, res api.LeaveResult) error {
 			advice = "which you can delete"
 		}
 		fmt.Fprintf(&sb, "its history is kept in %s, %s\n", printable(res.PreviousHome), advice)
+	}
+	if len(res.Shares) > 0 {
+		fmt.Fprintf(&sb, "the folders that others share with it keep syncing: %s\n", strings.Join(res.Shares, ", "))
+	} else if !res.DryRun {
 		sb.WriteString("to begin or join afresh: lockstep up PATH, or lockstep ui\n")
 		sb.WriteString("otherwise, if you installed the service: lockstep service uninstall\n")
 	}

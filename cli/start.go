@@ -226,6 +226,7 @@ func runDaemon(parent context.Context, a *app, o daemonOptions, ready func(ctx c
 		defer close(ended)
 		return a.node.Run(ctx, node.RunOptions{
 			Home: home, Log: log, Stop: stop, UIPort: uiPort, CheckpointsOnly: o.checkpointsOnly, AwaitSetUp: o.awaitSetUp,
+			ShareCommand: shareCommand(a.node.Program, o, set),
 			Ready: func(addr string) {
 				fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 				close(serving)

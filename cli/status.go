@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 )
@@ -92,7 +93,10 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		if st, err = o.filter(st); err != nil {
 			return err
 		}
-		st.Problems = summary.Problems(st, a.env.now()) // of the selected folders only
+		st.Problems = summary.Problems(st, a.env.now())   // of the selected folders only
+		if o.folder != "" && st.Folders[0].Share != nil { // It does not depend on this machine's cluster.
+			st.Problems = slices.DeleteFunc(st.Problems, func(p *reason.Reason) bool { return p.Folder != o.folder })
+		}
 		if err := show(st); err != nil {
 			return err
 		}

@@ -462,6 +462,9 @@ func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc api.Servic
 	var here []api.Folder
 	var names []string
 	for _, f := range list {
+		if f.Share != nil { // The next machine cannot get it by joining.
+			continue
+		}
 		if f.Subscribed {
 			here = append(here, f)
 		} else if f.Name != u.Name {

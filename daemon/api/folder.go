@@ -62,7 +62,9 @@ type Folder struct {
 type FolderRemoveRequest struct {
 	Name       string `json:"name"`
 	Everywhere bool   `json:"everywhere,omitempty"`
-	DryRun     bool   `json:"dry_run,omitempty"`
+	// Force gives up a folder that someone else shares even if its owner lacks some of this machine's changes.
+	Force  bool `json:"force,omitempty"`
+	DryRun bool `json:"dry_run,omitempty"`
 }
 
 // FolderRemoveResult describes the folder that was removed, or would be in a dry run.
@@ -77,6 +79,8 @@ type FolderRemoveResult struct {
 	NotPacked int `json:"not_packed,omitempty"`
 	// HistoryDir is the directory inside Path that still holds history, if there is one.
 	HistoryDir string `json:"history_dir,omitempty"`
+	// Archive is where this machine's history of a folder that someone else shared is kept.
+	Archive string `json:"archive,omitempty"`
 	// Guests names those with whom the folder is shared. Their shares end only if Everywhere is true.
 	Guests []string `json:"guests,omitempty"`
 }

@@ -49,6 +49,9 @@ type LeaveResult struct {
 	DryRun       bool   `json:"dry_run"`
 	// Last is true if the cluster has no other machine.
 	Last bool `json:"last,omitempty"`
+	// Shares names the folders that others share with this machine. They keep syncing, and the machine
+	// continues in a new cluster of its own.
+	Shares []string `json:"shares,omitempty"`
 	// Suspended is as in NodeRemoveResult.
 	Suspended []ShareName `json:"suspended_shares,omitempty"`
 }

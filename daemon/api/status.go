@@ -33,7 +33,7 @@ type Status struct {
 	Alerts []Alert `json:"alerts"`
 	// Problems lists the conditions that need action. See summary.Problems.
 	Problems []*reason.Reason `json:"problems"`
-	// Change is a counter of state changes, for use in StatusRequest.After.
+	// Change differs after each change of state, for use in StatusRequest.After.
 	Change uint64 `json:"change"`
 }
 

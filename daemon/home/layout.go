@@ -103,6 +103,10 @@ const (
 	NotifiedFile = "notified.json"
 	// PreviousPrefix starts the names of the home directories that earlier nodes were moved to.
 	PreviousPrefix = "previous-"
+	// SharesDir holds a home directory for each share that this machine has accepted.
+	SharesDir = "shares"
+	// RemovedSharesDir holds the home directories of the shares that it has given up.
+	RemovedSharesDir = "removed-shares"
 	// SpaceProbeFile exists for a moment, to test whether a full disk has room again.
 	SpaceProbeFile = "space-probe"
 	// UITokenFile holds the secret that gives access to the web UI.

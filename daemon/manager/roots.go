@@ -34,7 +34,7 @@ func (m *Manager) claimRoot(ctx context.Context, root string, own ...id.Folder) 
 		if other == root {
 			return nil, fmt.Errorf("%s is being added by another command", root)
 		}
-		if inside(root, other) || inside(other, root) {
+		if Overlap(root, other) {
 			return nil, fmt.Errorf("%s is being added by another command and overlaps %s; folders cannot be nested", other, root)
 		}
 	}
@@ -111,7 +111,7 @@ func checkPlace(h home.Dir, root string, others []local.Folder) error {
 	if err != nil {
 		return err
 	}
-	if inside(homeDir, root) || inside(root, homeDir) {
+	if Overlap(root, homeDir) {
 		return fmt.Errorf("%s overlaps Lockstep's home directory %s; choose a separate directory", root, homeDir)
 	}
 	for _, mapping := range others {
@@ -178,6 +178,9 @@ func findMarkerBelow(ctx context.Context, root string, limit int) (string, error
 	}
 	return "", nil
 }
+
+// Overlap reports whether one of two absolute, clean paths is the other or is below it.
+func Overlap(a, b string) bool { return inside(a, b) || inside(b, a) }
 
 // inside reports whether p is dir or below it. Unlike within, it recognizes aliases such as
 // bind mounts.

@@ -106,10 +106,10 @@ func (n *node) api() api.Handlers {
 	return h
 }
 
-// serveAPI serves a node's handlers, and the operations on the process, on l until ctx is done.
+// serveAPI serves a node's handlers, the accepted shares and the operations on the process on l until ctx is done.
 func (d *daemon) serveAPI(ctx context.Context, l net.Listener, handlers api.Handlers) error {
 	d.handleProcess(handlers)
-	return server.New(handlers, d.log).Run(ctx, l)
+	return server.New(d.shares.Route(handlers), d.log).Run(ctx, l)
 }
 
 // handleProcess binds the operations that work whether or not the node runs.

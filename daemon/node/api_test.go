@@ -14,7 +14,8 @@ func TestEveryOperationHasAHandler(t *testing.T) {
 	handlers := n.api()
 	new(daemon).handleProcess(handlers)
 	for _, op := range api.Operations() {
-		if handlers[op] == nil {
+		isRouted := op == api.OpShareAccept.Operation // Package accepted performs it.
+		if handlers[op] == nil && !isRouted {
 			t.Errorf("the operation %q has no handler", op.Name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -19,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/server"
 	"github.com/lockstep-sync/lockstep/daemon/server/webui"
+	"github.com/lockstep-sync/lockstep/daemon/share/accepted"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -42,6 +44,9 @@ type RunOptions struct {
 	// AwaitSetUp accepts a home directory from CreateHome that has no node yet. The daemon then
 	// waits for api.OpSetUp, as it also does after its node has left the cluster.
 	AwaitSetUp bool
+	// ShareCommand returns the program and arguments of a process that calls ServeShare for the given home
+	// directory. If it is nil, accepted shares run in this process, which is then not protected from them.
+	ShareCommand func(home string) []string
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -79,6 +84,9 @@ func Run(ctx context.Context, o RunOptions) error {
 	d := &daemon{opts: o, home: h, started: time.Now(), record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
 	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
 	defer context.AfterFunc(ctx, func() { _ = d.closeControl() })() // New clients then fail fast.
+	d.shares = d.startShares()
+	defer d.shares.Close()
+	defer context.AfterFunc(ctx, d.shares.Close)() // They stop while the node does.
 	guard := &diskguard.Guard{Home: h, Log: d.log, WhileFull: d.serveWhileFull}
 	err = d.monitor(ctx, func(ctx context.Context) error { return guard.Run(ctx, d.run) })
 	err = errors.Join(err, d.closeControl())
@@ -96,6 +104,8 @@ type daemon struct {
 	started    time.Time
 	readyOnce  sync.Once
 	ui         *webui.Server // nil if the web UI is off
+	shares     *accepted.Set
+	observer   atomic.Pointer[status.Observer] // of the latest node
 
 	socketMu sync.Mutex
 	socket   *server.SharedListener // nil until listenControl is called
@@ -134,10 +144,14 @@ func (d *daemon) runOnce(ctx context.Context, fatal func(error)) (restart bool, 
 	if err := rejoin.FinishSwitch(d.home); err != nil {
 		return false, err
 	}
+	previous, _ := d.home.LoadConfig() // The next call reports a failure.
 	if err := rejoin.FinishLeave(d.home); err != nil {
 		return false, err
 	}
 	if _, err := d.home.LoadConfig(); errors.Is(err, home.ErrNoNode) {
+		if d.continueAlone(previous) {
+			return true, nil
+		}
 		err := d.awaitSetUp(ctx)
 		return err == nil, err
 	}

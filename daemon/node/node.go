@@ -186,6 +186,7 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	}
 	n.wireHost()
 	n.wireStatus(d.diskErrors, previousExit)
+	d.observer.Store(n.observer)
 	n.wireBackend()
 	n.detector.Start(n.raft, n.quorum) // Raft may now trigger heartbeats, which use the backend
 

@@ -347,6 +347,18 @@ func sortedFolders(m map[id.Folder]folderSnapshot) []id.Folder {
 	})
 }
 
+// Record adds an event from another node on this machine, under a new number. It never blocks.
+func (o *Observer) Record(e api.Event) {
+	path, err := api.DecodePath(e.Path, e.PathB64)
+	if err != nil {
+		path = e.Path
+	}
+	o.events.Add(events.Event{
+		Time: e.Time, Kind: e.Kind, Folder: e.Folder, Path: path, Node: e.Node,
+		Revision: e.Revision, Count: e.Count, Detail: e.Detail, Cause: e.Cause,
+	})
+}
+
 // Events handles api.OpEvents.
 func (o *Observer) Events(ctx context.Context, r api.EventsRequest, emit func(api.Event) error) error {
 	cursor := o.events.Newest()

@@ -529,6 +529,13 @@ const (
 	VerifyRunning     Code = "verify_running"
 )
 
+// Conditions of the process that syncs a folder that someone else shares.
+const (
+	ShareProcessFailed Code = "share_process_failed" // Detail
+	ShareUnresponsive  Code = "share_unresponsive"
+	ShareHidesFolder   Code = "share_hides_folder" // Folder
+)
+
 // Other is a condition that has no code of its own. Detail describes it.
 const (
 	Other Code = "other" // Detail

@@ -226,6 +226,8 @@ const (
 
 // Failures of commands that create, change or accept shares.
 const (
+	ShareHasFiles   Code = "share_has_files"
+	ShareUnsent     Code = "share_unsent"
 	AcceptJoinToken Code = "accept_join_token"
 	NoSuchGuest     Code = "no_such_guest"
 	GuestNameTaken  Code = "guest_name_taken"

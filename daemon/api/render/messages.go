@@ -27,6 +27,7 @@ var tables = []table{
 	portMappingMessages,
 	tentativeMessages,
 	ownerMessages,
+	acceptedMessages,
 	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,
 }
 

@@ -14,6 +14,11 @@ func CompleteStatus(st *api.Status, now time.Time) {
 	for i := range st.Folders {
 		completeFolder(&st.Folders[i], st.Cluster, now)
 	}
+	CompleteTotals(st, now)
+}
+
+// CompleteTotals is like CompleteStatus, for a status whose folders are already complete.
+func CompleteTotals(st *api.Status, now time.Time) {
 	st.Cluster.Tolerance = Tolerance(st.Cluster)
 	st.Problems = Problems(*st, now)
 	setText(&st.Node.Notice, st.Node.Reasons...)

@@ -16,7 +16,7 @@ import (
 
 // unchanged lists the operations that work for a guest as they do for a member.
 var unchanged = []*api.Operation{
-	api.OpWhy.Operation, api.OpTrace.Operation, api.OpDismiss.Operation,
+	api.OpWhy.Operation, api.OpTrace.Operation, api.OpDismiss.Operation, api.OpDoctor.Operation,
 	api.OpFolderFree.Operation, api.OpFolderKeep.Operation, api.OpSelection.Operation, api.OpExcluded.Operation,
 	api.OpFolderPause.Operation, api.OpFolderAllow.Operation, api.OpFolderRevert.Operation,
 	api.OpIgnored.Operation, api.OpIgnoreRules.Operation,

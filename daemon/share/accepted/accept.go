@@ -1,0 +1,191 @@
+package accepted
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/daemon/share/guest"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// maxCounted limits the count of existing files.
+const maxCounted = 100_000
+
+// plan says where a share will be.
+type plan struct {
+	// home follows from the invitation, so that a second attempt finds the key of the first.
+	home home.Dir
+	// isRetry is true if home has the key of an earlier attempt, which the owner may have accepted.
+	isRetry bool
+	name    string
+	root    string
+	// missing lists the directories to create for root, innermost first.
+	missing []string
+}
+
+// accept handles api.OpShareAccept.
+func (r *router) accept(ctx context.Context, req api.ShareAcceptRequest) (api.ShareAcceptResult, error) {
+	token, err := protocol.ParseToken(req.Token)
+	if err != nil {
+		return api.ShareAcceptResult{}, reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+	}
+	if _, err := api.OpStatus.Call(ctx, r.own, api.StatusRequest{}); api.IsNotSetUp(err) {
+		return api.ShareAcceptResult{}, err
+	}
+	r.set.changeMu.Lock()
+	defer r.set.changeMu.Unlock()
+	p, err := r.plan(ctx, token, req)
+	if err != nil {
+		return api.ShareAcceptResult{}, err
+	}
+	res := api.ShareAcceptResult{
+		Name: p.name, Path: p.root, Owner: token.Owner, Folder: token.Folder, Write: token.Write,
+		Existing: countFiles(ctx, p.root), DryRun: req.DryRun,
+	}
+	if req.DryRun {
+		return res, nil
+	}
+	// The invitation's rights do not matter: the owner can allow writing at any time, and would then get the files.
+	if res.Existing > 0 && !req.SendExisting {
+		return res, reason.Errorf(reason.ShareHasFiles, "accept share: %s already has files, which the owner could receive", p.root)
+	}
+
+	settings, err := r.redeem(ctx, p, req)
+	if err != nil {
+		return res, err
+	}
+	res.Owner = settings.Grant.Owner
+	res.Folder = settings.Grant.Folder
+	res.Write = settings.Grant.Write
+	s := r.set.start(p.home)
+	_ = s.awaitStart(ctx) // The share is accepted, and the status says if it fails to start.
+	return res, nil
+}
+
+// plan makes the checks that need no contact with the owner.
+func (r *router) plan(ctx context.Context, token protocol.Token, req api.ShareAcceptRequest) (plan, error) {
+	hash := token.Secret.Hash()
+	p := plan{home: home.Dir(filepath.Join(r.set.opts.Home.Path(home.SharesDir), hex.EncodeToString(hash[:6])))}
+	now := r.set.snapshot()
+	for _, s := range now.shares {
+		if s.home == p.home {
+			return p, fmt.Errorf("accept share: this machine has already accepted the invitation, as the folder %q at %s", s.name, s.path())
+		}
+	}
+	_, err := os.Lstat(string(p.home))
+	p.isRetry = err == nil
+
+	taken := r.ownNames(ctx)
+	for _, s := range now.shares {
+		taken = append(taken, s.name)
+	}
+	if p.name, err = chooseName(req.Name, token, taken); err != nil {
+		return p, err
+	}
+	if p.root, p.missing, err = realPath(string(req.Path)); err != nil {
+		return p, fmt.Errorf("accept share: %w", err)
+	}
+	if err := r.checkShareRoot(p.root, nil); err != nil {
+		return p, fmt.Errorf("accept share: %w", err)
+	}
+	// guest.Accept makes these checks itself. After an earlier attempt, the directory may have its marker.
+	if req.DryRun && len(p.missing) == 0 && !p.isRetry {
+		folder := manager.FirstFolder{Home: r.set.opts.Home, Name: p.name, Root: p.root, Only: req.Only}
+		if err := folder.Check(ctx); err != nil {
+			return p, fmt.Errorf("accept share: %w", err)
+		}
+	}
+	return p, nil
+}
+
+// chooseName returns the name that the user wants, or else a free one that resembles the owner's.
+func chooseName(wanted string, token protocol.Token, taken []string) (string, error) {
+	if wanted != "" {
+		if err := id.CheckName(wanted); err != nil {
+			return "", reason.Errorf(reason.InvalidRequest, "accept share: %w", err)
+		}
+		if slices.Contains(taken, wanted) {
+			return "", reason.Errorf(reason.FolderNameTaken, "accept share: there is already a folder %q", wanted)
+		}
+		return wanted, nil
+	}
+	name := id.MakeName(token.Folder, "shared")
+	if !slices.Contains(taken, name) {
+		return name, nil
+	}
+	base := id.MakeName(name+"-"+id.MakeName(token.Owner, "shared"), name)
+	name = base
+	for n := 2; slices.Contains(taken, name); n++ {
+		suffix := fmt.Sprintf("-%d", n)
+		name = base[:min(len(base), id.MaxName-len(suffix))] + suffix
+	}
+	return name, nil
+}
+
+// countFiles counts what is below root, other than directories and Lockstep's own files. A directory counts
+// if it cannot be read.
+func countFiles(ctx context.Context, root string) (n int) {
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // The function returns no errors.
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil, !entry.IsDir():
+			n++
+		case path == filepath.Join(root, id.ReservedName):
+			return filepath.SkipDir
+		}
+		if n >= maxCounted || ctx.Err() != nil {
+			return filepath.SkipAll
+		}
+		return nil
+	})
+	return n
+}
+
+// redeem uses the invitation. If it fails, it removes what it has created, except for a key that the owner
+// may have accepted.
+func (r *router) redeem(ctx context.Context, p plan, req api.ShareAcceptRequest) (guest.Settings, error) {
+	if err := ctx.Err(); err != nil { // The files may not have been counted.
+		return guest.Settings{}, err
+	}
+	if err := r.createHome(p.home); err != nil {
+		return guest.Settings{}, fmt.Errorf("accept share: %w", err)
+	}
+	o := guest.AcceptOptions{Home: string(p.home), Token: req.Token, Name: p.name, Path: p.root, Trusted: req.Trust}
+	if req.Only != "" {
+		o.Only = []string{req.Only}
+	}
+	settings, err := r.set.opts.Accept(ctx, o)
+	if err == nil {
+		return settings, nil
+	}
+	for _, dir := range p.missing {
+		_ = os.Remove(dir) // It stays if it is not empty.
+	}
+	if !p.isRetry && !guest.IsUndecided(err) {
+		_ = os.RemoveAll(string(p.home)) // A home without settings is ignored.
+	}
+	return settings, err
+}
+
+// createHome creates the home directory of a share durably, because a lost key would waste the invitation.
+func (r *router) createHome(dir home.Dir) error {
+	if err := os.MkdirAll(string(dir), 0o700); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(string(dir))); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(string(r.set.opts.Home))
+}

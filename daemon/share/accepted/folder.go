@@ -1,0 +1,114 @@
+package accepted
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+)
+
+// sharedFolder has the operations on one share that are more than a call of its node.
+type sharedFolder struct {
+	router *router
+	share  *share
+}
+
+// describe handles api.OpShares.
+func (f sharedFolder) describe(ctx context.Context, _ api.SharesRequest) (api.Shares, error) {
+	return api.Shares{Guests: []api.Guest{}, Accepted: []api.SharedFolder{f.share.report(ctx).sharedFolder()}}, nil
+}
+
+// move handles api.OpFolderMove.
+func (f sharedFolder) move(ctx context.Context, req api.FolderMoveRequest) (api.FolderMoveResult, error) {
+	root, _, err := realPath(string(req.Path))
+	if err != nil {
+		return api.FolderMoveResult{}, fmt.Errorf("move folder: %w", err)
+	}
+	if err := f.router.checkShareRoot(root, f.share); err != nil {
+		return api.FolderMoveResult{}, fmt.Errorf("move folder: %w", err)
+	}
+	// The router must learn the outcome even if the client gives up.
+	res, err := api.OpFolderMove.Call(context.WithoutCancel(ctx), f.share, req)
+	if err == nil {
+		f.share.setPath(root)
+	}
+	return res, err
+}
+
+// remove handles api.OpFolderRemove. It keeps the files, and archives the share's home directory, which may
+// have the only copy of some saves.
+func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (api.FolderRemoveResult, error) {
+	s := f.share
+	set := f.router.set
+	res := api.FolderRemoveResult{Name: s.name, ID: s.folder.String(), Path: s.path(), DryRun: req.DryRun}
+	if req.Everywhere {
+		return res, reason.Errorf(reason.OnlyOwner, "folder %q is shared with this machine, and only the owner can remove it from all machines", s.name)
+	}
+	if !req.Force {
+		if err := s.checkAllSent(ctx); err != nil {
+			return res, err
+		}
+	}
+	if req.DryRun {
+		return res, nil
+	}
+
+	set.changeMu.Lock()
+	defer set.changeMu.Unlock()
+	if set.snapshot().named(s.name) != s {
+		return res, reason.Errorf(reason.UnknownFolder, "there is no folder %q", s.name)
+	}
+	s.stop()
+	set.drop(s)
+	archive, err := s.archive(set.opts.Home)
+	if err != nil {
+		set.start(s.home)
+		return res, fmt.Errorf("remove folder: %w", err)
+	}
+	res.Archive = archive
+	if folder.CheckRoot(res.Path, s.folder) != nil {
+		return res, nil // The directory is gone, or belongs to another folder.
+	}
+	if err := os.Remove(folder.MarkerPath(res.Path)); err != nil {
+		return res, fmt.Errorf("remove folder marker: %w", err)
+	}
+	return res, nil
+}
+
+// checkAllSent returns an error unless the owner has all the changes that this machine would send.
+func (s *share) checkAllSent(ctx context.Context) error {
+	_ = s.awaitStart(ctx) // The report has the outcome.
+	r := s.report(ctx)
+	f := r.folder
+	unknown := !r.answered || r.node.Cluster.Halted
+	if unknown {
+		return reason.Errorf(reason.ShareUnsent, "remove folder: %q is not syncing, and may have changes that its owner does not have", s.name)
+	}
+	if f.QueuedSaves > 0 || f.LocalChanges > len(f.LocalOnly) {
+		return reason.Errorf(reason.ShareUnsent, "remove folder: %q has changes that its owner does not have yet", s.name)
+	}
+	return nil
+}
+
+// archive moves the home directory of a share that has stopped out of the way, and returns its new path.
+func (s *share) archive(parent home.Dir) (string, error) {
+	name := fmt.Sprintf("%s-%s-%s", s.name, time.Now().Format("20060102-150405"), filepath.Base(string(s.home)))
+	to := filepath.Join(parent.Path(home.RemovedSharesDir), name)
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return "", err
+	}
+	if err := os.Rename(string(s.home), to); err != nil {
+		return "", err
+	}
+	if err := atomicfile.SyncDir(parent.Path(home.SharesDir)); err != nil {
+		s.log.Warn("the share may come back after a power loss", "error", err)
+	}
+	return to, nil
+}

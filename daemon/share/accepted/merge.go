@@ -1,0 +1,289 @@
+package accepted
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// This file has the operations over all folders. A share that does not answer is left out of lists, as the
+// status reports it. It fails the operations that vouch for every folder.
+
+const (
+	// maxLargest is the length of api.Space.Largest.
+	maxLargest = 10
+	// doctorTimeout leaves the machine's own checks time to be reported.
+	doctorTimeout = 15 * time.Second
+)
+
+// answering returns the shares whose nodes can take calls now.
+func (r *router) answering(ctx context.Context) []*share {
+	var all []*share
+	for _, report := range r.settledReports(ctx) {
+		if report.answered && !report.node.Cluster.Halted {
+			all = append(all, report.share)
+		}
+	}
+	return all
+}
+
+// settledReports is like snapshot.reports, but first gives the nodes that are starting a moment.
+func (r *router) settledReports(ctx context.Context) []report {
+	now := r.set.snapshot()
+	limited, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	for _, s := range now.shares {
+		_ = s.awaitStart(limited) // The report has the outcome.
+	}
+	return now.reports(ctx)
+}
+
+func (r *router) folders(ctx context.Context, req api.FoldersRequest) ([]api.Folder, error) {
+	all, err := api.OpFolders.Call(ctx, r.own, req)
+	if err != nil {
+		return nil, err
+	}
+	for _, report := range r.settledReports(ctx) {
+		hidden := func(f api.Folder) bool { return f.Name == report.share.name && !f.Subscribed }
+		all = slices.DeleteFunc(all, hidden)
+		all = append(all, report.listEntry(ctx))
+	}
+	slices.SortStableFunc(all, func(a, b api.Folder) int { return strings.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+func (r report) listEntry(ctx context.Context) api.Folder {
+	f := r.folder
+	entry := api.Folder{
+		Name: f.Name, ID: f.ID, Path: f.Path, Subscribed: true, State: f.State, HeadRevision: f.HeadRevision,
+		Files: f.Files, Bytes: f.Bytes, Settings: map[string]string{}, Share: f.Share,
+	}
+	if !r.answered {
+		return entry
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	if list, err := api.OpFolders.Call(ctx, r.share, api.FoldersRequest{}); err == nil && len(list) > 0 {
+		entry.Settings = list[0].Settings
+	}
+	return entry
+}
+
+func (r *router) shares(ctx context.Context, req api.SharesRequest) (api.Shares, error) {
+	res, err := api.OpShares.Call(ctx, r.own, req)
+	if err != nil || req.Folder != "" {
+		return res, err
+	}
+	for _, report := range r.settledReports(ctx) {
+		res.Accepted = append(res.Accepted, report.sharedFolder())
+	}
+	return res, nil
+}
+
+func (r report) sharedFolder() api.SharedFolder {
+	return api.SharedFolder{Name: r.folder.Name, Path: r.folder.Path, Share: *r.folder.Share}
+}
+
+func (r *router) leave(ctx context.Context, req api.LeaveRequest) (api.LeaveResult, error) {
+	res, err := api.OpLeave.Call(ctx, r.own, req)
+	for _, s := range r.set.snapshot().shares {
+		res.Shares = append(res.Shares, s.name)
+	}
+	return res, err
+}
+
+func (r *router) wait(ctx context.Context, req api.WaitRequest) (api.WaitResult, error) {
+	if req.Folder != "" || req.Peers { // A share has no peers.
+		return api.OpWait.Call(ctx, r.own, req)
+	}
+	began := time.Now()
+	var mu sync.Mutex // guards res
+	var res api.WaitResult
+	group, ctx := errgroup.WithContext(ctx)
+	waitFor := func(node api.Service, req api.WaitRequest) {
+		group.Go(func() error {
+			part, err := api.OpWait.Call(ctx, node, req)
+			mu.Lock()
+			defer mu.Unlock()
+			res.Folders = append(res.Folders, part.Folders...)
+			res.Disconnected = append(res.Disconnected, part.Disconnected...)
+			res.Warnings = append(res.Warnings, part.Warnings...)
+			return err
+		})
+	}
+	waitFor(r.own, req)
+	for _, s := range r.set.snapshot().shares {
+		// How many copies a share's history has is up to its owner.
+		waitFor(s, api.WaitRequest{Folder: s.name, Timeout: req.Timeout, All: req.All, Linearizable: req.Linearizable, Attempted: req.Attempted})
+	}
+	err := group.Wait()
+	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
+	res.ElapsedS = time.Since(began).Seconds()
+	return res, err
+}
+
+func (r *router) conflicts(ctx context.Context, req api.ConflictsRequest, emit func(api.Conflict) error) error {
+	now := r.set.snapshot()
+	err := api.OpConflicts.Call(ctx, r.own, req, func(c api.Conflict) error {
+		if now.named(c.Folder) != nil { // Its ID would select a conflict of the share.
+			return nil
+		}
+		return emit(c)
+	})
+	if err != nil || req.Folder != "" {
+		return err
+	}
+	for _, s := range r.answering(ctx) {
+		if err := api.OpConflicts.Call(ctx, s, req, emit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *router) ignored(ctx context.Context, req api.IgnoredRequest, emit func(api.Ignored) error) error {
+	err := api.OpIgnored.Call(ctx, r.own, req, emit)
+	if err != nil || req.Folder != "" {
+		return err
+	}
+	for _, s := range r.answering(ctx) {
+		if err := api.OpIgnored.Call(ctx, s, req, emit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *router) space(ctx context.Context, req api.SpaceRequest) (api.Space, error) {
+	res, err := api.OpSpace.Call(ctx, r.own, req)
+	if err != nil || req.Folder != "" {
+		return res, err
+	}
+	for _, s := range r.answering(ctx) {
+		part, err := api.OpSpace.Call(ctx, s, req)
+		if err != nil {
+			return res, err
+		}
+		res.Folders = append(res.Folders, part.Folders...)
+		res.Largest = append(res.Largest, part.Largest...)
+		res.Packs += part.Packs
+	}
+	slices.SortStableFunc(res.Folders, func(a, b api.FolderSpace) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(res.Largest, func(a, b api.FileSpace) int { return cmp.Compare(b.Stored, a.Stored) })
+	res.Largest = res.Largest[:min(len(res.Largest), maxLargest)]
+	return res, nil
+}
+
+// collect handles api.OpGC.
+func (r *router) collect(ctx context.Context, req api.GCRequest) (api.GCResult, error) {
+	res, err := api.OpGC.Call(ctx, r.own, req)
+	if err != nil {
+		return res, err
+	}
+	for _, s := range r.answering(ctx) {
+		part, err := api.OpGC.Call(ctx, s, api.GCRequest{DryRun: req.DryRun, AcceptLoss: req.AcceptLoss})
+		if err != nil {
+			res.NotApplied = append(res.NotApplied, api.NotApplied{Folder: s.name, Reason: api.ErrorText(err)})
+			continue
+		}
+		res.Retention = append(res.Retention, part.Retention...)
+		res.NotApplied = append(res.NotApplied, part.NotApplied...)
+		res.Abandoned = append(res.Abandoned, part.Abandoned...)
+		res.Objects += part.Objects
+		res.Freed += part.Freed
+		res.Kept += part.Kept
+		res.Needed += part.Needed
+	}
+	return res, ctx.Err()
+}
+
+func (r *router) verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+	res, err := api.OpVerify.Call(ctx, r.own, req, emit)
+	if err != nil || req.Folder != "" {
+		return res, err
+	}
+	for _, report := range r.settledReports(ctx) {
+		part, err := report.verify(ctx, req, emit)
+		if ctx.Err() != nil {
+			return res, ctx.Err()
+		}
+		if err != nil {
+			part = api.VerifyResult{Problems: 1, Unrepaired: 1}
+			problem := api.VerifyProblem{Part: api.PartIndex, Folder: report.share.name, Message: "cannot be checked: " + api.ErrorText(err)}
+			if err := emit(api.VerifyItem{Problem: &problem}); err != nil {
+				return res, err
+			}
+		}
+		addVerified(&res, part)
+	}
+	return res, nil
+}
+
+func (r report) verify(ctx context.Context, req api.VerifyRequest, emit func(api.VerifyItem) error) (api.VerifyResult, error) {
+	if !r.answered && r.folder.Cause != nil {
+		return api.VerifyResult{}, api.NewError(r.folder.Cause)
+	}
+	return api.OpVerify.Call(ctx, r.share, req, emit)
+}
+
+func addVerified(sum *api.VerifyResult, part api.VerifyResult) {
+	sum.Files += part.Files
+	sum.Bytes += part.Bytes
+	sum.Changed += part.Changed
+	sum.Packs += part.Packs
+	sum.Objects += part.Objects
+	sum.Revisions += part.Revisions
+	sum.HeadersOnly += part.HeadersOnly
+	sum.Versions += part.Versions
+	sum.Abandoned += part.Abandoned
+	sum.Problems += part.Problems
+	sum.Unrepaired += part.Unrepaired
+	sum.OnPeers = append(sum.OnPeers, part.OnPeers...)
+	sum.Behind = append(sum.Behind, part.Behind...)
+}
+
+func (r *router) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorReport, error) {
+	shares := r.set.snapshot().shares
+	findings := make([][]api.Finding, len(shares))
+	var checking sync.WaitGroup
+	for i, s := range shares {
+		checking.Go(func() { findings[i] = s.diagnose(ctx) })
+	}
+	res, err := api.OpDoctor.Call(ctx, r.own, req)
+	checking.Wait()
+	res.Findings = append(res.Findings, slices.Concat(findings...)...)
+	return res, err
+}
+
+// diagnose returns the findings about the share's directory, and about its contact with the owner.
+func (s *share) diagnose(ctx context.Context) []api.Finding {
+	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
+	defer cancel()
+	report := s.report(ctx)
+	contact := api.Finding{Check: "share", Level: api.LevelOK, Subject: s.name, Message: report.folder.Summary}
+	switch report.folder.Share.State {
+	case api.LinkStopped:
+		contact.Level = api.LevelProblem
+	case api.LinkOffline:
+		contact.Level = api.LevelNote
+	case api.LinkConnecting, api.LinkConnected:
+	}
+	findings := []api.Finding{contact}
+	if !report.answered {
+		return findings
+	}
+	checks, _ := api.OpDoctor.Call(ctx, s, api.DoctorRequest{}) // The first finding covers a node that has halted.
+	for _, f := range checks.Findings {
+		if f.Subject == s.name {
+			findings = append(findings, f)
+		}
+	}
+	return findings
+}

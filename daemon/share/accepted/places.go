@@ -1,0 +1,133 @@
+package accepted
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// No node knows the folders of another, so the router keeps their names and directories apart.
+
+// place is a folder on this machine.
+type place struct{ name, root string }
+
+// ownPlaces lists the machine's own folders from its files, which works even while its node is halted.
+func (r *router) ownPlaces() []place {
+	var all []place
+	for _, m := range mappings.List(r.set.opts.Home) {
+		all = append(all, place{name: m.Name, root: m.Root})
+	}
+	pending, _ := mappings.LoadPending(r.set.opts.Home) // The node reports an unreadable list.
+	for _, p := range pending {
+		all = append(all, place{name: p.Name, root: p.Root})
+	}
+	return all
+}
+
+// ownNames lists the names of the cluster's folders, as far as they are known.
+func (r *router) ownNames(ctx context.Context) []string {
+	var names []string
+	for _, p := range r.ownPlaces() {
+		names = append(names, p.name)
+	}
+	folders, _ := api.OpFolders.Call(ctx, r.own, api.FoldersRequest{}) // A halted node knows no more.
+	for _, f := range folders {
+		names = append(names, f.Name)
+	}
+	return names
+}
+
+// places lists the shares other than except, which may be nil.
+func (sn snapshot) places(except *share) []place {
+	var all []place
+	for _, s := range sn.shares {
+		if s != except {
+			all = append(all, place{name: s.name, root: s.path()})
+		}
+	}
+	return all
+}
+
+// checkShareRoot returns an error if root overlaps the home directory, or a folder other than that of except.
+func (r *router) checkShareRoot(root string, except *share) error {
+	homeDir, err := filepath.EvalSymlinks(string(r.set.opts.Home))
+	if err != nil {
+		return err
+	}
+	if manager.Overlap(root, homeDir) {
+		return fmt.Errorf("%s overlaps Lockstep's home directory %s; choose a separate directory", root, homeDir)
+	}
+	return checkApart(root, slices.Concat(r.ownPlaces(), r.set.snapshot().places(except)))
+}
+
+func checkApart(root string, others []place) error {
+	for _, p := range others {
+		switch {
+		case p.root == root:
+			return fmt.Errorf("%s is already the synced folder %q", root, p.name)
+		case p.root != "" && manager.Overlap(root, p.root):
+			return fmt.Errorf("%s overlaps the synced folder %q at %s; folders cannot be nested", root, p.name, p.root)
+		}
+	}
+	return nil
+}
+
+// realPath resolves the symlinks in the part of an absolute path that exists. It also lists the
+// directories that are missing, innermost first.
+func realPath(path string) (resolved string, missing []string, err error) {
+	if !filepath.IsAbs(path) {
+		return "", nil, reason.Errorf(reason.InvalidRequest, "%q is not an absolute path", path)
+	}
+	path = filepath.Clean(path)
+	_, err = os.Lstat(path)
+	if !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path {
+		resolved, err = filepath.EvalSymlinks(path)
+		return resolved, nil, err
+	}
+	parent, missing, err := realPath(filepath.Dir(path))
+	if err != nil {
+		return "", nil, err
+	}
+	resolved = filepath.Join(parent, filepath.Base(path))
+	return resolved, slices.Insert(missing, 0, resolved), nil
+}
+
+func (r *router) addOwnFolder(ctx context.Context, req api.FolderAddRequest) (api.FolderAddResult, error) {
+	root, _, err := realPath(string(req.Path))
+	if err != nil {
+		return api.OpFolderAdd.Call(ctx, r.own, req) // It has the better explanation.
+	}
+	now := r.set.snapshot()
+	if err := checkApart(root, now.places(nil)); err != nil {
+		return api.FolderAddResult{}, fmt.Errorf("add folder: %w", err)
+	}
+	name := req.Name
+	if name == "" {
+		name = id.MakeName(filepath.Base(root), "folder")
+	}
+	if s := now.named(name); s != nil {
+		return api.FolderAddResult{}, reason.Errorf(reason.FolderNameTaken, "add folder: %q is the name of the shared folder at %s", name, s.path())
+	}
+	return api.OpFolderAdd.Call(ctx, r.own, req)
+}
+
+func (r *router) moveOwnFolder(ctx context.Context, req api.FolderMoveRequest) (api.FolderMoveResult, error) {
+	root, _, err := realPath(string(req.Path))
+	if err != nil {
+		return api.OpFolderMove.Call(ctx, r.own, req) // It has the better explanation.
+	}
+	if err := checkApart(root, r.set.snapshot().places(nil)); err != nil {
+		return api.FolderMoveResult{}, fmt.Errorf("move folder: %w", err)
+	}
+	return api.OpFolderMove.Call(ctx, r.own, req)
+}

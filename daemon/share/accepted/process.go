@@ -1,0 +1,173 @@
+package accepted
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+)
+
+// A daemon and its child talk through the child's standard streams. The end of stdin tells the child to
+// exit; the system brings that about however the daemon dies. The child writes a line to stdout when it is
+// ready, and its log to stderr as JSON.
+
+const (
+	// stopTimeout is how long a child may take to exit.
+	stopTimeout = 15 * time.Second
+	// maxLogLine is the length in bytes at which a child's log lines are cut.
+	maxLogLine = 16 << 10
+	// logRate, in lines per second, and logBurst limit a child's part of the log, except when debugging.
+	logRate  = 10
+	logBurst = 1000
+	// exitMessage is the message of the record in which a child says why it fails.
+	exitMessage = "exiting"
+)
+
+// InChildProcess returns a RunFunc that starts a process. command returns the program and the arguments
+// for a share's home directory. That program must call ServeParent.
+func InChildProcess(command func(dir string) []string) RunFunc {
+	return func(ctx context.Context, dir string, log *slog.Logger, ready func()) error {
+		args := command(dir)
+		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+		cmd.SysProcAttr = childAttributes()
+		cmd.WaitDelay = stopTimeout
+		lifeline, err := cmd.StdinPipe()
+		if err != nil {
+			return err
+		}
+		cmd.Cancel = lifeline.Close
+		cmd.Stdout = &readySignal{ready: ready}
+		output, outputWriter := io.Pipe()
+		cmd.Stderr = outputWriter
+
+		var failure string
+		var relaying sync.WaitGroup
+		relaying.Go(func() { failure = relayLog(output, log) })
+		err = cmd.Run()
+		outputWriter.Close()
+		relaying.Wait()
+		if err != nil && failure != "" {
+			return errors.New(failure)
+		}
+		return err
+	}
+}
+
+// readySignal calls ready at the first write.
+type readySignal struct {
+	once  sync.Once
+	ready func()
+}
+
+func (r *readySignal) Write(p []byte) (int, error) {
+	r.once.Do(r.ready)
+	return len(p), nil
+}
+
+// relayLog copies a child's log until it ends. It returns the child's reason for failing, if it gave one.
+func relayLog(output io.Reader, log *slog.Logger) (failure string) {
+	ctx := context.Background()
+	limiter := rate.NewLimiter(logRate, logBurst)
+	if log.Enabled(ctx, slog.LevelDebug) {
+		limiter.SetLimit(rate.Inf)
+	}
+	lines := bufio.NewReaderSize(output, maxLogLine)
+	dropped := 0
+	for {
+		line, _, err := lines.ReadLine()
+		if err != nil {
+			return failure
+		}
+		record := parseLogLine(line)
+		switch {
+		case record.Message == exitMessage:
+			failure = valueOf(record, "error")
+		case !log.Enabled(ctx, record.Level):
+		case !limiter.Allow():
+			dropped++
+		default:
+			if dropped > 0 {
+				record.Add("dropped_lines", dropped)
+				dropped = 0
+			}
+			_ = log.Handler().Handle(ctx, record) // There is nowhere to report a failure to log.
+		}
+	}
+}
+
+// parseLogLine converts a line from slog.JSONHandler. Any other line, such as a part of a stack trace,
+// becomes an attribute.
+func parseLogLine(line []byte) slog.Record {
+	var fields map[string]json.RawMessage
+	var head struct {
+		Level   slog.Level `json:"level"`
+		Message string     `json:"msg"`
+	}
+	if json.Unmarshal(line, &fields) != nil || json.Unmarshal(line, &head) != nil {
+		record := slog.NewRecord(time.Now(), slog.LevelError, "output of a shared folder's process", 0)
+		record.Add("text", string(line))
+		return record
+	}
+	record := slog.NewRecord(time.Now(), head.Level, head.Message, 0)
+	delete(fields, slog.TimeKey)
+	delete(fields, slog.LevelKey)
+	delete(fields, slog.MessageKey)
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		var text string
+		if json.Unmarshal(fields[key], &text) == nil {
+			record.Add(key, text)
+		} else {
+			record.Add(key, fields[key])
+		}
+	}
+	return record
+}
+
+func valueOf(record slog.Record, key string) (value string) {
+	for attr := range record.Attrs {
+		if attr.Key == key {
+			value = attr.Value.String()
+		}
+	}
+	return value
+}
+
+// ServeParent is the child's end of InChildProcess. It calls run for the home directory dir, and cancels it
+// when the parent is gone or wants the process to exit. log must write JSON to stderr. Call it once per process.
+func ServeParent(ctx context.Context, dir string, log *slog.Logger, run RunFunc) error {
+	signal.Ignore(syscall.SIGPIPE) // Logging must not prevent a clean shutdown after the parent has died.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin) // An error ends the lifeline too.
+		cancel()
+		time.Sleep(stopTimeout)
+		os.Exit(1)
+	}()
+	err := run(ctx, dir, log, func() { fmt.Println("ready") })
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return nil
+	}
+	if err != nil {
+		ReportExit(log, err)
+	}
+	return err
+}
+
+// ReportExit tells the parent why this process is about to fail. log is that of ServeParent.
+func ReportExit(log *slog.Logger, err error) { log.Error(exitMessage, "error", api.ErrorText(err)) }
