@@ -311,6 +311,15 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", f.Name, f.Name))
 		printPaths(w, f.LocalOnly)
 	}
+	if f.Withheld > 0 {
+		fmt.Fprintf(w, "\nnot installed in %s, because they could run programs on this machine:\n", f.Name)
+		for _, p := range f.WithheldPaths {
+			fmt.Fprintf(w, "  %q\n", p)
+		}
+		if more := f.Withheld - len(f.WithheldPaths); more > 0 {
+			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+		}
+	}
 	if f.Skipped > 0 {
 		writeSkipped(w, f)
 	}

@@ -64,6 +64,20 @@ func GuestMayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
 // shortName matches the 8.3 names that Windows may give to the protected names that start with a dot.
 var shortName = regexp.MustCompile(`^(git|lockst|stigno|(gi|lo|st)[0-9a-f]{4})~[0-9]+$`)
 
+// HasReservedName reports whether some file system takes a component of p for id.ReservedName.
+func HasReservedName(p id.Path) bool {
+	for name := range strings.FieldsFuncSeq(string(p), func(r rune) bool { return r == '/' || r == '\\' }) {
+		folded := foldName(name)
+		if folded == id.ReservedName {
+			return true
+		}
+		if strings.HasPrefix(folded, "lo") && shortName.MatchString(folded) {
+			return true
+		}
+	}
+	return false
+}
+
 func guestMayName(name string, kind entry.Kind) bool {
 	if kind != entry.File && kind != entry.Dir {
 		return false

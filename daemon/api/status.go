@@ -204,6 +204,10 @@ type FolderStatus struct {
 	StillSynced int `json:"still_synced,omitempty"`
 	// IgnoredHere counts the paths that other nodes sync, but that this node's own ignore rules leave out.
 	IgnoredHere int `json:"ignored_here,omitempty"`
+	// Withheld counts the symlinks and Git directories that a guest does not install. WithheldPaths lists
+	// up to 20 of them for display.
+	Withheld      int      `json:"withheld,omitempty"`
+	WithheldPaths []string `json:"withheld_paths,omitempty"`
 	// Stranded is set if there are files on disk that only the "only" setting keeps from syncing.
 	Stranded *Stranded `json:"stranded,omitempty"`
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true

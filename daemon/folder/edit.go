@@ -22,11 +22,12 @@ type Edit struct {
 }
 
 // SendsEdits reports whether changes on this node's disk reach history.
-func (e *Engine) SendsEdits() bool { return e.opts.Mode != ModeReceive }
+func (e *Engine) SendsEdits() bool { return !e.receiveOnly() }
 
 // Includes reports whether this node syncs the path of an edit.
 func (e *Engine) Includes(x Edit) bool {
-	return e.includes(x.Path, cmp.Or(x.New.Kind, x.Old.Kind) == entry.Dir)
+	kind := cmp.Or(x.New.Kind, x.Old.Kind)
+	return e.includes(x.Path, kind == entry.Dir) && !e.withholds(x.Path, kind)
 }
 
 // Edit changes the disk as the user would, so the result syncs like any other local change. It needs
@@ -96,6 +97,9 @@ func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 		row := synced.Lookup(x.Path)
 		if !row.SameContent(x.Old) || row.OffDisk() { // A later pull would undo the edit.
 			blocked = append(blocked, Blocked{x.Path, reason.New(reason.AwaitingPull)})
+		}
+		if x.New.Exists() && e.withholds(x.Path, x.New.Kind) {
+			blocked = append(blocked, Blocked{x.Path, reason.New(reason.PathWithheld)})
 		}
 		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})
 		if row.Exists() && row.Kind != value.Kind {

@@ -135,6 +135,10 @@ func (o Options) workspace() *workspace.Workspace {
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve, CacheRoom: o.CacheRoom, Online: o.Online,
 		IsKeeper: o.IsKeeper, HeldBack: o.HeldBack, SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
 	}
+	if o.Guest != nil {
+		ws.Guest = true
+		ws.Trusted = o.Guest.Trusted
+	}
 	if o.FS == nil {
 		ws.OpenRoot = vfs.OpenReal
 	}
@@ -145,7 +149,7 @@ func (o Options) workspace() *workspace.Workspace {
 }
 
 func (o Options) policy() reconcile.Policy {
-	p := reconcile.Policy{ReceiveOnly: o.Mode == ModeReceive}
+	p := reconcile.Policy{ReceiveOnly: o.Mode == ModeReceive, Guest: o.Guest != nil}
 	if o.Mode == ModeSend { // It must not send what others ignore.
 		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
 	}
@@ -154,6 +158,9 @@ func (o Options) policy() reconcile.Policy {
 	}
 	return p
 }
+
+// merges reports whether the node merges text files and Git repositories.
+func (o Options) merges() bool { return o.Mode == ModeBoth && o.Guest == nil }
 
 // Engine syncs one folder. Run it once. Its other methods are safe for concurrent use.
 type Engine struct {
@@ -180,6 +187,8 @@ type Engine struct {
 	stranded     *strandedSearch
 	// selection is Options.Only without what the local ignore rules match, once start has read them.
 	selection atomic.Pointer[ignore.Only]
+	// isReader is true for a guest that may not save. Only the loop changes it.
+	isReader atomic.Bool
 
 	// These belong to the loop. Use them through do.
 	policy    reconcile.Policy
@@ -191,6 +200,9 @@ type Engine struct {
 	tentative *tentative.Tree
 	// authors has the nodes whose changes arrived last, newest first.
 	authors []id.Node
+	// room is what remains of a guest's quota in bytes, and suspects has what its owner has refused.
+	room     int64
+	suspects suspects
 	// requestErr halts the folder, because a request has failed halfway.
 	requestErr error
 }
@@ -198,6 +210,10 @@ type Engine struct {
 // New returns an engine. It does no I/O.
 func New(o Options) *Engine {
 	o.Mode = cmp.Or(o.Mode, ModeBoth)
+	if o.Guest != nil { // The owner does not choose who owns a file here, or its extended attributes.
+		o.SharedAttrs = 0
+		o.Privileged = false
+	}
 	if o.ReadOnly { // What a power loss or a remount has done to the directory cannot be repaired.
 		o.Boot = func(string) string { return "read-only" }
 	}
@@ -214,11 +230,12 @@ func New(o Options) *Engine {
 	e := &Engine{
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request), treeChanged: make(chan struct{}, 1),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
-		leaderChanged: make(chan struct{}, 1), rightsChanged: make(chan struct{}, 1),
+		leaderChanged: make(chan struct{}, 1), rightsChanged: make(chan struct{}, 1), suspects: suspects{},
 	}
 	e.tentative = tentative.New(tentative.Options{
 		Workspace: ws, Outbox: e.outbox, Pulls: e.pulls, HasLeader: o.HasLeader, Limit: cmp.Or(o.QueueLimit, tentative.DefaultLimit),
 	})
+	e.policy.Private = e.isPrivate
 	e.selection.Store(o.Only)
 	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
 	e.stillSynced = newStillSynced()
@@ -232,7 +249,8 @@ func New(o Options) *Engine {
 		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
 		Rule:           func(p id.Path, isDir bool) ignore.Match { return e.watch.Rule(p, isDir) },
-		Exposed:        func(f vfs.FS, from, to id.Path) (id.Path, error) { return e.watch.Exposed(f, from, to) },
+		Exposed:        func(f vfs.FS, c watcher.Change) (id.Path, error) { return e.watch.Exposed(f, c) },
+		MaySend:        e.maySendLateWrite,
 	})
 	e.packer = content.NewPacker(ws, e.do, o.Thin, e.upload)
 	e.checker = integrity.New(ws, integrity.Options{Peers: o.Peers, Do: e.do, Stopped: e.Stopped, Reinstall: e.reinstall})
@@ -243,7 +261,7 @@ func New(o Options) *Engine {
 		RulesChanged: e.stillSynced.noteRules,
 	})
 	e.git = gitrepo.NewGuard(gitrepo.Options{
-		Workspace: ws, Peers: o.Peers, Do: e.do, Flush: e.Flush, Submit: e.Submit, OneWay: o.Mode != ModeBoth,
+		Workspace: ws, Peers: o.Peers, Do: e.do, Flush: e.Flush, Submit: e.Submit, OneWay: !o.merges(),
 	})
 	e.deletes = deleteguard.New(ws, func() { e.board.update(func(*snapshot) {}) })
 	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
@@ -278,6 +296,7 @@ func (e *Engine) run(ctx context.Context) error {
 		return err
 	}
 	e.ws.SetCapabilities(capabilities)
+	e.readRights()
 	if !e.policy.ReceiveOnly {
 		if err := e.deletes.Load(); err != nil {
 			return err
@@ -311,7 +330,7 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 	if e.opts.Only != nil {
 		components = append(components, e.runStranded)
 	}
-	if e.opts.Mode == ModeBoth {
+	if e.opts.merges() {
 		merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
 		components = append(components, merger.Run, e.git.Run)
 	}
@@ -337,7 +356,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.loadLocalRules(); err != nil {
 		return err
 	}
-	if e.selection.Load() != nil {
+	if e.selection.Load() != nil || e.opts.Guest != nil {
 		e.policy.Includes = e.includes
 	}
 	if err := e.checkRestored(); err != nil {
@@ -384,7 +403,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.recovery.Start(ctx, e.opts.Boot(e.ws.Root)); err != nil {
 		return err
 	}
-	if err := recovery.AdoptHistory(e.ws, e.outbox, e.policy.ReceiveOnly); err != nil {
+	if err := recovery.AdoptHistory(e.ws, e.outbox, e.receiveOnly()); err != nil {
 		return err
 	}
 	if err := adopt.Exclude(ctx, e.ws, e.selection.Load()); err != nil {

@@ -38,6 +38,9 @@ func (e *QueuedError) Unwrap() error { return e.Err }
 // ignore p. It syncs the folder first, and returns the last revision and the number of entries. A dry
 // run only counts them. See also NotForgettableError and QueuedError.
 func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
+	if e.opts.Guest != nil {
+		return 0, 0, errOwnerOnly
+	}
 	if _, err := e.Wait(ctx); err != nil {
 		return 0, 0, err
 	}
@@ -47,6 +50,9 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revis
 // ForgetIgnored is like Forget for all synced paths that a rule ignores on every node. It also returns
 // the topmost ones. If there are none, the revision is 0.
 func (e *Engine) ForgetIgnored(ctx context.Context, dryRun bool) (_ id.Revision, tops []id.Path, entries int, err error) {
+	if e.opts.Guest != nil {
+		return 0, nil, 0, errOwnerOnly
+	}
 	if _, err := e.Wait(ctx); err != nil {
 		return 0, nil, 0, err
 	}

@@ -59,7 +59,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 		return out, err
 	}
 	err = e.do(ctx, func() error {
-		if !e.policy.ReceiveOnly {
+		if !e.receiveOnly() {
 			out.Sent = len(e.ingester.LocalOnly())
 		}
 		if out.Sent == 0 && e.deletes.Held() == nil {
@@ -118,11 +118,14 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 		return out, err
 	}
 	var intact map[id.Path]vfs.Stat
-	if e.policy.ReceiveOnly { // Otherwise the files are held because they may be damaged.
+	if e.receiveOnly() { // Otherwise the files are held because they may be damaged.
 		intact = findIntact(ctx, e.ws, slices.Collect(maps.Keys(e.board.get().local.LocalOnly)))
 	}
 	err = e.do(ctx, func() error {
 		paths := e.ingester.LocalOnly()
+		if e.deletes.Held() == nil {
+			paths = append(paths, e.refusedEdits()...)
+		}
 		if len(paths) == 0 && e.deletes.Held() == nil {
 			return ErrNothingHeld
 		}
@@ -131,7 +134,7 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 		if err := out.revert(e.ws, paths, intact, dryRun); err != nil {
 			return err
 		}
-		if !e.policy.ReceiveOnly {
+		if !e.receiveOnly() {
 			out.Restored = len(paths)
 		}
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
@@ -143,6 +146,13 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 		})
 	})
 	return out, err
+}
+
+// refusedEdits returns the synced paths whose changes must not be sent, in byte order. It runs on the loop.
+func (e *Engine) refusedEdits() []id.Path {
+	synced := e.ws.Local.Tree(e.ws.ID)
+	paths := slices.Sorted(maps.Keys(e.ingester.Status().Refused))
+	return slices.DeleteFunc(paths, func(p id.Path) bool { return !synced.Lookup(p).Exists() })
 }
 
 // restoreParents lets a new entry arrive at p if its directory was deleted only on this node. The

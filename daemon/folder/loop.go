@@ -35,6 +35,8 @@ type loop struct {
 	dirTimes *dirtime.Setter
 	// notedRevision is the applied revision for which a generation was last due.
 	notedRevision id.Revision
+	// withdrawals counts the times that the owner has refused a guest's save.
+	withdrawals int
 
 	// staging has the jobs that are being downloaded, and staged those that wait to be installed.
 	staging map[*job]context.CancelFunc
@@ -96,6 +98,7 @@ func (l *loop) run(ctx context.Context) error {
 			l.serve(r)
 		case <-committed:
 		case <-l.leaderChanged:
+		case <-l.rightsChanged:
 		case <-timer.C:
 		}
 		if err == nil {
@@ -164,6 +167,8 @@ func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
 		Started:      l.dirTimes.Started(),
 		Policy:       l.policy,
 	}
+	t.ReceiveOnly = l.receiveOnly()
+	t.Withholding = l.withholding(remote)
 	if err := fn(t); err != nil {
 		return err
 	}
@@ -175,6 +180,7 @@ func (l *loop) step(ctx context.Context) error {
 	if l.requestErr != nil {
 		return l.requestErr
 	}
+	l.readRights()
 	view := l.ws.Machine.View()
 	defer view.Close()
 	if err := l.tentative.Update(view); err != nil {
@@ -226,6 +232,14 @@ func (l *loop) stepRemote(ctx context.Context, t trees) error {
 
 // ingest plans and queues local changes.
 func (l *loop) ingest(t trees) error {
+	if l.opts.Guest != nil && !t.ReceiveOnly {
+		f, err := l.ws.Open()
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		t.NewGate = func() reconcile.Gate { return l.newGate(t, f) }
+	}
 	updates, planned, err := l.ingester.Plan(t.State, t.err, l.installing)
 	if err != nil {
 		return err
@@ -295,6 +309,7 @@ func (l *loop) follow(t trees) error {
 	if err != nil {
 		return err
 	}
+	l.followRefusals()
 	now := time.Now()
 	for _, c := range decided {
 		l.ws.Trace.For(len(decided)).MarkAt(c.Path, trace.Outcome, now)
@@ -307,6 +322,7 @@ func (l *loop) follow(t trees) error {
 		l.noteAuthor(head.Node)
 		l.noteAuthor(head.Proposer()) // Only the carrier can supply what a guest has saved.
 		l.cancelDeleted(t)
+		l.recheckRepositories(t.head, previous)
 	}
 	arrived := func(p id.Path) {
 		l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now)
@@ -387,6 +403,7 @@ func (l *loop) publish() {
 		s.proposals = l.outbox.Proposals()
 		s.tentative = l.tentative.Status(pulls)
 		s.rejected = rejected
+		s.withdrawals = l.withdrawals
 		s.authors = l.authors
 		s.reserved = l.reserved
 	})

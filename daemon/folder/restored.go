@@ -58,7 +58,7 @@ func (e *Engine) advanceGeneration() error {
 		return nil
 	}
 	advance := e.ws.AdvanceGeneration
-	if e.policy.ReceiveOnly {
+	if e.receiveOnly() {
 		advance = e.ws.ResetGeneration
 	}
 	err := advance(e.board.get().applied)
@@ -106,7 +106,7 @@ func restoredReason(root string, restored *workspace.RestoredError) *reason.Reas
 
 // checkGeneration returns a *workspace.RestoredError if the folder must not sync.
 func (e *Engine) checkGeneration() error {
-	if e.policy.ReceiveOnly {
+	if e.receiveOnly() {
 		return nil
 	}
 	f, err := e.ws.Open()

@@ -51,6 +51,9 @@ type snapshot struct {
 	// stillSynced, ignoredHere and stranded are described at Info.
 	stillSynced, ignoredHere int
 	stranded                 vacate.Stranded
+	withheld                 Withheld
+	// withdrawals is described at loop.
+	withdrawals int
 	// changed is closed when there is a newer snapshot.
 	changed chan struct{}
 }
@@ -137,6 +140,7 @@ func (s snapshot) blocked(watch *watcher.Watcher) []Blocked {
 	for _, p := range s.pulls.Blocked {
 		causes[p.Path] = p.Reason
 	}
+	maps.Copy(causes, s.local.Refused)
 	for _, b := range slices.Concat(s.rejected, s.undiscarded) {
 		causes[b.Path] = b.Reason
 	}
@@ -152,10 +156,20 @@ func obstacles(s ingest.Status) schedule.Obstacle {
 		}
 		return dirs
 	})
+	refusedIn := sync.OnceValue(func() map[id.Path]id.Path {
+		children := map[id.Path]id.Path{}
+		for p := range s.Refused {
+			children[p.Dir()] = max(children[p.Dir()], p)
+		}
+		return children
+	})
 	return func(path id.Path) (schedule.Class, *reason.Reason) {
 		for p := path; p != ""; p = p.Dir() {
 			if cause := cmp.Or(s.LocalOnly[p], s.Held[p]); cause != nil {
 				return schedule.LocalOnly, cause
+			}
+			if cause := s.Refused[p]; cause != nil {
+				return schedule.Blocked, cause
 			}
 		}
 		if cause := s.Unreadable[path]; cause != nil {
@@ -163,6 +177,9 @@ func obstacles(s ingest.Status) schedule.Obstacle {
 		}
 		if containers()[path] {
 			return schedule.LocalOnly, reason.New(reason.ContainsLocalFiles)
+		}
+		if child, ok := refusedIn()[path]; ok {
+			return schedule.Blocked, &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: s.Refused[child]}
 		}
 		return schedule.InProgress, nil
 	}
@@ -210,6 +227,8 @@ type Info struct {
 	StillSynced int
 	// IgnoredHere counts the paths of the head that this node's own ignore rules leave out. It lags too.
 	IgnoredHere int
+	// Withheld is zero except on a guest. It lags too.
+	Withheld Withheld
 	// Stranded is the result of the last search of the excluded places. See RefreshStranded.
 	Stranded vacate.Stranded
 }
@@ -223,7 +242,7 @@ func (e *Engine) Info() (Info, error) {
 	counts := s.pulls.Counts
 	unqueued := max(watch.Dirty, watch.Backlog+s.local.Active)
 	info := Info{
-		ID: e.ws.ID, Root: e.ws.Root, Mode: e.opts.Mode, Only: e.opts.Only.String(),
+		ID: e.ws.ID, Root: e.ws.Root, Mode: e.mode(), Only: e.opts.Only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
 		LocalChanges: unqueued + s.queued + len(s.local.LocalOnly), Unqueued: unqueued,
 		QueuedSaves: s.proposals, Tentative: s.tentative,
@@ -231,7 +250,7 @@ func (e *Engine) Info() (Info, error) {
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
 		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced, IgnoredHere: s.ignoredHere,
-		FirstSkipped: s.pulls.FirstSkipped, Stranded: s.stranded,
+		FirstSkipped: s.pulls.FirstSkipped, Withheld: s.withheld, Stranded: s.stranded,
 	}
 	if info.Held = e.deletes.Held(); info.Held != nil {
 		info.LocalChanges += info.Held.Deletes

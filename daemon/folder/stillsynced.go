@@ -60,7 +60,7 @@ func (s *stillSynced) awaitChange(ctx context.Context, rest time.Duration) {
 	}
 }
 
-// runStillSynced keeps Info.StillSynced and Info.IgnoredHere current until ctx is done.
+// runStillSynced keeps Info.StillSynced, Info.IgnoredHere and Info.Withheld current until ctx is done.
 func (e *Engine) runStillSynced(ctx context.Context) error {
 	var rest time.Duration
 	for {
@@ -71,6 +71,7 @@ func (e *Engine) runStillSynced(ctx context.Context) error {
 		start := time.Now()
 		e.countStillSynced(ctx)
 		e.countIgnoredHere(ctx)
+		e.countWithheld(ctx)
 		rest = recountRestFactor * time.Since(start)
 	}
 }
@@ -78,6 +79,9 @@ func (e *Engine) runStillSynced(ctx context.Context) error {
 func (e *Engine) countStillSynced(ctx context.Context) {
 	e.stillSynced.counting.Lock()
 	defer e.stillSynced.counting.Unlock()
+	if e.opts.Guest != nil { // It cannot stop them from syncing.
+		return
+	}
 	_, count, err := e.findStillSynced(ctx)
 	if err != nil {
 		e.ws.Log.Debug("failed to count the synced paths that are ignored", "error", err)

@@ -145,6 +145,9 @@ func (ts *Transactions) run(ctx context.Context, open []*transaction) error {
 // cannot be brought up to date.
 func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error {
 	e := ts.engine
+	if e.opts.Guest != nil {
+		return errOwnerOnly
+	}
 	if e.opts.Mode != ModeBoth {
 		return fmt.Errorf("the folder is %s-only on this machine", e.opts.Mode)
 	}

@@ -203,11 +203,22 @@ func (e *Engine) Capture(ctx context.Context) error {
 
 // Flush is like Capture, and then waits until the changes are in this node's history.
 func (e *Engine) Flush(ctx context.Context) error {
-	if err := e.Capture(ctx); err != nil {
-		return err
+	for {
+		withdrawals := e.board.get().withdrawals
+		if err := e.Capture(ctx); err != nil {
+			return err
+		}
+		if _, err := e.drain(ctx, func() error { return nil }); err != nil || e.opts.Guest == nil {
+			return err
+		}
+		if err := e.tell(ctx, func() {}); err != nil { // The loop publishes what it has collected.
+			return err
+		}
+		// The changes of a withdrawn save are local again, and have yet to be queued or reported.
+		if e.board.get().withdrawals == withdrawals {
+			return nil
+		}
 	}
-	_, err := e.drain(ctx, func() error { return nil })
-	return err
 }
 
 // Wait lets open transactions end, and calls Flush and then WaitFor with the head, which it returns.

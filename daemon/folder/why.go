@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -193,7 +194,7 @@ func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explan
 		switch parent := pending[dir]; {
 		case parent.Reason.Is(reason.DeletionHeld), parent.Reason.Is(reason.DeletedLocally):
 			x = parent
-		case parent.Reason.Is(reason.ScanFailed), parent.Reason.Is(reason.NeverSynced):
+		case parent.Reason.Is(reason.ScanFailed), parent.Reason.Is(reason.NeverSynced), ingest.IsRefusal(parent.Reason):
 			x = Explanation{Step: Stuck, Reason: &reason.Reason{Code: reason.ParentBlocked, Path: string(dir), Cause: parent.Reason}}
 		}
 	}
@@ -245,6 +246,8 @@ func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Rea
 		return Ignored, &reason.Reason{Code: reason.PathStranded, Path: string(p), Detail: "only=" + e.opts.Only.String()}, nil
 	case !tracked && committed && !e.includes(p, head.Kind == entry.Dir):
 		return Ignored, e.excluded(p, head.Kind == entry.Dir), nil
+	case !tracked && committed && e.withholds(p, head.Kind):
+		return Ignored, reason.New(reason.PathWithheld), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:
 		return Unknown, nil, nil
 	case !tracked && sqlite.Owner(f, p) != "":

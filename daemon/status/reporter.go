@@ -212,6 +212,10 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		st.EventsLost = watch.LastOverflow
 		st.Rescanning = watch.RescanPending
 	}
+	st.Withheld = info.Withheld.Count
+	for _, p := range info.Withheld.Sample {
+		st.WithheldPaths = append(st.WithheldPaths, string(p))
+	}
 	for _, p := range info.Transactions {
 		st.Transactions = append(st.Transactions, path.Clean(string(p)))
 	}

@@ -97,6 +97,7 @@ const (
 	SpaceNeeded          Code = "space_needed"
 	StillSynced          Code = "still_synced"   // Folder, Count
 	IgnoredHere          Code = "ignored_here"   // Count
+	PathsWithheld        Code = "paths_withheld" // Count
 	FilesStranded        Code = "files_stranded" // Folder, Path, Count
 	Unwatched            Code = "unwatched"      // Count
 	Rescanning           Code = "rescanning"     // Time
@@ -224,6 +225,14 @@ const (
 
 	IgnoredPathInWay     Code = "ignored_path_in_way"
 	RenameExposesIgnored Code = "rename_exposes_ignored" // Path
+	RulesExposeIgnored   Code = "rules_expose_ignored"   // Path
+	PrivateEdit          Code = "private_edit"
+
+	// These are causes on a guest.
+	GuestMayNotChange Code = "guest_may_not_change" // Folder
+	ExceedsQuota      Code = "exceeds_quota"
+	OwnerRefused      Code = "owner_refused"
+	InLocalRepository Code = "in_local_repository"
 )
 
 // Causes of a deliberate difference between the disk and the head revision.
@@ -262,6 +271,7 @@ const (
 const (
 	IgnoreRule          Code = "ignore_rule"         // Detail
 	IgnoreFileInvalid   Code = "ignore_file_invalid" // Path, Detail
+	PathWithheld        Code = "path_withheld"
 	IgnoredLocally      Code = "ignored_locally"
 	OnlyIgnoredContents Code = "only_ignored_contents"
 	Excluded            Code = "excluded"      // Detail

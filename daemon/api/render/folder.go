@@ -98,6 +98,10 @@ var folderMessages = table{
 		text: "{count} paths of the folder are not synced on this machine, because .lockstep/ignore matches them",
 		one:  "1 path of the folder is not synced on this machine, because .lockstep/ignore matches it",
 	},
+	reason.PathsWithheld: {
+		text: "{count} symlinks or Git directories of the folder's owner are not installed on this machine",
+		one:  "1 symlink or Git directory of the folder's owner is not installed on this machine",
+	},
 	reason.FilesStranded: {
 		text: "{count} files on this machine do not sync, because they are in freed or excluded places such as {path}",
 		one:  "1 file on this machine does not sync, because {path} is freed or excluded",

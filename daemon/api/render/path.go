@@ -31,8 +31,32 @@ var pathMessages = table{
 		hint: "move yours away to receive it, or keep yours by running `lockstep folder forget --ignored` on a machine that has the other",
 	},
 	reason.RenameExposesIgnored: {
-		text: "the directory has not been renamed here, because {path} would no longer be ignored and would be sent",
-		hint: "add a rule for its new path to .lockstepignore, or move it away",
+		text: "it has not been renamed here, because {path} would no longer be ignored and would be sent",
+		hint: "add a rule for its new path to .lockstepignore or .lockstep/ignore, or move it away",
+	},
+	reason.RulesExposeIgnored: {
+		text: "someone else's change to the ignore rules has not been applied here, because {path} would no longer be ignored and would be sent",
+		hint: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, move it out of the folder and back once the rules have changed",
+	},
+	reason.PrivateEdit: {
+		text: "your edit was not sent, because an ignore rule matches the file and someone else may have put it there",
+		hint: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, the folder's owner must exempt it from the rule",
+	},
+	reason.GuestMayNotChange: {
+		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files named HEAD",
+		hint: "to keep it only here, add a rule to .lockstep/ignore; `lockstep folder revert {folder}` restores the owner's version",
+	},
+	reason.ExceedsQuota: {
+		text: "the change was not sent, because it does not fit in what is left of your quota",
+		hint: "ask the folder's owner to raise the quota",
+	},
+	reason.OwnerRefused: {
+		text: "the owner's machine has refused the change, which stays here and will be tried again",
+		hint: "ask the folder's owner whether your quota is large enough",
+	},
+	reason.InLocalRepository: {
+		text: "the owner's change was not applied, because it is inside a Git directory on this machine",
+		hint: "move that repository out of the folder",
 	},
 	reason.ExcludedFilesInWay: {
 		text: "files that this machine's \"only\" setting or .lockstep/ignore leaves out are in the way",
@@ -101,6 +125,7 @@ var pathMessages = table{
 	reason.IgnoreRule:          {text: "it matches the rule {detail}"},
 	reason.IgnoreFileInvalid:   {text: "the ignore file {path} cannot be used: {detail}"},
 	reason.IgnoredLocally:      {text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it"},
+	reason.PathWithheld:        {text: "it is not installed on this machine, because symlinks and Git directories from the folder's owner could run programs here"},
 	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
 	reason.Excluded:            {text: "it is excluded on this machine by {detail}"},
 	reason.PathStranded: {

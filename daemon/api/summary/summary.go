@@ -180,6 +180,7 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	}
 	out.addCount(reason.StillSynced, f.Name, f.StillSynced)
 	out.addCount(reason.IgnoredHere, f.Name, f.IgnoredHere)
+	out.addCount(reason.PathsWithheld, f.Name, f.Withheld)
 	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
 	if !f.EventsLost.IsZero() {
 		code := reason.Rescanned

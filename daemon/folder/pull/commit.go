@@ -28,6 +28,11 @@ func (j *Job) Commit(ctx context.Context, fits []bool) ([]materialize.Result, er
 		if !fits[i] || ctx.Err() != nil {
 			t.fail(stale)
 		}
+	}
+	if err := j.checkForeign(); err != nil {
+		return nil, err
+	}
+	for _, t := range j.tasks {
 		if t.pending() {
 			changing.paths[t.Path] = true
 			changing.paths[t.Source()] = true
@@ -165,8 +170,12 @@ func (j *Job) rename(tasks []*task) error {
 		return err
 	}
 	moves := make([]materialize.Move, len(tasks))
+	hasOtherParty := j.ws.HasOtherParty()
 	for i, t := range tasks {
 		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat, InUse: t.inUse()}
+		if hasOtherParty {
+			moves[i].Check = j.puller.moveCheck(t)
+		}
 	}
 	return j.puller.exec.Move(moves, func(results []materialize.Result) error {
 		for i, r := range results {

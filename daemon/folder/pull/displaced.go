@@ -83,6 +83,14 @@ func (s sweeper) Reingest(ctx context.Context, d materialize.DisplacedFile, h vf
 	if s.opts.ReceiveOnly {
 		return s.saveAside(d, h)
 	}
+	if s.opts.MaySend != nil && !s.opts.MaySend(d.Path, d.WasVersion.ID) {
+		return s.saveAside(d, h)
+	}
+	if s.ws.Guest { // The owner may refuse it, and then nothing else would have it.
+		if err := s.saveAside(d, h); err != nil {
+			return err
+		}
+	}
 	return s.propose(ctx, d, h)
 }
 

@@ -39,6 +39,9 @@ func ioFailure(code reason.Code, err error) materialize.Result {
 
 // withReason adds the explanation for the user to a failure that the executor has reported.
 func (t *task) withReason(r materialize.Result) materialize.Result {
+	if t.refusal != nil {
+		return materialize.Result{State: materialize.Blocked, Reason: t.refusal}
+	}
 	switch r.State {
 	case materialize.Raced:
 		r.Reason = reason.New(reason.ChangedDuringPull)

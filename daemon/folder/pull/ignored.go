@@ -34,6 +34,9 @@ func (p *Puller) meetsIgnored(f vfs.FS, t *task) bool {
 	if m := p.opts.Rule(t.Path, st.Kind == vfs.Dir); !m.Ignored() || m.Rule.Unusable() {
 		return false
 	}
+	if p.ws.IsForeign(t.New.ID) {
+		return true
+	}
 	if st.Kind == vfs.Dir {
 		return t.New.Kind != entry.Dir
 	}
@@ -61,16 +64,12 @@ func isCopy(f vfs.FS, path id.Path, st vfs.Stat, e entry.Entry) bool {
 	return id.Digest(hash.Sum(nil)) == e.Hash
 }
 
-// checkExposure blocks the move of a directory if that would take an ignored path away from its rule.
-func (p *Puller) checkExposure(f vfs.FS, t *task) {
-	if p.opts.Exposed == nil {
-		return
-	}
-	exposed, err := p.opts.Exposed(f, t.From, t.Path)
+// checkExposure blocks t, which makes the change c, if that would take an ignored path away from its rule.
+func (p *Puller) checkExposure(f vfs.FS, t *task, c watcher.Change) {
+	why, err := p.exposure(f, c)
 	if err != nil {
 		t.fail(ioFailure(reason.StageFailed, err))
-	} else if exposed != "" {
-		why := &reason.Reason{Code: reason.RenameExposesIgnored, Path: string(exposed)}
+	} else if why != nil {
 		t.fail(materialize.Result{State: materialize.Blocked, Reason: why})
 	}
 }

@@ -17,11 +17,14 @@ func (t *task) want() entry.Entry {
 	e, old := t.New.Entry.WithoutLocation(), t.previous().Old
 	e.Mode = vfs.WithoutSetID(e.Mode)
 	hadFile := old.Stat.Kind == vfs.File || old.Aside.Path != ""
+	if t.job.ws.Guest {
+		e.Mode = t.guestMode(e.Mode)
+	}
 	switch {
 	case e.Kind == entry.Dir && old.Stat.Kind == vfs.Dir:
 		e.Mode |= old.Stat.Mode & attrs.Setgid
 		e.ModTime = entry.Time{}
-	case e.Kind == entry.File && hadFile:
+	case e.Kind == entry.File && hadFile && !t.job.ws.Guest:
 		onDisk := cmp.Or(old.Stat.Mode, old.Aside.Mode)
 		withheld := (old.Mode &^ onDisk) & 0o77 // See attrs.Preserve.
 		e.Mode &^= withheld

@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -46,8 +47,10 @@ type Options struct {
 	Includes func(p id.Path, isDir bool) bool
 	// Rule, if set, returns the ignore rule that applies to a path.
 	Rule func(p id.Path, isDir bool) ignore.Match
-	// Exposed, if set, returns an ignored path that renaming a directory would cause to be sent, or "".
-	Exposed func(f vfs.FS, from, to id.Path) (id.Path, error)
+	// Exposed, if set, returns an ignored path that a change would cause to be sent, or "".
+	Exposed func(vfs.FS, watcher.Change) (id.Path, error)
+	// MaySend, if set, reports whether a late write to the file of an entry may be proposed.
+	MaySend func(id.Path, entry.ID) bool
 }
 
 // A Puller changes one folder's disk. It is safe for concurrent use once Recover has returned.

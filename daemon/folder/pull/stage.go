@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
+	"github.com/lockstep-sync/lockstep/watcher"
 )
 
 // A Job is a list of prepared operations. It must end with Commit or Discard.
@@ -54,6 +55,8 @@ type task struct {
 	database bool
 	// packed is true if all chunks of New are in the chunk store.
 	packed bool
+	// refusal is set if moveCheck has prevented the move.
+	refusal *reason.Reason
 }
 
 func (t *task) pending() bool { return t.State == 0 }
@@ -243,7 +246,7 @@ func (j *Job) checkDisk(f vfs.FS) {
 		case refusal != nil:
 			t.fail(materialize.Result{State: materialize.Blocked, Reason: refusal})
 		case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir:
-			j.puller.checkExposure(f, t)
+			j.puller.checkExposure(f, t, watcher.Change{From: t.From, To: t.Path})
 		case !t.writes():
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {

@@ -38,10 +38,17 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 	if s.Within != "" || len(s.Reserved) > 0 {
 		s.Synced = confined{s.Synced, SyncedPaths(s.Synced), s.isOffLimits}
 	}
+	if s.Guest {
+		s.Capabilities.NoPermissions = true
+	}
 	p := &localPlanner{
 		State: s, local: local, matcher: newMatcher(s.Synced, local, paths),
 		byPath: make(map[id.Path]*site, len(paths)), byID: make(map[entry.ID]*site),
 		plan: LocalPlan{Waiting: map[id.Path]Reason{}},
+	}
+	if s.NewGate != nil {
+		p.gate = s.NewGate()
+		p.syncedPaths = SyncedPaths(s.Synced)
 	}
 	if s.Capabilities.NoInodes {
 		p.matcher.findMissing(paths)
@@ -90,6 +97,9 @@ type localPlanner struct {
 	byID    map[entry.ID]*site // where each known entry was found
 	size    int                // number of changes so far
 	plan    LocalPlan
+	// gate may be nil. syncedPaths is set if it is not.
+	gate        Gate
+	syncedPaths Paths
 }
 
 // site is a path under examination.
@@ -114,6 +124,9 @@ type removal struct {
 	movedOut []*site
 	// wait is set if records does not cover the whole tree.
 	wait Reason
+	// returning has the entries inside the tree that a guest may not delete. They only lose their
+	// records, so they are installed again.
+	returning map[entry.ID]bool
 }
 
 func (s *site) arrives() bool { return s.new.Exists() && s.new.Location != s.old.Location }
@@ -159,7 +172,7 @@ func (p *localPlanner) examine(path id.Path) *site {
 // the same as the head's entry, so that nothing is revealed, not even as a conflict copy.
 func (p *localPlanner) admitsIgnored(at *site, l entry.Location, st vfs.Stat) bool {
 	committed := p.committedAt(at, l)
-	if committed.Kind != KindOf(st) {
+	if committed.Kind != KindOf(st) || p.isPrivate(at.path, committed.Kind, committed.ID) {
 		return false
 	}
 	if committed.Kind == entry.Dir {
@@ -192,12 +205,18 @@ func (p *localPlanner) moveReserved(at *site) {
 }
 
 func (p *localPlanner) committedAt(at *site, l entry.Location) entry.Version {
-	if at.parent.old.Exists() || at.parent.silent {
-		if e, ok := p.Remote.Child(l); ok {
-			return p.Remote.Head(e)
-		}
+	if !at.parent.old.Exists() && !at.parent.silent {
+		return entry.Version{}
 	}
-	return entry.Version{}
+	e, ok := p.Remote.Child(l)
+	if !ok {
+		return entry.Version{}
+	}
+	v := p.Remote.Head(e)
+	if p.Withholding.Covers(at.path, v.Kind) {
+		return entry.Version{}
+	}
+	return v
 }
 
 // identify sets at.old.
@@ -285,6 +304,9 @@ func (p *localPlanner) observe(at *site, st vfs.Stat) {
 
 // assignID gives a new entry the ID of an identical one in the head, or else a new ID.
 func (p *localPlanner) assignID(at *site) {
+	if p.Guest {
+		at.new.Mode = guestMode(at.new.Kind)
+	}
 	v := p.committedAt(at, at.new.Location)
 	if v.Kind == at.new.Kind { // A conflict copy of a private file must be private too.
 		at.new.Attributes = KeepUnstorable(p.Capabilities, at.new.Entry, v.Entry)
@@ -308,7 +330,9 @@ func (p *localPlanner) applyPolicy(at *site) {
 	case !p.ReceiveOnly && !p.fits(at.old.Entry, at.new.Entry):
 		at.wait = PlanFull
 	case !p.ReceiveOnly:
-		p.size += weight(at.old.Entry, at.new.Entry)
+		if at.wait = p.refusal(at); at.wait == 0 {
+			p.size += weight(at.old.Entry, at.new.Entry)
+		}
 	case !at.old.Exists():
 		at.wait = CreatedLocally
 	case matches(at.old.Entry) || matches(p.Remote.Head(at.old.ID).Entry):
@@ -349,7 +373,9 @@ func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	case p.matcher.isBeingSaved(gone, p.Now):
 		at.removal.wait = Saving
 	default:
-		p.collect(at.removal, at.path, gone)
+		if at.removal.wait = p.askGate(Update{Path: at.path, Old: gone}); at.removal.wait == 0 {
+			p.collect(at.removal, at.path, gone)
+		}
 	}
 }
 
@@ -361,7 +387,7 @@ func (p *localPlanner) collect(rm *removal, path id.Path, r Record) {
 				rm.movedOut = append(rm.movedOut, found)
 				continue
 			}
-			p.collect(rm, path.Join(child.Name), child)
+			p.collectInside(rm, path.Join(child.Name), child)
 			if rm.wait != 0 {
 				return
 			}
@@ -373,6 +399,22 @@ func (p *localPlanner) collect(rm *removal, path id.Path, r Record) {
 	}
 	p.size += weight(r.Entry)
 	rm.records = append(rm.records, Update{Path: path, Old: r})
+}
+
+// collectInside is like collect for a tree inside the one that is deleted.
+func (p *localPlanner) collectInside(rm *removal, path id.Path, r Record) {
+	switch why := p.askGate(Update{Path: path, Old: r}); why {
+	case 0:
+	case Forbidden:
+		if rm.returning == nil {
+			rm.returning = map[entry.ID]bool{}
+		}
+		rm.returning[r.ID] = true
+	default:
+		rm.wait = why
+		return
+	}
+	p.collect(rm, path, r)
 }
 
 // spreadWaits makes sites wait for their ancestors to arrive, and for their occupants to leave.
@@ -477,7 +519,7 @@ func (p *localPlanner) emit(at *site) {
 		if notEmpty[u.Old.ID] {
 			notEmpty[u.Old.Parent] = true
 		} else {
-			p.add(u, p.ReceiveOnly || u.Old.OffDisk() || !p.includes(u.Path, u.Old.Kind))
+			p.add(u, p.ReceiveOnly || at.removal.returning[u.Old.ID] || u.Old.OffDisk() || !p.includes(u.Path, u.Old.Kind))
 		}
 	}
 }

@@ -163,6 +163,16 @@ type Policy struct {
 	ReceiveOnly bool
 	// Receives, if set, makes the node send-only, except for the versions that it accepts.
 	Receives func(entry.Version) bool
+	// Private, if set, reports whether p is ignored and another party has put the entry e there. What is
+	// on disk at p then neither becomes that entry nor is sent as its new content.
+	Private func(p id.Path, isDir bool, e entry.ID) bool
+
+	// Guest is true if the folder is another person's. Modes are then not synced.
+	Guest bool
+	// Withholding requires Includes to be set.
+	Withholding Withholding
+	// NewGate, if set, is called once for each local plan.
+	NewGate func() Gate
 }
 
 func (p Policy) includes(path id.Path, kind entry.Kind) bool {
@@ -174,7 +184,11 @@ func (p Policy) Wants(v entry.Version, paths Paths) bool {
 	if !v.IsLive() {
 		return false
 	}
-	return p.Includes == nil || p.includes(paths.Of(v.Location), v.Kind)
+	if p.Includes == nil {
+		return true
+	}
+	path := paths.Of(v.Location)
+	return p.includes(path, v.Kind) && !p.Withholding.Covers(path, v.Kind)
 }
 
 // Update replaces the record Old with New. Either may be zero. Path is that of New, or else of Old.
@@ -199,7 +213,11 @@ const (
 	Undecided  // a queued change must be committed first
 	Dependency // another entry must change first
 	SendOnly
-	Reserved // see State.Reserved
+	Reserved  // see State.Reserved
+	Private   // see Policy.Private
+	Forbidden // these three come from a Gate
+	OverQuota
+	OwnerRefused
 )
 
 // KindOf returns the kind of entry for a stat, or 0 if it is absent or a special file.

@@ -147,7 +147,7 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	switch {
 	case want.State == entry.Redirected && !p.Synced.Get(want.Redirect).Exists():
 		return p.rebind(e, want.Redirect)
-	case want.State == entry.Forgotten, !wanted && !p.includes(p.syncedPaths.Of(have.Location), have.Kind):
+	case want.State == entry.Forgotten, !wanted && p.leavesAlone(have):
 		return p.remove(Untrack, have)
 	case wanted && have.Entry == want.Entry && !have.OffDisk():
 		p.setVersion(have, want.Version)
@@ -165,6 +165,12 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.move(have, want.Location)
 	}
 	return p.install(have, want)
+}
+
+// leavesAlone reports whether r is at a path that the node does not sync.
+func (p *remotePlanner) leavesAlone(r Record) bool {
+	path := p.syncedPaths.Of(r.Location)
+	return !p.includes(path, r.Kind) || p.Withholding.coversName(path, r.Kind)
 }
 
 // inObsoleteDir reports whether r is below an off-disk directory that will be installed somewhere else.
@@ -207,7 +213,7 @@ func (p *remotePlanner) setVersion(have Record, version entry.VersionID) {
 
 func (p *remotePlanner) recreate(have Record) outcome {
 	switch {
-	case p.ReceiveOnly:
+	case p.ReceiveOnly, p.Guest: // A guest's new entries must pass its Gate.
 		return p.remove(Untrack, have)
 	case have.Parent != entry.Root && p.Remote.Head(have.Parent).State == 0:
 		return p.waitFor(have.ID, have.Parent, p.visit(have.Parent))

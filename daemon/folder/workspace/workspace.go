@@ -57,6 +57,9 @@ type Workspace struct {
 	// applies those that need root.
 	SharedAttrs attrs.Scope
 	Privileged  bool
+	// Guest is true if the folder is another person's. Trusted is true if that person may then install
+	// symlinks, Git directories and executable files.
+	Guest, Trusted bool
 	// Databases has the databases that were seen in use since the folder started.
 	Databases sqlite.Known
 	damageMu  sync.Mutex

@@ -70,10 +70,18 @@ func (s *Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body)
 // awaitDecision waits for the turn of a proposal, and then for its delivery.
 func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body meta.Body) error {
 	var last id.Sequence
+	isEarly := false
 	err := s.awaitView(ctx, func(v *meta.View) (bool, error) {
 		lane, err := v.Lane(s.opts.Self, s.folder)
 		last = lane.Last
-		return last+1 >= sequence, err
+		if err != nil || last+1 < sequence {
+			isEarly = true
+			return false, err
+		}
+		if isEarly && last < sequence {
+			return true, s.checkAccepted(v, last)
+		}
+		return true, nil
 	})
 	if err != nil || last >= sequence {
 		return err
@@ -88,6 +96,18 @@ func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body m
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+var errAfterRefusal = errors.New("the previous save was refused")
+
+// checkAccepted fails if a proposal was refused. The next one may build on it, so the lane must get the
+// chance to withdraw that.
+func (s *Sender) checkAccepted(v *meta.View, sequence id.Sequence) error {
+	outcome, _, err := v.Outcome(s.opts.Self, s.folder, sequence)
+	if err == nil && outcome.Kind == meta.Refused {
+		return errAfterRefusal
+	}
+	return err
 }
 
 var errOtherDelivery = errors.New("another save is being sent")

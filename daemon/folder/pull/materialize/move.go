@@ -16,6 +16,8 @@ type Move struct {
 	Expect vfs.Stat
 	// InUse is as in Item.
 	InUse func(vfs.FS, id.Path) bool
+	// Check, if set, is called after the earlier moves have run. An error prevents the move.
+	Check func(vfs.FS) error
 }
 
 // Move runs moves in order, makes them durable and passes their results to record. If an entry
@@ -49,6 +51,11 @@ func (c *commit) move(m Move) (Result, error) {
 	}
 	if st.Kind != m.Expect.Kind || st.Ino != m.Expect.Ino {
 		return Result{}, ErrChanged
+	}
+	if m.Check != nil {
+		if err := m.Check(c.fs); err != nil {
+			return Result{}, err
+		}
 	}
 	// The rename changes the ctime, so only a lease can show that a file was not written meanwhile.
 	g, err := c.guard(m.From, m.Expect)

@@ -59,6 +59,9 @@ type Staged struct {
 // shows after a crash whether the item was installed.
 func (s *Staged) Stat(item int) vfs.Stat { return s.entries[item].stat }
 
+// Path returns where the entry of an item is staged, or "" if nothing was.
+func (s *Staged) Path(item int) id.Path { return s.entries[item].path }
+
 // Err returns why an item could not be staged, or nil.
 func (s *Staged) Err(item int) error { return s.entries[item].err }
 

@@ -118,8 +118,8 @@ func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 		return entry.Content{}, reconcile.Storage{}, false
 	}
 	opts := &d.in.opts
-	// Without its lease, content may have been collected and must not be proposed.
-	if r.round == nil && !opts.ReceiveOnly {
+	// Without its lease, content may have been collected and must not be proposed. See rereadAdmitted.
+	if r.round == nil && !opts.ReceiveOnly && !IsRefusal(d.in.items[p].cause) {
 		return entry.Content{}, reconcile.Storage{}, false
 	}
 	if opts.Corrupt != nil {

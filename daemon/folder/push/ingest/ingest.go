@@ -376,6 +376,8 @@ type Status struct {
 	Rechecking bool
 	// Unreadable, LocalOnly and Held have the parked paths. A deleted tree is listed by its root.
 	Unreadable, LocalOnly, Held map[id.Path]*reason.Reason
+	// Refused has the topmost parked paths that must not be sent to the other party of a shared folder.
+	Refused map[id.Path]*reason.Reason
 }
 
 // Status returns the current state.
@@ -393,8 +395,11 @@ func (in *Ingester) Status() Status {
 		s.Unreadable = map[id.Path]*reason.Reason{}
 		s.LocalOnly = map[id.Path]*reason.Reason{}
 		s.Held = map[id.Path]*reason.Reason{}
+		refused := map[id.Path]*reason.Reason{}
 		for p, it := range in.items {
 			switch {
+			case IsRefusal(it.cause):
+				refused[p] = it.cause
 			case isReadError(it.cause):
 				s.Unreadable[p] = it.cause
 			case it.cause.Is(reason.DeletionHeld):
@@ -403,6 +408,7 @@ func (in *Ingester) Status() Status {
 				s.LocalOnly[p] = it.cause
 			}
 		}
+		s.Refused = topmost(refused)
 	}
 	return *s
 }

@@ -35,6 +35,10 @@ var parkedCauses = map[reconcile.Reason]*reason.Reason{
 	reconcile.CreatedLocally: reason.New(reason.CreatedLocally),
 	reconcile.ChangedLocally: reason.New(reason.ChangedLocally),
 	reconcile.DeletedLocally: reason.New(reason.DeletedLocally),
+	reconcile.Private:        reason.New(reason.PrivateEdit),
+	reconcile.Forbidden:      reason.New(reason.GuestMayNotChange),
+	reconcile.OverQuota:      reason.New(reason.ExceedsQuota),
+	reconcile.OwnerRefused:   reason.New(reason.OwnerRefused),
 }
 
 // Deadline returns when Plan is due, or zero if it is not.
@@ -77,13 +81,8 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	if len(installing) > 0 && p.interferes(installing) {
 		return nil, false, treeErr()
 	}
-	if p.splitsWrites() {
-		p.plan = reconcile.LocalPlan{Waiting: p.plan.Waiting}
-		for _, path := range paths {
-			if p.plan.Waiting[path] == 0 {
-				p.plan.Waiting[path] = reconcile.Dependency
-			}
-		}
+	if p.rereadAdmitted(paths) || p.splitsWrites() {
+		p.postpone(paths)
 	}
 	if len(p.plan.Deleted) > 0 {
 		if err := p.review(); err != nil {
@@ -91,6 +90,9 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 		}
 		if p.verdict.Held || p.verdict.Wait > 0 {
 			p.plan = reconcile.PlanLocal(s, p.disk, paths, func(id.Path) bool { return true })
+			if p.rereadAdmitted(paths) {
+				p.postpone(paths)
+			}
 		}
 	}
 	if err := treeErr(); err != nil {
@@ -103,6 +105,16 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	p.followUp()
 	p.advance()
 	return p.plan.Updates, true, nil
+}
+
+// postpone empties the plan, and makes all its paths wait.
+func (p *pass) postpone(paths []id.Path) {
+	p.plan = reconcile.LocalPlan{Waiting: p.plan.Waiting}
+	for _, path := range paths {
+		if p.plan.Waiting[path] == 0 {
+			p.plan.Waiting[path] = reconcile.Dependency
+		}
+	}
 }
 
 // checkGeneration fails if what was just planned may be the work of a restore, rather than the user's.

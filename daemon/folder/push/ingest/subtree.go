@@ -197,6 +197,9 @@ const planAttempts, planPause = 10, 250 * time.Millisecond
 func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, error) {
 	for attempt := 1; ; attempt++ {
 		plan, unread, err := s.plan(limit)
+		if err == nil {
+			err = checkRefused(plan)
+		}
 		switch {
 		case err != nil:
 			return plan, err
@@ -214,6 +217,16 @@ func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, erro
 			time.Sleep(planPause)
 		}
 	}
+}
+
+// checkRefused fails if a plan leaves out a change that must not be sent.
+func checkRefused(plan reconcile.LocalPlan) error {
+	for p, wait := range plan.Waiting {
+		if cause := parkedCauses[wait]; IsRefusal(cause) {
+			return fmt.Errorf("send %q: %w", string(p), reason.Because(reason.Failed, cause))
+		}
+	}
+	return nil
 }
 
 // plan plans with the files that have been read, and returns those that it still needs.

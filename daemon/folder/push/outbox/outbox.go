@@ -5,7 +5,7 @@
 // If one is refused, it is queued again with all later commits, in their original order.
 //
 // The queue also carries the commits of other nodes (carried.go). One of those is dropped if it is
-// refused, because its author still has it.
+// refused, because its author still has it. A guest withdraws what the owner refuses (withdraw.go).
 package outbox
 
 import (
@@ -47,6 +47,10 @@ type Outbox struct {
 	refusals int
 	refusal  string
 	retryAt  time.Time
+
+	// refused and withdrawn are the results of TakeRefusals.
+	refused   []Refusal
+	withdrawn bool
 }
 
 type proposal struct {
@@ -60,6 +64,8 @@ type proposal struct {
 	author id.Node
 	// inHistory is described at MarkInHistory.
 	inHistory bool
+	// cost is the sum of CostOf for its changes.
+	cost int64
 }
 
 // queued holds the newest proposals that change an entry at all, that change its location, and that
@@ -147,6 +153,7 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 	p.changes = make([]Change, len(edits))
 	for i, c := range edits {
 		p.changes[i] = Change{ID: c.ID, Carried: p.isCarried()}
+		p.cost += CostOf(c.Old, c.New)
 		if entry.OnlyDirTime(c.Old, c.New) {
 			o.dirTimes[c.ID] = p
 			p.changes[i].dirTime = true
@@ -252,6 +259,11 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 		if !ok {
 			break
 		}
+		if outcome.Reason == meta.ReasonOwnerRefused && len(p.changes) > 0 {
+			if err := o.withdraw(); err != nil {
+				return nil, err
+			}
+		}
 		if outcome.Kind == meta.Refused && len(p.changes) > 0 && !p.wasRefusedAsCarried(outcome) {
 			return decided, o.retry(outcome.Reason)
 		}
@@ -352,6 +364,7 @@ func (o *Outbox) retry(refusal string) error {
 		again.waiters = old.waiters
 		o.count(old, -1)
 		old.changes = nil
+		old.cost = 0
 		old.waiters = nil
 		if old != refused {
 			o.count(old, 1)

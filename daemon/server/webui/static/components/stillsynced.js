@@ -48,3 +48,14 @@ export function IgnoredHere({ status, name }) {
     The rules in .lockstep/ignore match ${count(paths, "path")} of this folder, which this machine neither sends nor receives.
   </p>`;
 }
+
+/** Withheld lists what a guest does not install from a shared folder. */
+export function Withheld({ status, name }) {
+  const folder = status.folders.find((other) => other.name === name);
+  if (!folder?.withheld) return null;
+  const more = folder.withheld - folder.withheld_paths.length;
+  return html`<p class="muted">
+    The owner's symlinks and Git directories could run programs on this machine, so they are not installed:${" "}
+    ${folder.withheld_paths.map((path) => display(path)).join(", ")}${more > 0 && `, and ${number(more)} more`}.
+  </p>`;
+}
