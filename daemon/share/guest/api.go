@@ -141,6 +141,9 @@ func (s service) status(ctx context.Context, r api.StatusRequest) (api.Status, e
 // wait succeeds once the mirror has what the owner had at the start, the owner has committed this
 // machine's saves, and the disk has the result.
 func (s service) wait(ctx context.Context, r api.WaitRequest) (api.WaitResult, error) {
+	if r.Copies > 1 {
+		return api.WaitResult{}, s.onlyOwner("tell how many copies its history has")
+	}
 	if r.Attempted {
 		return api.OpWait.Call(ctx, s.member, r)
 	}
