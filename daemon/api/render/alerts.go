@@ -15,6 +15,10 @@ var alertMessages = table{
 		text: "{author} rewrote or renamed {count} of the {total} files in {folder}, starting {when}",
 		hint: "if that was not intended, stop that machine and run `lockstep rollback {folder}@{revision}`",
 	},
+	reason.GuestDeletedFiles: {
+		text: "{author} deleted or changed {count} of the {total} files in {folder}, starting {when}",
+		hint: "if that was not intended, end that guest's share and run `lockstep rollback {folder}@{revision}`",
+	},
 	reason.HistoryPurged: {
 		text: "{author} purged {path} and other paths from the history of {folder} {when}",
 		one:  "{author} purged {path} from the history of {folder} {when}",

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -33,13 +34,28 @@ type burst struct {
 	Rewritten int `json:"rewritten,omitempty"`
 	Deleted   int `json:"deleted,omitempty"`
 	Created   int `json:"created,omitempty"`
+	// ByGuest is true if the author is a guest, whose own machine cannot be relied on to hold deletions.
+	ByGuest bool `json:"by_guest,omitempty"`
 	// Reported is true once the burst has caused an alert.
 	Reported bool `json:"reported,omitempty"`
 }
 
 // count returns the number of files that were rewritten or renamed. A deleted file counts if a new
-// one may have taken its place. Plain mass deletions are left to package deleteguard.
-func (b burst) count() int { return b.Rewritten + min(b.Deleted, b.Created) }
+// one may have taken its place. A member's plain mass deletions are left to package deleteguard.
+func (b burst) count() int {
+	if b.ByGuest {
+		return b.Rewritten + b.Deleted
+	}
+	return b.Rewritten + min(b.Deleted, b.Created)
+}
+
+// code returns the alert for a mass rewrite.
+func (b burst) code() reason.Code {
+	if b.ByGuest && b.Deleted > b.Created {
+		return reason.GuestDeletedFiles
+	}
+	return reason.FilesRewritten
+}
 
 func (b burst) isMassRewrite() bool { return b.count() >= minRewritten && 2*b.count() > b.Files }
 

@@ -73,6 +73,9 @@ func (s *Service) scanFolder(ctx context.Context, v *meta.View, f meta.Folder) e
 		if err := tree.Err(); err != nil {
 			return err
 		}
+		if b.ByGuest, err = v.IsGuest(commit.Node); err != nil {
+			return err
+		}
 		s.noteCommit(f.ID, commit)
 		if b.isMassRewrite() && commit.Node != s.opts.Self {
 			if err := s.reportRewrite(v, f, commit, b); err != nil {
@@ -154,7 +157,7 @@ func (s *Service) reportRewrite(v *meta.View, f meta.Folder, last meta.Commit, b
 		return err
 	}
 	s.add(alert{Folder: f.ID, Author: author, OthersCommitted: others, Cause: reason.Reason{
-		Code: reason.FilesRewritten, Folder: safeName(f.Name), Nodes: nameOf(author, names), Time: b.Start,
+		Code: b.code(), Folder: safeName(f.Name), Nodes: nameOf(author, names), Time: b.Start,
 		Count: b.count(), Total: b.Files, Revision: uint64(b.Base),
 	}})
 	return nil
@@ -232,7 +235,8 @@ func (s *Service) clear(number uint64) {
 }
 
 func (a alert) isRewriteOf(f id.Folder) bool {
-	return a.Cause.Code == reason.FilesRewritten && a.Folder == f
+	isRewrite := a.Cause.Code == reason.FilesRewritten || a.Cause.Code == reason.GuestDeletedFiles
+	return isRewrite && a.Folder == f
 }
 
 // base returns the revision before a mass rewrite, or that of a deleted tag.

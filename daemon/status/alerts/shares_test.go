@@ -23,6 +23,19 @@ func TestShareAndRewriteByGuest(t *testing.T) {
 	w.expect("that has since been undone", `"bob" rewrote or renamed 40`)
 }
 
+func TestDeletionByGuest(t *testing.T) {
+	w := newWorld(t)
+	save := w.AddGuest("bob")
+	w.open()
+	save.Changes = w.Plan(func(e *pathedit.Editor) {
+		for _, name := range each(0, 40, "#") {
+			e.Remove(id.Path("d/" + name))
+		}
+	}).Changes
+	w.DoInCluster(save)
+	w.expect(`"bob" deleted or changed 40`)
+}
+
 func TestShareInSnapshot(t *testing.T) {
 	w := newWorld(t)
 	w.AddGuest("old")

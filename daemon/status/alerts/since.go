@@ -11,7 +11,7 @@ import (
 // while the alert's own hint is right.
 func (a alert) since(v *meta.View) (*reason.Reason, error) {
 	switch a.Cause.Code {
-	case reason.FilesRewritten, reason.TagDeleted, reason.RetentionShortened, reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared:
+	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.TagDeleted, reason.RetentionShortened, reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared:
 	default:
 		return nil, nil // The hint does not depend on the state.
 	}

@@ -156,7 +156,7 @@ func equalValue(what string, got any, want []string) { equal(what, []string{fmt.
 
 func (c *cluster) checkConverged() {
 	for _, n := range c.running() {
-		if n.options.Mode == folder.ModeSend {
+		if n.options.Mode == folder.ModeSend || n.guest != nil {
 			continue
 		}
 		localRules, _ := os.ReadFile(n.path(ignore.LocalFile)) // Most nodes have none.
@@ -242,7 +242,7 @@ func (c *cluster) fileLog(v *meta.View, p id.Path, newest id.Revision) (texts []
 }
 
 func (n *node) check(ctx context.Context, name string, args []string) {
-	if n.tentativeCommand(name, args) {
+	if n.tentativeCommand(name, args) || n.guestCommand(name, args) {
 		return
 	}
 	switch name {

@@ -71,6 +71,7 @@ type node struct {
 	name    string
 	key     ed25519.PrivateKey
 	link    link
+	guest   *guest // nil for a member
 	options folder.Options
 	only    string
 	storeFS pebblevfs.FS
@@ -95,12 +96,23 @@ func (c *cluster) open() {
 	c.dir = value(os.MkdirTemp("", "scenario"))
 	c.marks, c.texts = map[string]meta.Commit{}, map[id.Digest]string{}
 	c.leader = c.newMachine()
+	c.found(nil)
+	c.node("a").start()
+	c.node("b").start()
+}
+
+// found creates the cluster and its folder.
+func (c *cluster) found(options map[string]string) {
 	admin := meta.NodeRecord{ID: id.Node{1}, Name: "admin", Address: "admin:1"}
 	c.administer(meta.ClusterCmd{ID: id.Cluster{1}, First: admin})
 	c.administer(meta.Session{})
-	c.administer(meta.FolderCmd{Op: meta.FolderCreate, ID: folderID, Name: "docs"})
-	c.node("a").start()
-	c.node("b").start()
+	c.administer(meta.FolderCmd{Op: meta.FolderCreate, ID: folderID, Name: "docs", Options: options})
+}
+
+func (c *cluster) admit(self id.Node, name string) {
+	invite := id.Digest{name[0]}
+	c.administer(meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
+	c.administer(meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: self, Name: name}})
 }
 
 func (c *cluster) close() {
@@ -132,15 +144,20 @@ func (c *cluster) newMachine() *meta.Machine {
 }
 
 func (c *cluster) administer(cmd meta.Command) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	accepted(c.commitAsAdmin(cmd))
+}
+
+// commitAsAdmin is like commit for a command in the cluster lane.
+func (c *cluster) commitAsAdmin(cmd meta.Command) meta.Outcome {
 	switch cmd.(type) {
 	case meta.ClusterCmd, meta.Session:
 	default:
 		c.sequence++
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	env := meta.Envelope{Node: id.Node{1}, Session: id.Session{1}, Sequence: c.sequence}
-	accepted(c.commit(env, value(meta.EncodeCommand(cmd))))
+	return c.commit(env, value(meta.EncodeCommand(cmd)))
 }
 
 func accepted(out meta.Outcome) { require(out.Kind != meta.Refused, "refused: %s", out.Reason) }
@@ -160,7 +177,12 @@ func (c *cluster) commit(env meta.Envelope, body meta.Body) meta.Outcome {
 func (c *cluster) replicate() {
 	for _, n := range c.nodes {
 		receives := n.link == online || n.link == unheard
-		if rest := c.log[n.options.Machine.AppliedIndex():]; receives && len(rest) > 0 {
+		if !receives {
+			continue
+		}
+		if n.guest != nil {
+			n.guest.follow()
+		} else if rest := c.log[n.options.Machine.AppliedIndex():]; len(rest) > 0 {
 			must(n.options.Machine.ApplyBatch(rest))
 		}
 	}
@@ -187,14 +209,17 @@ func (c *cluster) node(name string) *node {
 	}
 	require(len(name) == 1, "node name %q must be one letter", name)
 	key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte(name), ed25519.SeedSize))
-	self, invite := id.Node(key.Public().(ed25519.PublicKey)), id.Digest{name[0]}
-	c.administer(meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
-	c.administer(meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: self, Name: name}})
+	self := id.Node(key.Public().(ed25519.PublicKey))
 	n := &node{cluster: c, name: name, key: key, link: online, storeFS: pebblevfs.NewMem(), wake: make(chan struct{}, 1)}
 	n.options = folder.Options{
 		ID: folderID, Root: filepath.Join(c.dir, name, "root"), Self: self, Machine: c.newMachine(),
 		Peers: n, Wake: n.wake, Mode: folder.ModeBoth, Caught: func(context.Context) error { return nil },
 		HasLeader: func() bool { return !n.noLeader.Load() },
+	}
+	if name == guestName {
+		n.becomeGuest()
+	} else {
+		c.admit(self, name)
 	}
 	must(os.MkdirAll(n.path(id.ReservedName), 0o700))
 	must(os.WriteFile(folder.MarkerPath(n.options.Root), []byte(folderID.String()+"\n"), 0o600))
@@ -353,6 +378,10 @@ func (n *node) Propose(_ context.Context, env meta.Envelope, body meta.Body) (ou
 		return out, errors.New("there is no leader")
 	}
 	err = try(func() {
+		if n.guest != nil {
+			out = n.guest.propose(env, body)
+			return
+		}
 		if commit, ok := value(body.Command()).(meta.CommitCmd); ok && n.refuse != nil && n.refuse(commit) {
 			body = value(meta.EncodeCommand(meta.CommitCmd{}))
 		}

@@ -12,7 +12,7 @@ const SHOWN = 2;
 
 const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) => id) });
 
-const isRewrite = (alert) => alert.cause.code === "files_rewritten";
+const isRewrite = (alert) => ["files_rewritten", "guest_deleted_files"].includes(alert.cause.code);
 
 const isNews = (alert) => ["machine_left", "former_identity", "folder_shared"].includes(alert.cause.code) && !alert.urgent;
 

@@ -1,0 +1,143 @@
+//go:build unix
+
+package scenario
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/share/feed"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// guestName is the node that is a guest rather than a member.
+const guestName = "g"
+
+// guest connects a node to the shared log as a guest: through the feed, a mirror and guests' commits.
+type guest struct {
+	owner *cluster
+	// home has the guest's private log.
+	home     *cluster
+	reader   *feed.Reader
+	importer *feed.Importer
+	// share is the share as the guest has last heard of it.
+	share atomic.Pointer[meta.Share]
+	// refusals counts the saves that the owner has refused.
+	refusals atomic.Int64
+}
+
+// invite shares the folder with a writer who has the given key.
+func (c *cluster) invite(self id.Node) *guest {
+	g := &guest{owner: c, home: &cluster{t: c.t, leader: c.newMachine()}, reader: feed.NewReader(protocol.Cursor{})}
+	g.home.found(map[string]string{meta.OptionMirror: "yes"})
+	g.home.admit(self, guestName)
+	c.administer(meta.ShareCmd{Op: meta.ShareAdd, ID: meta.ShareID{1}, Folder: folderID, Name: guestName, Invitation: id.Digest{1}, Write: true})
+	c.administer(meta.ShareCmd{Op: meta.ShareAccept, Invitation: id.Digest{1}, Guest: self})
+	g.trust(false)
+	return g
+}
+
+// trust applies to what the guest has not received yet.
+func (g *guest) trust(trusted bool) {
+	g.importer = feed.NewImporter(feed.ImporterOptions{
+		Machine: g.home.leader, Folder: folderID, Trusted: trusted,
+		Apply: func(_ context.Context, cmd meta.Command) (meta.Outcome, error) {
+			g.home.administer(cmd)
+			return meta.Outcome{}, nil
+		},
+	})
+}
+
+func (g *guest) rights() (write bool, room int64) {
+	s := g.share.Load()
+	if s.Quota == 0 {
+		return s.Write, -1
+	}
+	return s.Write, max(s.Quota-s.Used, 0)
+}
+
+// follow reads the feed to its end. The caller holds the owner's mu.
+func (g *guest) follow() {
+	v := g.owner.leader.View()
+	defer v.Close()
+	share, _, err := v.Share(meta.ShareID{1})
+	must(err)
+	g.share.Store(&share)
+	for items := value(g.reader.Next(v, share)); len(items) > 0; items = value(g.reader.Next(v, share)) {
+		for _, item := range items {
+			must(g.importer.Import(context.Background(), item))
+		}
+	}
+	must(g.importer.Import(context.Background(), protocol.Item{CaughtUp: &protocol.CaughtUp{Current: true}}))
+}
+
+// propose has the owner decide a save, and then adds it to the private log. The caller holds the owner's mu.
+func (g *guest) propose(env meta.Envelope, body meta.Body) meta.Outcome {
+	v := g.home.leader.View()
+	defer v.Close()
+	save, _ := value(body.Command()).(meta.CommitCmd)
+	isNext := value(v.Lane(env.Node, env.Lane)).Last+1 == env.Sequence
+	if len(save.Changes) > 0 && isNext {
+		cmd := meta.GuestCommitCmd{Share: meta.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes}
+		for _, c := range save.Changes {
+			cmd.Charge += meta.GuestChangeOverhead
+			if c.New.Content != c.Old.Content {
+				cmd.Charge += c.New.Size
+			}
+		}
+		if g.owner.commitAsAdmin(cmd).Kind == meta.Refused {
+			g.refusals.Add(1)
+			g.home.administer(meta.MirrorCmd{Folder: folderID, Refused: save.ID()})
+		}
+	}
+	return g.home.commit(env, body)
+}
+
+// guestCommand returns false if name has nothing to do with guests.
+func (n *node) guestCommand(name string, args []string) bool {
+	switch name {
+	case "trusted":
+		n.cluster.reconfigure(func() { n.guest.trust(true) })
+		n.options.Guest.Trusted = true
+	case "reader", "writer":
+		n.setRights(meta.ShareCmd{Set: meta.SetWrite, Write: name == "writer"})
+	case "room":
+		quota := n.guest.share.Load().Used + value(strconv.ParseInt(args[0], 10, 64))
+		n.setRights(meta.ShareCmd{Set: meta.SetQuota, Quota: quota})
+	case "refusals":
+		count := n.guest.refusals.Load()
+		require(slices.Contains(args, strconv.FormatInt(count, 10)), "the owner has refused %d saves", count)
+	case "withheld":
+		var got []string
+		for _, p := range value(n.engine.Info()).Withheld.Sample {
+			got = append(got, string(p))
+		}
+		equal("withheld paths", got, args)
+	default:
+		return false
+	}
+	return true
+}
+
+func (n *node) setRights(cmd meta.ShareCmd) {
+	cmd.Op = meta.ShareSet
+	cmd.ID = meta.ShareID{1}
+	n.cluster.administer(cmd)
+	if n.engine != nil {
+		n.engine.RightsChanged()
+	}
+	n.dirty = true
+}
+
+// becomeGuest completes the options of a new node.
+func (n *node) becomeGuest() {
+	n.guest = n.cluster.invite(n.options.Self)
+	n.options.Machine = n.guest.home.leader
+	n.options.Guest = &folder.GuestPolicy{Rights: n.guest.rights}
+	n.options.HasLeader = nil // Its private log always has one.
+}
