@@ -227,7 +227,7 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 
 // pullNodes implements chunks.Fetch.
 func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
-	return fetch.PullNodes(ctx, c.chunks, c.repairer.puller, c.folder.ID, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
+	return fetch.PullNodes(ctx, c.chunks, c.peers, c.folder.ID, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
 }
 
 // missing yields the objects of f that are not stored locally, stopping at the first missing

@@ -17,7 +17,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -57,7 +56,6 @@ type RepairerOptions struct {
 	Chunks  *chunks.Store
 	Members *cluster.Members
 	Peers   *peers.Peers
-	Puller  fetch.Puller // if nil, Peers
 	Folders *manager.Manager
 	Marker  Marker
 	Changed func() // called when the status has changed
@@ -76,7 +74,6 @@ type Repairer struct {
 	chunks  *chunks.Store
 	members *cluster.Members
 	peers   *peers.Peers
-	puller  fetch.Puller
 	folders *manager.Manager
 	marker  Marker
 	changed func()
@@ -98,9 +95,6 @@ type Repairer struct {
 
 // NewRepairer returns a Repairer.
 func NewRepairer(o RepairerOptions) *Repairer {
-	if o.Puller == nil {
-		o.Puller = o.Peers
-	}
 	return &Repairer{
 		self:    o.Members.Self(),
 		machine: o.Machine,
@@ -108,7 +102,6 @@ func NewRepairer(o RepairerOptions) *Repairer {
 		chunks:  o.Chunks,
 		members: o.Members,
 		peers:   o.Peers,
-		puller:  o.Puller,
 		folders: o.Folders,
 		marker:  o.Marker,
 		changed: o.Changed,
@@ -332,7 +325,7 @@ func (p *repairPass) stillLost(d id.Digest) {
 func (p *repairPass) pull(ctx context.Context) error {
 	want := p.want
 	p.want = nil
-	missing, err := p.r.puller.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
+	missing, err := p.r.peers.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
 		return p.r.chunks.Put(ctx, want[i].Kind, want[i].ID, data)
 	})
 	if err != nil {
