@@ -144,6 +144,9 @@ func TestBombsAreRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want ErrMalformed", name, err)
 		}
 	}
+	if _, err := decodeHeader([headerSize]byte(header{kind: kindAccept, sent: 1, size: 2}.appendTo(nil))); !errors.Is(err, ErrMalformed) {
+		t.Errorf("a compressed invitation: got %v, want ErrMalformed", err)
+	}
 	packed, _ := chunks.Compress(make([]byte, 1<<20))
 	for _, size := range []int{1000, 2 << 20} {
 		if err := unpackPayload(make([]byte, size), packed); !errors.Is(err, ErrMalformed) {

@@ -71,6 +71,9 @@ func (k kind) limit() (int, bool) {
 
 func (k kind) isRequest() bool { return k != kindPing && k <= lastRequest }
 
+// mayCompress keeps the input of strangers away from the decompressor.
+func (k kind) mayCompress() bool { return k != kindAccept }
+
 // isContent reports whether the payload counts towards the bandwidth limits.
 func (k kind) isContent() bool { return k == kindContent || k == kindPart }
 
@@ -99,6 +102,9 @@ func decodeHeader(b [headerSize]byte) (header, error) {
 	limit, _ := k.limit()
 	if sent > size || size > uint32(limit) {
 		return header{}, fmt.Errorf("%w: frame of kind %d with %d bytes", ErrMalformed, k, max(sent, size))
+	}
+	if sent < size && !k.mayCompress() {
+		return header{}, fmt.Errorf("%w: compressed frame of kind %d", ErrMalformed, k)
 	}
 	return header{kind: k, sent: int(sent), size: int(size)}, nil
 }

@@ -209,7 +209,7 @@ func (l *link) queue(k kind, payload []byte, up peers.Limit) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := header{kind: k, size: len(payload)}
-	if !l.speed.fast && !chunks.LooksIncompressible(payload) {
+	if k.mayCompress() && !l.speed.fast && !chunks.LooksIncompressible(payload) {
 		if packed, ok := chunks.Compress(payload); ok {
 			payload = packed
 		}
