@@ -120,6 +120,7 @@ export function LeaveDialog() {
   return html`<${Dialog} title="Leave the cluster?" submit="Leave" danger action=${leave} disabled=${!preview.data}>
     <p>This machine stops syncing and keeps its files. It needs a new invite to come back.</p>
     ${!preview.data?.last && html`<${SuspendedShares} shares=${preview.data?.suspended_shares} />`}
+    ${preview.data?.shares && html`<p>The folders that others share with it keep syncing: ${preview.data.shares.join(", ")}.</p>`}
     <${Loaded} from=${preview}>${warnings}<//>
   <//>`;
 }
