@@ -130,6 +130,9 @@ func (l *loop) startInstalling(ctx context.Context, t trees) error {
 		if j.err == nil {
 			j.results, j.err = j.files.Commit(ctx, fits)
 		}
+		if j.err == nil {
+			j.err = l.loadRulesAfter(j)
+		}
 		l.installingDone <- j
 	})
 	return nil
@@ -159,6 +162,36 @@ func (l *loop) refreshIgnoreRules(ops []reconcile.Op) error {
 		l.watch.Refresh(f, op.Path)
 		_ = f.Close() // It was only read.
 		refreshed[op.Old.Parent] = true
+	}
+	return nil
+}
+
+// loadRulesAfter makes sure that another party cannot outrun the watcher. That must know the rules that a job
+// has installed, and those of the paths that it is about to be told of, even if no scan has reached them.
+func (l *loop) loadRulesAfter(j *job) error {
+	var dirs, changed []id.Path
+	for i, op := range j.Ops {
+		switch state := j.results[i].State; {
+		case state == materialize.Raced:
+			dirs = append(dirs, op.Path.Dir(), op.Source().Dir())
+		case state == materialize.Done && op.Path.Base() == ignore.Name:
+			dirs = append(dirs, op.Path.Dir())
+			changed = append(changed, op.Path.Dir())
+		}
+	}
+	if len(dirs) == 0 || !l.ws.HasOtherParty() {
+		return nil
+	}
+	f, err := l.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for _, dir := range slices.Compact(dirs) {
+		l.watch.Refresh(f, dir.Join(ignore.Name))
+	}
+	for _, dir := range changed { // The watcher no longer notices that by itself.
+		l.watch.RecheckTree(dir)
 	}
 	return nil
 }
