@@ -59,7 +59,8 @@ const (
 const (
 	// maxGuestLookback is the number of versions to read, which is divided among the changes.
 	maxGuestLookback = 1 << 18
-	maxGuestSteps    = 2 * MaxChanges * MaxGuestDepth
+	// maxGuestSteps is far above the need of an honest save: one for each change and each of their ancestors.
+	maxGuestSteps = 16 * MaxChanges
 )
 
 type wireGuestCommit struct {

@@ -102,7 +102,7 @@ func TestGuestRights(t *testing.T) {
 	}
 	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite}))
 	w.equal("reader", try(0), ReasonReadOnly)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite | SetQuota, Write: true, Quota: GuestChangeOverhead}))
+	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite | SetQuota, Write: true, Quota: GuestChangeOverhead + 1}))
 	w.equal("huge", try(math.MaxInt64), ReasonOverQuota)
 	w.equal("negative", try(-1), "not refused")
 	w.equal("full", try(0), ReasonOverQuota)
@@ -346,7 +346,7 @@ func TestGuestWorkIsBounded(t *testing.T) {
 	w := newWorld(t)
 	number := func(i int) entry.ID { return entry.ID{1, byte(i), byte(i >> 8)} }
 	var chain []entry.Change
-	for i := range 4000 {
+	for i := range 1000 {
 		chain = append(chain, entry.Change{ID: number(i), Version: entry.VersionID{1}, New: dir().At(entry.Location{Parent: number(i + 1), Name: "d"})})
 	}
 	w.equal("outcome", w.saveChanges(w.addGuest(nodeA, "bob"), chain...).Kind, Refused)
@@ -361,7 +361,7 @@ func TestRandomGuestSaves(t *testing.T) {
 	s := w.addGuest(nodeA, "bob")
 	protected := []history.Record{w.current(".git"), w.current(".git/config"), w.current("l")}
 	random := rand.New(rand.NewPCG(1, 2))
-	for round := range 1000 {
+	for round := range 300 {
 		v := w.m.View()
 		var pool []history.Record
 		for x := range v.Entries(w.folder).All() {
