@@ -33,7 +33,9 @@ type hostFixture struct {
 func newHostFixture(t *testing.T) *hostFixture {
 	t.Helper()
 	_, h := newHome(t)
-	f := &hostFixture{t: t, ctx: testContext(t)}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	f := &hostFixture{t: t, ctx: ctx}
 	f.start(h)
 	t.Cleanup(func() { f.stop() })
 	f.root = f.addFolder("docs")
@@ -91,7 +93,7 @@ type wireGuest struct {
 
 func (f *hostFixture) dial(key *transport.Identity, to *node) *protocol.Client {
 	f.t.Helper()
-	c, err := protocol.Dial(f.ctx, key, to.host.TokenContacts()[:1])
+	c, err := protocol.Dial(f.ctx, key, []protocol.Contact{{Key: to.self, Addresses: []string{to.transport.ListenAddr().String()}}})
 	f.must(err)
 	f.t.Cleanup(func() { _ = c.Close() })
 	return c
@@ -325,7 +327,6 @@ func TestHostAcrossMembers(t *testing.T) {
 func TestHostServes200Readers(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	f := newHostFixture(t)
-	f.ctx = t.Context()
 	inUse := func() uint64 {
 		var stats runtime.MemStats
 		runtime.GC()

@@ -43,9 +43,10 @@ type link struct {
 	headers  chan header
 	consumed chan struct{}
 
-	mu    sync.Mutex // guards the fields below
-	out   *bufio.Writer
-	speed speedometer
+	// writing has an element while the fields below are in use. That can last as long as a slow write.
+	writing chan struct{}
+	out     *bufio.Writer
+	speed   speedometer
 }
 
 // newLink takes over conn until ctx is done or the link is closed. It reads at most budget bytes.
@@ -56,6 +57,7 @@ func newLink(ctx context.Context, conn net.Conn, budget int64) *link {
 		out:      bufio.NewWriterSize(timedConn{conn}, recordSize),
 		headers:  make(chan header),
 		consumed: make(chan struct{}, 1),
+		writing:  make(chan struct{}, 1),
 	}
 	l.ctx, l.close = context.WithCancelCause(ctx)
 	context.AfterFunc(l.ctx, func() { _ = conn.Close() })
@@ -196,8 +198,8 @@ func (l *link) send(k kind, payload []byte) error {
 }
 
 func (l *link) flush() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.writing <- struct{}{}
+	defer func() { <-l.writing }()
 	return l.out.Flush()
 }
 
@@ -206,8 +208,8 @@ func (l *link) queue(k kind, payload []byte, up peers.Limit) error {
 	if limit, _ := k.limit(); len(payload) > limit {
 		return fmt.Errorf("frame of kind %d is too large: %d bytes", k, len(payload))
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.writing <- struct{}{}
+	defer func() { <-l.writing }()
 	h := header{kind: k, size: len(payload)}
 	if k.mayCompress() && !l.speed.fast && !chunks.LooksIncompressible(payload) {
 		if packed, ok := chunks.Compress(payload); ok {

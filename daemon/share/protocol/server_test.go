@@ -235,9 +235,9 @@ func dialRaw(t *testing.T, key *transport.Identity, contacts []Contact) net.Conn
 // callRaw writes input and returns the error in the next result.
 func callRaw(t *testing.T, l *link, input []byte) error {
 	t.Helper()
-	l.mu.Lock()
+	l.writing <- struct{}{}
 	_, err := l.conn.Write(input)
-	l.mu.Unlock()
+	<-l.writing
 	if err == nil {
 		_, err = (&exchange{link: l}).receive(refuseFrames)
 	}
