@@ -50,7 +50,7 @@ const (
 // isRecord reports whether writing key should wake WatchRecords watchers.
 func isRecord(key string) bool {
 	switch key[0] {
-	case keyCluster, keyFolder, keyNode, keySession, keyShare:
+	case keyCluster, keyFolder, keyNode, keySession, keyShare, keyAuthor:
 		return true
 	}
 	return false

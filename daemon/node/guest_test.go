@@ -183,6 +183,11 @@ func TestGuestSyncsAndStopsWhenRevoked(t *testing.T) {
 		t.Errorf("unexpected status: %+v", st)
 	}
 
+	waitUntil(t, "the first revision has the owner's name", func() bool {
+		why, err := api.OpWhy.Call(g.ctx, g.client, api.WhyRequest{Target: docs("same")})
+		return err == nil && why.Node == "a"
+	})
+
 	_, err := api.OpTag.Call(g.ctx, g.client, api.TagRequest{Target: docs(""), Name: "v1"})
 	wantText(t, err, "only the owner can")
 	_, err = api.OpFolderSet.Call(g.ctx, g.client, api.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}})
@@ -191,10 +196,12 @@ func TestGuestSyncsAndStopsWhenRevoked(t *testing.T) {
 
 	g.must(api.OpShareRemove.Call(g.ctx, owner.n.api(), api.ShareRemoveRequest{Folder: "docs", Name: "friend"}))
 	g.expectStopped(reason.OwnerRevoked, "no longer shares")
-	owner.whileStopped(func() {
+	if testutil.Extended() {
+		owner.stop()
+		owner.stop = func() {}
 		g.restart()
 		g.expectStopped(reason.OwnerRevoked, "no longer shares")
-	})
+	}
 	wantFile(t, g.root, "theirs", "content of theirs")
 }
 
@@ -367,6 +374,7 @@ func TestGuestStartsOverWhenTheOwnerLosesHistory(t *testing.T) {
 		g.must(api.OpUndo.Call(g.ctx, g.client, api.UndoRequest{Target: docs(""), DryRun: true, SaveFirst: true}, ignoreChange))
 		owner.must(os.RemoveAll(ownerHome))
 		owner.must(os.Chmod(backup, 0o700))
+		owner.must(os.Chmod(filepath.Join(home.Dir(backup).IdentityDir(), transport.KeyFile), 0o600))
 		owner.must(os.Rename(backup, ownerHome))
 	})
 	waitUntil(t, "the guest has started over", func() bool { return g.tryWait() == nil })

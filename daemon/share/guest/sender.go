@@ -67,24 +67,18 @@ func (s *Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body)
 	return s.opts.Local.Propose(ctx, env, body)
 }
 
-// awaitDecision waits for the turn of a proposal, and then for its delivery.
+var errNotYet = errors.New("an earlier save is being sent")
+
+// awaitDecision waits for the delivery of the lane's next proposal. It fails for a later one instead of
+// waiting for its turn, because the proposer withdraws that if an earlier one is refused.
 func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body meta.Body) error {
-	var last id.Sequence
-	isEarly := false
-	err := s.awaitView(ctx, func(v *meta.View) (bool, error) {
-		lane, err := v.Lane(s.opts.Self, s.folder)
-		last = lane.Last
-		if err != nil || last+1 < sequence {
-			isEarly = true
-			return false, err
-		}
-		if isEarly && last < sequence {
-			return true, s.checkAccepted(v, last)
-		}
-		return true, nil
-	})
-	if err != nil || last >= sequence {
+	v := s.opts.Machine.View()
+	lane, err := v.Lane(s.opts.Self, s.folder)
+	if err := errors.Join(err, v.Close()); err != nil || sequence <= lane.Last {
 		return err
+	}
+	if sequence > lane.Last+1 {
+		return errNotYet
 	}
 	d, err := s.deliveryOf(sequence, body)
 	if err != nil {
@@ -110,8 +104,6 @@ func (s *Sender) checkAccepted(v *meta.View, sequence id.Sequence) error {
 	return err
 }
 
-var errOtherDelivery = errors.New("another save is being sent")
-
 // deliveryOf starts a delivery, unless that has been done.
 func (s *Sender) deliveryOf(sequence id.Sequence, body meta.Body) (*delivery, error) {
 	s.mu.Lock()
@@ -123,7 +115,7 @@ func (s *Sender) deliveryOf(sequence id.Sequence, body meta.Body) (*delivery, er
 		select {
 		case <-d.decided:
 		default:
-			return nil, errOtherDelivery
+			return nil, errNotYet
 		}
 	}
 	s.latest = &delivery{sequence: sequence, body: body, decided: make(chan struct{})}
@@ -206,10 +198,7 @@ func (s *Sender) send(ctx context.Context, client *protocol.Client, save meta.Co
 	// The revision means nothing to another member, whose history may have diverged.
 	ctx, stop := s.share.while(ctx, func(now state) bool { return now.client == client })
 	defer stop()
-	return s.awaitView(ctx, func(v *meta.View) (bool, error) {
-		cursor, err := v.MirrorCursor(s.folder)
-		return uint64(cursor.Revision) >= receipt.Revision, err
-	})
+	return s.awaitRevision(ctx, receipt.Revision)
 }
 
 // refuse makes the mirror refuse a save, so that the engine drops it and compares its files again.
@@ -230,14 +219,14 @@ func (s *Sender) sleep(ctx context.Context, d time.Duration, client *protocol.Cl
 	_, _ = s.share.until(ctx, func(now state) bool { return now.client != client })
 }
 
-// awaitView waits until done returns true or fails.
-func (s *Sender) awaitView(ctx context.Context, done func(*meta.View) (bool, error)) error {
+// awaitRevision waits until the mirror has one of the owner's revisions.
+func (s *Sender) awaitRevision(ctx context.Context, revision uint64) error {
 	applied, stop := s.opts.Machine.Watch()
 	defer stop()
 	for {
 		v := s.opts.Machine.View()
-		ok, err := done(v)
-		if err := errors.Join(err, v.Close()); err != nil || ok {
+		cursor, err := v.MirrorCursor(s.folder)
+		if err := errors.Join(err, v.Close()); err != nil || uint64(cursor.Revision) >= revision {
 			return err
 		}
 		select {

@@ -37,7 +37,9 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 	defer a.Close()
 	report, err := a.Compare(ctx)
 	if err == nil && m.NeedsReindex {
-		ws.Log.Warn("the local index was lost; rebuilding it from the files on disk", "equal", report.Equal.Count, "differ", report.Different.Count)
+		if !ws.Guest { // That is how a share begins.
+			ws.Log.Warn("the local index was lost; rebuilding it from the files on disk", "equal", report.Equal.Count, "differ", report.Different.Count)
+		}
 		err = a.adoptOwnEdits()
 	}
 	if err != nil {
