@@ -115,10 +115,25 @@ func (r *router) addOwnFolder(ctx context.Context, req api.FolderAddRequest) (ap
 	if name == "" {
 		name = id.MakeName(filepath.Base(root), "folder")
 	}
-	if s := now.named(name); s != nil {
-		return api.FolderAddResult{}, reason.Errorf(reason.FolderNameTaken, "add folder: %q is the name of the shared folder at %s", name, s.path())
+	if err := now.checkNameFree("add folder", name); err != nil {
+		return api.FolderAddResult{}, err
 	}
 	return api.OpFolderAdd.Call(ctx, r.own, req)
+}
+
+// join handles api.OpJoin, which can give one of the machine's folders a new name.
+func (r *router) join(ctx context.Context, req api.JoinRequest) (api.JoinResult, error) {
+	if err := r.set.snapshot().checkNameFree("join", req.Folder.Name); err != nil {
+		return api.JoinResult{}, err
+	}
+	return api.OpJoin.Call(ctx, r.own, req)
+}
+
+func (sn snapshot) checkNameFree(action, name string) error {
+	if s := sn.named(name); s != nil {
+		return reason.Errorf(reason.FolderNameTaken, "%s: %q is the name of the shared folder at %s", action, name, s.path())
+	}
+	return nil
 }
 
 func (r *router) moveOwnFolder(ctx context.Context, req api.FolderMoveRequest) (api.FolderMoveResult, error) {

@@ -2,6 +2,7 @@ package accepted
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -113,12 +114,14 @@ func relayLog(output io.Reader, log *slog.Logger) (failure string) {
 // parseLogLine converts a line from slog.JSONHandler. Any other line, such as a part of a stack trace,
 // becomes an attribute.
 func parseLogLine(line []byte) slog.Record {
-	var fields map[string]json.RawMessage
+	var fields map[string]any
+	decoder := json.NewDecoder(bytes.NewReader(line))
+	decoder.UseNumber()
 	var head struct {
 		Level   slog.Level `json:"level"`
 		Message string     `json:"msg"`
 	}
-	if json.Unmarshal(line, &fields) != nil || json.Unmarshal(line, &head) != nil {
+	if decoder.Decode(&fields) != nil || json.Unmarshal(line, &head) != nil {
 		record := slog.NewRecord(time.Now(), slog.LevelError, "output of a shared folder's process", 0)
 		record.Add("text", string(line))
 		return record
@@ -128,12 +131,7 @@ func parseLogLine(line []byte) slog.Record {
 	delete(fields, slog.LevelKey)
 	delete(fields, slog.MessageKey)
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
-		var text string
-		if json.Unmarshal(fields[key], &text) == nil {
-			record.Add(key, text)
-		} else {
-			record.Add(key, fields[key])
-		}
+		record.Add(key, fields[key])
 	}
 	return record
 }

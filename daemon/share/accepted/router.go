@@ -38,6 +38,7 @@ func (set *Set) Route(own api.Service) api.Service {
 	api.OpGC.Handle(r.unnamed, r.collect)
 	api.OpVerify.Handle(r.unnamed, r.verify)
 	api.OpShares.Handle(r.unnamed, r.shares)
+	api.OpJoin.Handle(r.unnamed, r.join)
 	api.OpLeave.Handle(r.unnamed, r.leave)
 	return r
 }

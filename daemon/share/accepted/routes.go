@@ -13,7 +13,7 @@ type route int
 const (
 	// noFolder is for requests that name none.
 	noFolder route = iota
-	// byFolder is for requests with a field called Folder, or with fields of type api.Target.
+	// byFolder is for requests with a string field called Folder, or with fields of type api.Target.
 	byFolder
 	// byName is for requests whose field Name is the folder.
 	byName
@@ -116,7 +116,7 @@ func (r route) targets(request any) []api.Target {
 		switch {
 		case field.Type == reflect.TypeFor[api.Target]():
 			all = append(all, value.FieldByIndex(field.Index).Interface().(api.Target))
-		case isFolderName:
+		case isFolderName && field.Type.Kind() == reflect.String:
 			all = append(all, api.Target{Folder: value.FieldByIndex(field.Index).String()})
 		}
 	}
