@@ -242,7 +242,9 @@ func writeFolders(w *strings.Builder, st api.Status, colour bool) {
 		}
 		fmt.Fprintf(w, "\n%s  %s\n", f.Name, text)
 		indent := strings.Repeat(" ", len(f.Name)+2)
-		if st.Cluster.Halted && f.Files == 0 { // A stopped node has not counted its files.
+		isStoppedShare := f.Share != nil && f.State == api.StateHalted
+		nodeStopped := st.Cluster.Halted || isStoppedShare
+		if nodeStopped && f.Files == 0 { // A stopped node has not counted its files.
 			fmt.Fprintf(w, "%sat %s\n", indent, printable(f.Path))
 		} else if f.Only != "" {
 			fmt.Fprintf(w, "%s%s in the whole folder; this machine's part is at %s\n", indent, folderTotals(f), printable(f.Path))

@@ -83,6 +83,7 @@ func (s *acceptedShare) checkStopped() error {
 }
 
 func TestAcceptBesideAFolderOfTheSameName(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	guest := startCluster(t, ctx, 1, withoutProxies).Nodes[0]

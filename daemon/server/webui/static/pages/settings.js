@@ -126,7 +126,6 @@ function RemoveDialog({ name, share, guests }) {
   return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
     <p>No files are deleted. ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}</p>
     ${share?.write && html`<label class="check"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if the owner lacks some of my changes</label>`}
-    ${share && html`<label class="inline"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Even if the owner lacks some of my changes</label>`}
     ${guests && html`<p>It stays shared with ${guests.join(", ")}. To end that, use the Sharing tab first.</p>`}
   <//>`;
 }
