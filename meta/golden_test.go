@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 func goldenCommands() []Command {
@@ -52,6 +53,17 @@ func goldenCommands() []Command {
 			Set: SetWrite | SetQuota | SetExpires, Write: true, Quota: 7, Expires: time.Unix(9, 9).UTC(), Resume: true,
 		},
 		GuestCommitCmd{Share: ShareID{5}, Guest: nodeC, Save: [16]byte{6}, Changes: fresh(put("f", Base{}, big)), Charge: 2048},
+		MirrorCmd{
+			Folder: f, PurgedPath: "a", Purged: []Position{{Revision: 2, ID: entry.ID{1}}}, Refused: CommitID{3},
+			SetConflicts: true, Conflicts: []MirrorConflict{{ID: entry.ID{1}, CopyID: entry.ID{2}, Kind: ConflictKinds, Base: entry.VersionID{3}}},
+			Pages: []MirrorPage{{
+				Number: 1, More: true, After: Base{4, h.Prefix()}, Cursor: Base{5, h.Prefix()}, Author: nodeB, AuthorName: "b", Time: time.Unix(9, 9).UTC(),
+				Records: []history.Record{
+					{Version: entry.Version{ID: entry.ID{1}, Version: entry.VersionID{2}, State: entry.Live, Entry: big}, CopyOf: entry.ID{3}},
+					{Version: entry.Version{ID: entry.ID{4}, Version: entry.VersionID{5}, State: entry.Deleted}},
+				},
+			}},
+		},
 	}
 }
 
