@@ -23,7 +23,8 @@ func (v *View) ConflictsDigest(f id.Folder) (id.Digest, error) {
 func (v *View) OpenConflictRecords(f id.Folder) ([]Conflict, error) { return v.d.openConflicts(f) }
 
 // PurgedBy calls fn for the purged versions of the files that p covered, newest first for each file. If
-// such a file was already deleted and its last content has been pruned, fn gets its tombstone as well.
+// such a file was already deleted and its last content has been pruned, fn gets its tombstone as well,
+// unless it has earlier content that is not purged.
 func (v *View) PurgedBy(f id.Folder, p Purge, fn func(history.Record)) error {
 	copies := map[entry.ID][]entry.ID{}
 	err := v.d.prefix(folderKey(keyConflict, f), func(key, value []byte) error {
@@ -36,7 +37,6 @@ func (v *View) PurgedBy(f id.Folder, p Purge, fn func(history.Record)) error {
 	}
 	t := v.paths(f)
 	_, next := t.Retained(p.Revision)
-	placesKnown := next == p.Revision
 	seen := map[entry.ID]bool{entry.Root: true}
 	for queue := slices.Collect(t.EverAt(p.Path)); len(queue) > 0; queue = queue[1:] {
 		i := queue[0]
@@ -44,20 +44,32 @@ func (v *View) PurgedBy(f id.Folder, p Purge, fn func(history.Record)) error {
 			continue
 		}
 		seen[i] = true
-		if placesKnown {
-			if then := t.Locate(i, p.Revision); then.IsLive() && !then.Path.Within(p.Path) {
-				continue // The purge spared what lived elsewhere.
-			}
+		if next == p.Revision && livesElsewhere(t.Locate(i, p.Revision), p.Path) {
+			continue
 		}
 		queue = append(queue, copies[i]...)
 		queue = slices.AppendSeq(queue, t.EverIn(i))
-		for x := range t.Records(i, p.Revision) {
-			removed := x.State == entry.Deleted || x.State == entry.Forgotten
-			lostContent := removed && x.Kind == entry.File && x.Gap != 0
-			if x.Purged || lostContent {
-				fn(x)
-			}
+		for _, x := range purgedVersions(t.Tree, i, p.Revision) {
+			fn(x)
 		}
 	}
 	return t.Close()
+}
+
+func livesElsewhere(x history.Item, root id.Path) bool { return x.IsLive() && !x.Path.Within(root) }
+
+// purgedVersions returns what PurgedBy reports of one entry, up to revision r.
+func purgedVersions(t *history.Tree, i entry.ID, r id.Revision) (found []history.Record) {
+	for x := range t.Records(i, r) {
+		removed := x.State == entry.Deleted || x.State == entry.Forgotten
+		switch {
+		case x.Purged:
+			found = append(found, x)
+		case removed && x.Kind == entry.File && x.Gap != 0:
+			found = append(found, x)
+		case hasContent(x): // The purge has spared this, so the later tombstones say nothing about it.
+			found = slices.DeleteFunc(found, func(later history.Record) bool { return !later.Purged })
+		}
+	}
+	return found
 }

@@ -20,7 +20,7 @@ var ErrInvalid = errors.New("the owner's machine sent invalid data")
 const flushBytes = 4 << 20
 
 // unnamedAuthor is the author of the first revision, which the feed does not name.
-var unnamedAuthor = id.Node(id.Sum([]byte("lockstep first revision of a share")))
+var unnamedAuthor = id.Node(id.Sum([]byte("the first revision of a share")))
 
 // ImporterOptions configures an Importer. All fields but Trusted are required.
 type ImporterOptions struct {

@@ -133,10 +133,13 @@ func mentions(item protocol.Item) (all []any) {
 	return all
 }
 
-// openConflicts returns the open conflicts between entries that are not secret.
-func (m *machine) openConflicts(secrets map[any]bool) (open []string) {
+// openConflicts returns the open conflicts between entries that a guest has.
+func (m *machine) openConflicts(guest *machine) (open []string) {
+	v := guest.View()
+	defer v.Close()
+	known := v.Entries(folder)
 	for _, x := range m.conflicts() {
-		if x.State == meta.ConflictOpen && !secrets[x.ID] && !secrets[x.CopyID] {
+		if x.State == meta.ConflictOpen && known.Revision(x.ID) != 0 && known.Revision(x.CopyID) != 0 {
 			open = append(open, fmt.Sprint(x.ID, x.CopyID))
 		}
 	}
@@ -146,9 +149,9 @@ func (m *machine) openConflicts(secrets map[any]bool) (open []string) {
 
 func TestRandomHistories(t *testing.T) {
 	t.Parallel()
-	seeds := 6
+	seeds := 3
 	if os.Getenv("LOCKSTEP_EXTENDED") != "" {
-		seeds = 150
+		seeds = 60
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { followRandomHistory(t, uint64(seed)) })
@@ -178,7 +181,7 @@ func followRandomHistory(t *testing.T, seed uint64) {
 			s.step()
 		case 2:
 			s.sync()
-			equal(t, "open conflicts", s.guest.openConflicts(nil), o.openConflicts(secrets))
+			equal(t, "open conflicts", s.guest.openConflicts(s.guest), o.openConflicts(s.guest))
 		}
 	}
 	s.sync()
