@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -43,11 +42,11 @@ func runShare(ctx context.Context, dir string, log *slog.Logger, ready func()) e
 // ServeShare is the main function of a process that RunOptions.ShareCommand has started for the home
 // directory dir. log must write JSON to stderr.
 func ServeShare(ctx context.Context, dir string, log *slog.Logger) error {
+	abort := make(signal[error], 1)
 	memory.Confine(ctx, shareHeapLimit, func() {
-		accepted.ReportExit(log, fmt.Errorf("it needs more than %s of memory", FormatSize(shareHeapLimit)))
-		os.Exit(1)
+		abort.send(fmt.Errorf("it needs more than %s of memory", FormatSize(shareHeapLimit)))
 	})
-	return accepted.ServeParent(ctx, dir, log, runShare)
+	return accepted.ServeParent(ctx, dir, log, runShare, abort)
 }
 
 // continueAlone gives a machine that has left its cluster a new one of its own, if it has shares. They need

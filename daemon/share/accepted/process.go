@@ -146,26 +146,33 @@ func valueOf(record slog.Record, key string) (value string) {
 }
 
 // ServeParent is the child's end of InChildProcess. It calls run for the home directory dir, and cancels it
-// when the parent is gone or wants the process to exit. log must write JSON to stderr. Call it once per process.
-func ServeParent(ctx context.Context, dir string, log *slog.Logger, run RunFunc) error {
+// when the parent is gone or wants the process to exit. It returns without waiting for run if that hangs
+// then, or if abort yields an error, so the process must exit afterwards. log must write JSON to stderr.
+func ServeParent(ctx context.Context, dir string, log *slog.Logger, run RunFunc, abort <-chan error) error {
 	signal.Ignore(syscall.SIGPIPE) // Logging must not prevent a clean shutdown after the parent has died.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	ended := make(chan error, 2)
+	go func() { ended <- run(ctx, dir, log, func() { fmt.Println("ready") }) }()
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin) // An error ends the lifeline too.
 		cancel()
 		time.Sleep(stopTimeout)
-		os.Exit(1)
+		ended <- errors.New("it did not stop in time")
 	}()
-	err := run(ctx, dir, log, func() { fmt.Println("ready") })
+	var err error
+	select {
+	case err = <-ended:
+	case err = <-abort:
+	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
 	}
 	if err != nil {
-		ReportExit(log, err)
+		reportExit(log, err)
 	}
 	return err
 }
 
-// ReportExit tells the parent why this process is about to fail. log is that of ServeParent.
-func ReportExit(log *slog.Logger, err error) { log.Error(exitMessage, "error", api.ErrorText(err)) }
+// reportExit tells the parent why this process is about to fail.
+func reportExit(log *slog.Logger, err error) { log.Error(exitMessage, "error", api.ErrorText(err)) }

@@ -18,7 +18,7 @@ func TestRelayLogBoundsAFlood(t *testing.T) {
 	for range flood {
 		childLog.Info("flood")
 	}
-	ReportExit(childLog, errors.New("the cause"))
+	reportExit(childLog, errors.New("the cause"))
 
 	failure := relayLog(&child, slog.New(slog.NewTextHandler(&parent, nil)))
 	lines := strings.Split(parent.String(), "\n")
