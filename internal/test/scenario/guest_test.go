@@ -6,12 +6,15 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
+	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/share/feed"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -140,4 +143,21 @@ func (n *node) becomeGuest() {
 	n.options.Machine = n.guest.home.leader
 	n.options.Guest = &folder.GuestPolicy{Rights: n.guest.rights}
 	n.options.HasLeader = nil // Its private log always has one.
+}
+
+func TestIgnoredFilesOfGuestThatFoldsNames(t *testing.T) {
+	const script = `given .lockstepignore=/app/.env app/f=0
+		g: write app/.env=secret
+		a: {write app/.ENV=A|mv app APP}
+		g: await blocked {app/.ENV|APP}; restart; await blocked; has app/.env=secret
+		fails "not in history" stored secret`
+	for _, variant := range variants(script) {
+		t.Run("", func(t *testing.T) {
+			withCluster(t, func(c *cluster) {
+				c.run("requires linux") // The filesystem of a must not fold names.
+				c.node(guestName).wrapFS(vfstest.Folding)
+				c.run(strings.Split(variant, "\n")...)
+			})
+		})
+	}
 }

@@ -373,6 +373,9 @@ func (q *Queue) Finish(job Job, results []materialize.Result) {
 		switch {
 		case result.State == materialize.Done && !op.Partial && !changed:
 			q.remove(it.id)
+		case result.State == materialize.Stale && !op.New.Exists() && !changed:
+			// Comparing a directory again would cut short the pause of a child that has failed.
+			q.setPhase(it, queued, reconcile.Wait{})
 		case it.cause == nil || changed:
 			q.setPhase(it, queued, reconcile.Wait{})
 			q.Recheck(it.id)
