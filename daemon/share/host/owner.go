@@ -107,6 +107,15 @@ func (o owner) Read(ctx context.Context, parts []protocol.Part, got func(int, []
 	return o.server.opts.Source.Read(ctx, share, parts, got)
 }
 
+// ReadCompressed implements protocol.CompressedReader.
+func (o owner) ReadCompressed(ctx context.Context, parts []protocol.Part, got func(int, []byte, int) error) error {
+	_, share, err := o.server.lookUp(o.key)
+	if err != nil {
+		return err
+	}
+	return o.server.opts.Source.ReadCompressed(ctx, share, parts, got)
+}
+
 // Commit implements protocol.Owner.
 func (o owner) Commit(ctx context.Context, save protocol.Save, content io.Reader) (protocol.Receipt, error) {
 	s := o.server

@@ -84,8 +84,8 @@ const headerSize = 9
 // header begins a frame: the kind, and then both lengths as big-endian 32-bit numbers.
 type header struct {
 	kind kind
-	// sent is the length of the payload that follows. If it is less than size, the payload is a zstd
-	// frame that expands to size bytes.
+	// sent is the length of the payload that follows. If it is less than size, the payload is one or
+	// more zstd frames that expand to size bytes.
 	sent, size int
 }
 

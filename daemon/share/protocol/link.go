@@ -205,13 +205,18 @@ func (l *link) flush() error {
 
 // queue writes a frame, whose end may stay in a buffer until the next send or flush.
 func (l *link) queue(k kind, payload []byte, up peers.Limit) error {
-	if limit, _ := k.limit(); len(payload) > limit {
-		return fmt.Errorf("frame of kind %d is too large: %d bytes", k, len(payload))
+	return l.queueSized(k, payload, len(payload), up)
+}
+
+// queueSized is like queue. A payload that is shorter than size is already compressed.
+func (l *link) queueSized(k kind, payload []byte, size int, up peers.Limit) error {
+	if limit, _ := k.limit(); size > limit {
+		return fmt.Errorf("frame of kind %d is too large: %d bytes", k, size)
 	}
 	l.writing <- struct{}{}
 	defer func() { <-l.writing }()
-	h := header{kind: k, size: len(payload)}
-	if k.mayCompress() && !l.speed.fast && !chunks.LooksIncompressible(payload) {
+	h := header{kind: k, size: size}
+	if len(payload) == size && k.mayCompress() && !l.speed.fast && !chunks.LooksIncompressible(payload) {
 		if packed, ok := chunks.Compress(payload); ok {
 			payload = packed
 		}

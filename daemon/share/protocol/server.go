@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -259,18 +258,8 @@ func (c *caller) read(ctx context.Context, h header) error {
 	if err := c.readRequest(h, &request); err != nil {
 		return err
 	}
-	var mu sync.Mutex // guards payload
-	var payload []byte
-	return c.server.owner(c.key).Read(ctx, request.Parts, func(i int, data []byte) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if err := context.Cause(ctx); err != nil {
-			return err
-		}
-		payload = append(payload[:0], data...)
-		payload = binary.BigEndian.AppendUint16(payload, uint16(i))
-		return c.link.queue(kindPart, payload, c.server.opts.Limits.Up)
-	})
+	w := partWriter{link: c.link, up: c.server.opts.Limits.Up}
+	return w.answer(ctx, c.server.owner(c.key), request.Parts)
 }
 
 func (c *caller) commit(ctx context.Context, h header) (result, error) {

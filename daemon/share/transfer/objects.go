@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -101,7 +102,9 @@ type objects struct {
 	reader *chunks.Reader
 	puller fetch.Puller
 	folder id.Folder
-	buf    []byte
+	// compressed lets each pass a chunk in the form in which it is packed. It is then shorter than its Want.Len.
+	compressed bool
+	buf        []byte
 }
 
 func openObjects(store *chunks.Store, puller fetch.Puller, folder id.Folder) *objects {
@@ -139,8 +142,22 @@ func (o *objects) each(ctx context.Context, want []fetch.Want, do func(i int, da
 	return nil
 }
 
-// stored always verifies, because a working file that has changed may belong to another folder.
+// stored verifies all but compressed chunks, which are in packs and have a checksum. A working file that has
+// changed may belong to another folder.
 func (o *objects) stored(ctx context.Context, w fetch.Want) ([]byte, error) {
+	if o.compressed && w.Kind == chunks.Chunk {
+		data, zstd, err := o.reader.Raw(ctx, w.ID, w.Kind, o.buf)
+		if err != nil {
+			return nil, err
+		}
+		o.buf = data[:0]
+		if zstd && len(data) <= w.Len-protocol.MinSaving {
+			return data, nil
+		}
+		if !zstd && len(data) == w.Len && chunks.Verify(w.Kind, w.ID, data) == nil {
+			return data, nil
+		}
+	}
 	data, err := o.reader.Get(ctx, w.ID, w.Kind, o.buf)
 	if err == nil {
 		o.buf = data[:0]

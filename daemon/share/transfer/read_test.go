@@ -150,3 +150,19 @@ func TestGuestRejectsWrongContent(t *testing.T) {
 		t.Errorf("read %q: %v", got, err)
 	}
 }
+
+func TestPackedChunksAreNotCompressedAgain(t *testing.T) {
+	w := newWorld(t)
+	text := bytes.Repeat([]byte("text "), 1000)
+	file := ingest(t, w.member.Chunks, text)
+	w.member.edit(put("file", file))
+	w.grant(0)
+	var got []byte
+	err := w.source.ReadCompressed(t.Context(), w.share(), []protocol.Part{{Of: refOf(w.member.at("file"))}}, func(_ int, data []byte, size int) (err error) {
+		got, err = chunks.Decode(chunks.Chunk, file.Content, data, true, size, nil)
+		return err
+	})
+	if err != nil || !bytes.Equal(got, text) {
+		t.Errorf("read %d bytes: %v", len(got), err)
+	}
+}

@@ -28,12 +28,22 @@ type Source struct {
 // Read implements protocol.Owner.Read for a share, which the caller must have found to be active. A part that
 // the guest may not see is left out like one that does not exist. got is not called concurrently.
 func (s *Source) Read(ctx context.Context, share meta.Share, parts []protocol.Part, got func(i int, data []byte) error) error {
+	return s.read(ctx, share, parts, false, func(i int, data []byte, _ int) error { return got(i, data) })
+}
+
+// ReadCompressed is like Read, but implements protocol.CompressedReader.
+func (s *Source) ReadCompressed(ctx context.Context, share meta.Share, parts []protocol.Part, got func(i int, data []byte, size int) error) error {
+	return s.read(ctx, share, parts, true, got)
+}
+
+func (s *Source) read(ctx context.Context, share meta.Share, parts []protocol.Part, compressed bool, got func(int, []byte, int) error) error {
 	files, err := s.visibleFiles(ctx, share, parts)
 	if err != nil {
 		return err
 	}
 	o := openObjects(s.Chunks, s.Peers, share.Folder)
 	defer o.close()
+	o.compressed = compressed
 	want, indexes, err := resolveParts(ctx, o, files, parts)
 	if err != nil {
 		return err
@@ -42,7 +52,7 @@ func (s *Source) Read(ctx context.Context, share meta.Share, parts []protocol.Pa
 		if data == nil {
 			return nil
 		}
-		return got(indexes[i], data)
+		return got(indexes[i], data, max(want[i].Len, len(data)))
 	})
 }
 
