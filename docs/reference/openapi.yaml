@@ -1,5 +1,35 @@
 components:
   schemas:
+    AcceptedShare:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        expires:
+          format: date-time
+          type: string
+        folder:
+          type: string
+        guest:
+          type: string
+        last_contact:
+          format: date-time
+          type: string
+        owner:
+          type: string
+        quota:
+          format: int64
+          type: integer
+        state:
+          type: string
+        trusted:
+          type: boolean
+        used:
+          format: int64
+          type: integer
+        write:
+          type: boolean
+      type: object
     Activity:
       additionalProperties: false
       properties:
@@ -828,6 +858,8 @@ components:
                 type: string
               type: object
             - type: "null"
+        share:
+          $ref: "#/components/schemas/AcceptedShare"
         state:
           type: string
         subscribed:
@@ -1139,16 +1171,26 @@ components:
           type: boolean
         everywhere:
           type: boolean
+        force:
+          type: boolean
         name:
           type: string
       type: object
     FolderRemoveResult:
       additionalProperties: false
       properties:
+        archive:
+          type: string
         dry_run:
           type: boolean
         everywhere:
           type: boolean
+        guests:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         history_dir:
           type: string
         id:
@@ -1303,6 +1345,12 @@ components:
           type: integer
         first_skipped:
           type: string
+        guests:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         head_revision:
           format: int64
           minimum: 0
@@ -1367,6 +1415,8 @@ components:
           $ref: "#/components/schemas/Replication"
         rescanning:
           type: boolean
+        share:
+          $ref: "#/components/schemas/AcceptedShare"
         skipped:
           format: int64
           type: integer
@@ -1418,6 +1468,15 @@ components:
         wire_bytes_sent:
           format: int64
           type: integer
+        withheld:
+          format: int64
+          type: integer
+        withheld_paths:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     FoldersRequest:
       additionalProperties: false
@@ -1454,6 +1513,42 @@ components:
           format: double
           type: number
         linearizable:
+          type: boolean
+      type: object
+    Guest:
+      additionalProperties: false
+      properties:
+        accept_by:
+          format: date-time
+          type: string
+        accepted:
+          type: boolean
+        created:
+          format: date-time
+          type: string
+        created_by:
+          type: string
+        expires:
+          format: date-time
+          type: string
+        folder:
+          type: string
+        last_contact:
+          format: date-time
+          type: string
+        name:
+          type: string
+        online:
+          type: boolean
+        quota:
+          format: int64
+          type: integer
+        state:
+          type: string
+        used:
+          format: int64
+          type: integer
+        write:
           type: boolean
       type: object
     Held:
@@ -1599,6 +1694,18 @@ components:
           type: string
         removed:
           type: boolean
+        shares:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
         unsent:
           items:
             type: string
@@ -2038,6 +2145,12 @@ components:
         open_invites:
           format: int64
           type: integer
+        suspended_shares:
+          items:
+            $ref: "#/components/schemas/ShareName"
+          type:
+            - array
+            - "null"
         voter:
           type: boolean
         voters:
@@ -3002,6 +3115,180 @@ components:
       additionalProperties: false
       properties:
         name:
+          type: string
+      type: object
+    ShareAcceptRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        name:
+          type: string
+        only:
+          type: string
+        path:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+        send_existing:
+          type: boolean
+        token:
+          type: string
+        trust:
+          type: boolean
+      type: object
+    ShareAcceptResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        existing:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        name:
+          type: string
+        owner:
+          type: string
+        path:
+          type: string
+        write:
+          type: boolean
+      type: object
+    ShareAddRequest:
+      additionalProperties: false
+      properties:
+        expires:
+          format: date-time
+          type: string
+        folder:
+          type: string
+        name:
+          type: string
+        quota:
+          format: int64
+          type: integer
+        write:
+          type: boolean
+      type: object
+    ShareInvitation:
+      additionalProperties: false
+      properties:
+        accept_by:
+          format: date-time
+          type: string
+        accepted:
+          type: boolean
+        cause:
+          $ref: "#/components/schemas/Reason"
+        created:
+          format: date-time
+          type: string
+        created_by:
+          type: string
+        expires:
+          format: date-time
+          type: string
+        folder:
+          type: string
+        last_contact:
+          format: date-time
+          type: string
+        name:
+          type: string
+        notice:
+          type: string
+        online:
+          type: boolean
+        quota:
+          format: int64
+          type: integer
+        replaced:
+          type: boolean
+        state:
+          type: string
+        token:
+          type: string
+        used:
+          format: int64
+          type: integer
+        write:
+          type: boolean
+      type: object
+    ShareName:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        name:
+          type: string
+      type: object
+    ShareRemoveRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        name:
+          type: string
+      type: object
+    ShareSetRequest:
+      additionalProperties: false
+      properties:
+        expires:
+          format: date-time
+          type: string
+        folder:
+          type: string
+        name:
+          type: string
+        never_expires:
+          type: boolean
+        quota:
+          format: int64
+          type: integer
+        resume:
+          type: boolean
+        write:
+          type: boolean
+      type: object
+    SharedFolder:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        path:
+          type: string
+        share:
+          $ref: "#/components/schemas/AcceptedShare"
+      type: object
+    Shares:
+      additionalProperties: false
+      properties:
+        accepted:
+          items:
+            $ref: "#/components/schemas/SharedFolder"
+          type:
+            - array
+            - "null"
+        guests:
+          items:
+            $ref: "#/components/schemas/Guest"
+          type:
+            - array
+            - "null"
+      type: object
+    SharesRequest:
+      additionalProperties: false
+      properties:
+        folder:
           type: string
       type: object
     ShowCommit:
@@ -4736,6 +5023,121 @@ paths:
                 $ref: "#/components/schemas/Error"
           description: Error
       summary: Begin or join a cluster on a machine that is not set up
+  /api/v1/share/accept:
+    post:
+      operationId: share-accept
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ShareAcceptRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ShareAcceptResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Start syncing a folder that someone else shares
+  /api/v1/share/add:
+    post:
+      operationId: share-add
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ShareAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ShareInvitation"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Create a single-use invitation to one folder
+  /api/v1/share/rm:
+    post:
+      operationId: share-rm
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ShareRemoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Guest"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Revoke a guest's access or invitation
+  /api/v1/share/set:
+    post:
+      operationId: share-set
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ShareSetRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Guest"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Change a guest's rights, quota or expiry, or resume its share
+  /api/v1/shares:
+    post:
+      operationId: shares
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SharesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Shares"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the guests of this cluster's folders, and the shares that this machine has accepted
   /api/v1/show:
     post:
       operationId: show

@@ -23,7 +23,6 @@ var moreDecoders = []string{
 // notFuzzed gives the reason why a decoder needs no fuzz target in its own package.
 var notFuzzed = map[string]string{
 	"daemon/node.ParseSize":               "it parses a command-line argument",
-	"daemon/home/config.ParseSize":        "it parses the user's own settings",
 	"cli/timespec.Parse":                  "it parses a command-line argument",
 	"cli/timespec.parseClock":             "it parses a command-line argument",
 	"cli/timespec.ParseAge":               "it parses a command-line argument",
