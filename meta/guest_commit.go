@@ -57,7 +57,7 @@ const (
 
 // Limits on the work for one save.
 const (
-	// maxGuestLookback is the number of versions to read, which is divided among the changes.
+	// maxGuestLookback is the number of versions to read. It is divided among the changes. A VersionFinder has as many.
 	maxGuestLookback = 1 << 18
 	// maxGuestSteps is far above the need of an honest save: one for each change and each of their ancestors.
 	maxGuestSteps = 16 * MaxChanges
@@ -139,6 +139,8 @@ type guestSave struct {
 	tree *guestTree
 	// available has the content that the guest has supplied, or has shown that it can read.
 	available map[entry.Content]bool
+	// targets has the entries that the changes so far will be merged with.
+	targets map[entry.ID]bool
 	// based has the changes whose old content is visible. Only they can give a conflict a base.
 	based     []entry.Change
 	forbidden id.Path
@@ -154,6 +156,7 @@ func (g *guestSave) forbid(p id.Path) error {
 func (g *guestSave) apply(proposed []entry.Change) error {
 	c := g.c
 	g.available = map[entry.Content]bool{}
+	g.targets = map[entry.ID]bool{}
 	changes := slices.Clone(proposed)
 	for i := range changes {
 		if err := g.complete(&changes[i]); err != nil {
@@ -213,6 +216,12 @@ func (g *guestSave) complete(change *entry.Change) error {
 	change.HideCopy = false
 
 	head := g.target(change)
+	if head.State != 0 && !entry.OnlyDirTime(change.Old, change.New) {
+		if g.targets[head.ID] { // The value between the two changes would escape checkValue.
+			return refusef("entry %s is changed twice", head.ID)
+		}
+		g.targets[head.ID] = true
+	}
 	attributes := head.Attributes
 	if !head.Exists() {
 		attributes.Mode = guestFileMode
@@ -295,8 +304,7 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 		if old.Exists() {
 			from = before.place(v.ID)
 		}
-		takesEntriesAlong := v.Kind == entry.Dir && old.IsLive() && old.Parent != v.Parent
-		mayAffectThem := to.depth > from.depth || g.c.state.Symlinks > 0
+		takesEntriesAlong := v.Kind == entry.Dir && old.IsLive() && old.Location != v.Location
 		switch {
 		case from.closed && setsOnlyDirTime(old, v):
 			continue
@@ -304,7 +312,7 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 			return nil, g.forbid(before.path(v.ID))
 		case to.closed:
 			return nil, g.forbid(after.path(v.ID))
-		case takesEntriesAlong && mayAffectThem && !moves.allows(v.ID, to.depth, 1):
+		case takesEntriesAlong && !moves.allows(v.ID, to.depth, old.Parent == v.Parent):
 			return nil, g.forbid(after.path(v.ID))
 		}
 		allowed = append(allowed, v)
@@ -326,7 +334,7 @@ func (g *guestSave) checkValue(v *entry.Version) error {
 	if _, used := g.tree.find(v.ID, func(x history.Record) bool { return x.Version.Version == v.Version }); used {
 		return refusef("version %s exists", v.Version)
 	}
-	if v.Kind != entry.File || v.State == entry.Deleted {
+	if v.Kind != entry.File {
 		return nil
 	}
 	keeps := old.Exists() && old.Content == v.Content
@@ -336,7 +344,7 @@ func (g *guestSave) checkValue(v *entry.Version) error {
 	switch {
 	case keeps && old.IsLive(), g.available[v.Content]:
 		return nil
-	case keeps && g.c.base.CanUndelete(v.ID):
+	case keeps && v.State == entry.Deleted, keeps && g.c.base.CanUndelete(v.ID):
 		return nil
 	}
 	return refusalError(ReasonNotVisible)

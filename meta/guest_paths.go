@@ -16,6 +16,9 @@ const MaxGuestDepth = 128
 // maxMoveCheck limits the entries below moved directories that are checked for one save.
 const maxMoveCheck = 250_000
 
+// ignoreFileName is the name of the files that have a directory's ignore rules.
+const ignoreFileName = ".lockstepignore"
+
 // GuestMayChange reports whether a guest may create, edit, move or delete an entry at p, judging by names
 // alone. It may not touch symlinks, ignore files, .lockstep, .git, directories named *.git, anything in
 // those, or a file named HEAD, which every repository needs. That includes each spelling that some file
@@ -51,14 +54,12 @@ func GuestMayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) bool {
 	return kind != entry.Dir || gitRoleOf(t, dir) != gitRepository
 }
 
-// GuestMayMove reports whether a guest may move the directory dir of t to the path to, as far as its
-// descendants are concerned. None may end up too deep, and no symlink among them may get another meaning.
+// GuestMayMove reports whether a guest may move or rename the directory dir of t to the path to, as far as
+// its descendants are concerned. None may end up too deep, and no symlink among them may get another meaning.
+// None may be an ignore file, because another directory could then take the path without its rules.
 func GuestMayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
-	if t.Path(dir).Dir() == to.Dir() {
-		return true
-	}
 	check := moveCheck{tree: t, after: t.Head, left: maxMoveCheck}
-	return check.allows(dir, to.Depth(), 1)
+	return check.allows(dir, to.Depth(), t.Path(dir).Dir() == to.Dir())
 }
 
 // shortName matches the 8.3 names that Windows may give to the protected names that start with a dot.
@@ -95,7 +96,7 @@ func guestMayName(name string, kind entry.Kind) bool {
 
 func isProtectedName(folded string, isDir bool) bool {
 	switch folded {
-	case ".git", id.ReservedName, ".lockstepignore", ".stignore":
+	case ".git", id.ReservedName, ignoreFileName, ".stignore":
 		return true
 	case "head":
 		return !isDir
@@ -239,9 +240,23 @@ type moveCheck struct {
 	left  int // entries that may still be read
 }
 
-// allows checks the descendants of dir, which gets the given depth. level is 1 for the directory that
-// is moved, and one more for each step below it.
-func (m *moveCheck) allows(dir entry.ID, depth, level int) bool {
+// allows checks the descendants of dir, which gets the given depth. inPlace is true if it keeps its parent.
+func (m *moveCheck) allows(dir entry.ID, depth int, inPlace bool) bool {
+	return m.walk(dir, 1, func(v entry.Version, level int) bool {
+		switch {
+		case foldName(v.Name) == ignoreFileName:
+			return false
+		case inPlace:
+			return true
+		case v.Kind == entry.Symlink && mayClimb(v.Target, level):
+			return false
+		}
+		return depth+level <= MaxGuestDepth
+	})
+}
+
+// walk reports whether all entries that move with dir are acceptable. Its children have the given level.
+func (m *moveCheck) walk(dir entry.ID, level int, accepts func(v entry.Version, level int) bool) bool {
 	for i := range m.tree.Children(dir) {
 		m.left--
 		v := m.after(i)
@@ -249,11 +264,9 @@ func (m *moveCheck) allows(dir entry.ID, depth, level int) bool {
 		case m.left < 0:
 			return false
 		case !v.IsLive() || v.Parent != dir: // It stays behind.
-		case depth >= MaxGuestDepth:
+		case !accepts(v, level):
 			return false
-		case v.Kind == entry.Symlink && mayClimb(v.Target, level):
-			return false
-		case v.Kind == entry.Dir && !m.allows(i, depth+1, level+1):
+		case v.Kind == entry.Dir && !m.walk(i, level+1, accepts):
 			return false
 		}
 	}

@@ -57,7 +57,7 @@ func (w *world) current(p id.Path) history.Record { return w.stored(p, w.head().
 func (w *world) sees(s Share, x history.Record) bool {
 	v := w.m.View()
 	defer v.Close()
-	_, ok, err := v.VisibleVersion(s, x.ID, x.Version.Version)
+	_, ok, err := v.VisibleVersions(s).Find(x.ID, x.Version.Version)
 	w.ok(err)
 	return ok
 }
@@ -143,6 +143,45 @@ func TestGuestContentIsNeverExecutable(t *testing.T) {
 	w.must(w.save(s, put("a", base, file("x")), put("b", base, file("y")), put("c", base, file("z"))))
 	w.must(w.save(s, mv("c", "d", w.head())))
 	w.wantTree("a: x", "b: y", "c (conflict bob r3): z", "d: two 755")
+}
+
+// A tombstone with the guest's content and the owner's mode would come back as an executable.
+func TestGuestCannotChangeAnEntryTwice(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, chmod("run", Base{}, file("one"), 0o755))
+	s, run := w.addGuest(nodeA, "bob"), w.current("run")
+	twin := w.guestChanges(put("run", Base{}, file("one")))[0]
+	w.must(w.saveChanges(s, twin))
+	script := file("script").At(run.Location)
+	edit := entry.Change{ID: twin.ID, Version: entry.VersionID{1}, Base: twin.Version, Old: twin.New, New: script}
+	remove := entry.Change{ID: run.ID, Version: entry.VersionID{2}, Old: script}
+	w.equal("an edit through a redirect, and a deletion", w.saveChanges(s, edit, remove).Kind, Refused)
+	w.wantTree("run: one 755")
+}
+
+func TestVersionFinderHasOneBudget(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	s := w.addGuest(nodeA, "bob")
+	const versions = 2 * minVisibleSearch
+	for i := range versions {
+		w.commit(nodeA, put("f", w.head(), file(fmt.Sprint(i))))
+	}
+	oldest, newest := w.stored("f", 1).Version, w.current("f").Version
+	v := w.m.View()
+	defer v.Close()
+	finder := v.VisibleVersions(s)
+	finder.budget = 3 * versions
+	finds := func(version entry.VersionID) bool {
+		_, ok, err := finder.Find(newest.ID, version)
+		w.ok(err)
+		return ok
+	}
+	w.equal("an old version", finds(oldest.Version), true)
+	w.equal("invented versions", finds(entry.VersionID{0xff, 1}) || finds(entry.VersionID{0xff, 2}), false)
+	w.equal("an old version beyond the budget", finds(oldest.Version), false)
+	w.equal("the newest version beyond the budget", finds(newest.Version), true)
 }
 
 func TestGuestEditsFollowItsConflictCopy(t *testing.T) {
@@ -302,7 +341,7 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	var ops []op
-	for _, p := range []id.Path{"f", "d/f", "p/.git/config", "p/.lockstepignore", "bare/HEAD", "bare/objects/o", "bare/refs/r", "bare/config", "half/HEAD"} {
+	for _, p := range []id.Path{"f", "d/f", "p/.git/config", "p/.lockstepignore", "bare/HEAD", "bare/objects/o", "bare/refs/r", "bare/config", "half/HEAD", "q/.git/config", "app/sub/.lockstepignore"} {
 		ops = append(ops, put(p, Base{}, file("one")))
 	}
 	deep := id.Path(strings.Repeat("n/", MaxGuestDepth-1) + "n")
@@ -315,6 +354,7 @@ func TestGuestForbiddenChanges(t *testing.T) {
 		mv("d", ".git", b), mv("d", "d.git", b), mv("p/.git", "x", b), del("p", b),
 		put("bare/config", b, file("x")), mv("bare", "x", b), put("d/HEAD", b, file("x")), put("half/Objects", b, dir()),
 		mv("up", "d/up", b), mv("n", "d/n", b), put(deep+"/f", b, file("x")),
+		mv("p", "d/p", b), mv("p", "p.old", b), mv("app", "app.old", b),
 	} {
 		w.equal(fmt.Sprintf("%.20q from %q", o.Path, o.From), w.reason(w.save(s, o)), ReasonForbidden)
 	}
@@ -330,14 +370,18 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	for p, want := range map[id.Path]bool{"bare": false, "bare/x/y": false, "half/refs": false, "half/x": true, "new/x": true} {
 		w.equal("may change "+string(p), GuestMayChangeIn(tree, p, entry.Dir), want)
 	}
-	for p, want := range map[id.Path]bool{"up": false, "n": false, "in": true, "p": true} {
+	for p, want := range map[id.Path]bool{"up": false, "n": false, "in": true, "q": true, "p": false} {
 		w.equal("may move "+string(p), GuestMayMove(tree, w.current(p).ID, "d/x"), want)
+	}
+
+	for p, want := range map[id.Path]bool{"up": true, "n": true, "app": false} {
+		w.equal("may rename "+string(p), GuestMayMove(tree, w.current(p).ID, "x"), want)
 	}
 
 	touched := dir()
 	touched.ModTime.Seconds = 9
-	w.must(w.save(s, mv("in", "d/in", b), mv("up", "renamed", b), put("p/.git", b, touched), mv("p", "d/p", b), put("half/x", b, file("x"))))
-	w.equal("time of a Git directory", w.current("d/p/.git").ModTime, entry.Time{})
+	w.must(w.save(s, mv("in", "d/in", b), mv("up", "renamed", b), put("q/.git", b, touched), mv("q", "d/q", b), put("half/x", b, file("x"))))
+	w.equal("time of a Git directory", w.current("d/q/.git").ModTime, entry.Time{})
 }
 
 // The rules would drop these directories one at a time, and follow the whole chain for each.

@@ -49,25 +49,44 @@ func (s Share) buriesPast(t *history.Tree, x history.Record) bool {
 // isReadable reports whether x keeps its content from being collected, unless it is purged.
 func isReadable(x history.Record) bool { return x.IsLive() || x.State == entry.Hidden }
 
-// maxVisibleSearch limits the versions of one entry that VisibleVersion reads.
-const maxVisibleSearch = 1 << 16
+// The most and the fewest versions of one entry that a VersionFinder reads for one search.
+const maxVisibleSearch, minVisibleSearch = 1 << 16, 8
 
-// VisibleVersion returns a version of entry e that the guest may read. It is live or hidden, and may be
-// purged. If the rules put one of the guest's own versions into another entry, that entry's version is returned.
-func (v *View) VisibleVersion(s Share, e entry.ID, version entry.VersionID) (history.Record, bool, error) {
-	t := guestTree{Tree: v.tree(s.Folder), share: s, lookback: maxVisibleSearch}
-	if alias, ok := t.Alias(version); ok {
+// VersionFinder looks up the versions that one request of a guest names. All its searches share one budget.
+// When that is spent, it finds only the newest versions of each entry. It is not safe for concurrent use.
+type VersionFinder struct {
+	tree   guestTree
+	budget int // versions to read
+}
+
+// VisibleVersions returns a finder, which is valid until the view is closed.
+func (v *View) VisibleVersions(s Share) *VersionFinder {
+	return &VersionFinder{tree: guestTree{Tree: v.Entries(s.Folder), share: s}, budget: maxGuestLookback}
+}
+
+// Find returns a version of entry e that the guest may read. It is live or hidden, and may be purged.
+// If the rules put one of the guest's own versions into another entry, that entry's version is returned.
+func (f *VersionFinder) Find(e entry.ID, version entry.VersionID) (history.Record, bool, error) {
+	if alias, ok := f.tree.Alias(version); ok {
 		e = alias.ID
 	}
-	x, ok := t.find(e, func(x history.Record) bool { return x.Version.Version == version })
+	x, ok := f.search(e, func(x history.Record) bool { return x.Version.Version == version })
 	if x.State == entry.Redirected {
 		value := x.Entry
-		x, ok = t.find(x.Redirect, func(y history.Record) bool { return isReadable(y) && y.SameContent(value) })
+		x, ok = f.search(x.Redirect, func(y history.Record) bool { return isReadable(y) && y.SameContent(value) })
 	}
-	if err := t.Close(); err != nil || !ok || !isReadable(x) {
+	if err := f.tree.Err(); err != nil || !ok || !isReadable(x) {
 		return history.Record{}, false, err
 	}
 	return x, true, nil
+}
+
+func (f *VersionFinder) search(e entry.ID, matches func(history.Record) bool) (history.Record, bool) {
+	f.tree.lookback = min(max(f.budget, minVisibleSearch), maxVisibleSearch)
+	return f.tree.find(e, func(x history.Record) bool {
+		f.budget--
+		return matches(x)
+	})
 }
 
 // guestTree is the folder as the rules see it while they apply a guest's save. They cannot act on the

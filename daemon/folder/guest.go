@@ -141,7 +141,7 @@ func (g *gate) allows(u reconcile.Update, from id.Path) bool {
 	if !u.New.Exists() {
 		return true
 	}
-	movesDir := u.Old.Kind == entry.Dir && u.Old.Parent != u.New.Parent
+	movesDir := u.Old.Kind == entry.Dir && u.Old.Location != u.New.Location
 	if movesDir && !meta.GuestMayMove(g.remote, u.Old.ID, u.Path) {
 		return false
 	}

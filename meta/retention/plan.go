@@ -17,6 +17,9 @@ type History struct {
 	// Saved, if set, holds the times at which those revisions were saved. They assign revisions to
 	// periods, so that offline work is not taken for one instant. Ages still count from commits.
 	Saved []int64
+	// Guests, if set, holds a number for the guest who made each of those revisions, or 0 for a member.
+	// A guest's revision never takes the place of anyone else's, among the last ones or in a period.
+	Guests []int
 	// Dropped lists the revisions that are already pruned, in ascending order.
 	Dropped []meta.RevisionRange
 	// Pins lists revisions to retain regardless of the policy, in any order.
@@ -101,9 +104,16 @@ type planner struct {
 	pins    []Pin // newest first
 
 	supersededAt int64 // latest time at which the current revision can have been superseded
-	periods      [numRules]period
-	remaining    int
+	guests       []int
+	members      tally
+	byGuest      map[int]*tally
 	buf          []string
+}
+
+// tally describes the revisions so far of all members, or of one guest.
+type tally struct {
+	periods   [numRules]period
+	remaining int
 }
 
 // period is a run of consecutive revisions in the same bucket.
@@ -117,6 +127,8 @@ func newPlanner(p Policy, now int64, h History) *planner {
 	for r := range numRules {
 		w.names[r] = p.rule(r)
 	}
+	w.guests = h.Guests
+	w.byGuest = make(map[int]*tally)
 	w.saved = h.Saved
 	if w.saved == nil {
 		w.saved = h.Times
@@ -156,21 +168,38 @@ func (w *planner) visit(r id.Revision, pruned bool) []string {
 	if w.p.Everything() {
 		w.buf = append(w.buf, Everything)
 	}
+	own := w.tallyOf(r)
 	for rule := range numRules {
-		if w.p.spans[rule].unit != 0 && w.lastInPeriod(rule, w.saved[r-1], pruned) && w.within(rule) {
+		if w.p.spans[rule].unit != 0 && w.lastInPeriod(own, rule, w.saved[r-1], pruned) && w.within(rule) {
 			w.buf = append(w.buf, w.names[rule])
 		}
 	}
-	if w.remaining < w.p.last && !pruned {
+	newer := w.members.remaining
+	if own != &w.members {
+		newer += own.remaining
+	}
+	if newer < w.p.last && !pruned {
 		w.buf = append(w.buf, w.p.lastRule())
 	}
 	if !pruned {
-		w.remaining++
+		own.remaining++
 	}
 	if w.inOrder[r-1] {
 		w.supersededAt = t
 	}
 	return w.buf
+}
+
+// tallyOf returns the tally of the author of r.
+func (w *planner) tallyOf(r id.Revision) *tally {
+	if w.guests == nil || w.guests[r-1] == 0 {
+		return &w.members
+	}
+	guest := w.guests[r-1]
+	if w.byGuest[guest] == nil {
+		w.byGuest[guest] = new(tally)
+	}
+	return w.byGuest[guest]
 }
 
 // within reports whether the current revision was the head during the rule's time span.
@@ -180,19 +209,20 @@ func (w *planner) within(r Rule) bool {
 }
 
 // lastInPeriod reports whether the revision saved at t is the last remaining one in its
-// bucket.
-func (w *planner) lastInPeriod(r Rule, t int64, pruned bool) bool {
+// bucket, among those of the members and of its author, whose tally is own.
+func (w *planner) lastInPeriod(own *tally, r Rule, t int64, pruned bool) bool {
 	if r == All {
 		return true
 	}
-	x, b := &w.periods[r], int64(unknown)
+	x, b := &own.periods[r], int64(unknown)
 	if epoch <= t && t <= w.now {
 		b = bucket(r, t)
 	}
 	if b != x.bucket || b == unknown {
 		*x = period{bucket: b}
 	}
-	if pruned || x.chosen {
+	takenByMember := b != unknown && w.members.periods[r] == period{bucket: b, chosen: true}
+	if pruned || x.chosen || takenByMember {
 		return false
 	}
 	x.chosen = true

@@ -288,3 +288,19 @@ func TestOfflineSavesKeepTheirDays(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestsDisplaceNobodyElse(t *testing.T) {
+	t.Parallel()
+	h := History{
+		Times:  times(t, "11-23 10:00", "11-23 10:01", "11-23 10:02", "11-23 10:03", "11-23 10:04", "11-23 10:05", "11-23 10:06"),
+		Guests: []int{3, 0, 0, 1, 2, 2, 2},
+	}
+	for policy, want := range map[string][]string{
+		"last=2":    {"1 -", "2 last=2", "3 last=2", "4 last=2", "5 -", "6 last=2", "7 head last=2"},
+		"daily=30d": {"1 -", "2 -", "3 daily=30d", "4 daily=30d", "5 -", "6 -", "7 head daily=30d"},
+	} {
+		if got := verdicts(t, parse(t, policy), at(t, "11-24 10:00"), h); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", policy, got, want)
+		}
+	}
+}

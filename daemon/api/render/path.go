@@ -43,7 +43,7 @@ var pathMessages = table{
 		hint: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, the folder's owner must exempt it from the rule",
 	},
 	reason.GuestMayNotChange: {
-		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files named HEAD",
+		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files named HEAD, or move a directory that has an ignore file",
 		hint: "to keep it only here, add a rule to .lockstep/ignore; `lockstep folder revert {folder}` restores the owner's version",
 	},
 	reason.ExceedsQuota: {

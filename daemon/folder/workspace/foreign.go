@@ -41,7 +41,7 @@ func (w *Workspace) IsForeign(e entry.ID) bool {
 		if row := synced.Get(e); row.Exists() {
 			l = row.Location
 		}
-		if depth > id.MaxPath || !h.areByMembers(e, l) { // A mixture of two trees can have a cycle.
+		if depth > id.MaxPath || !h.areByMembers(e) { // A mixture of two trees can have a cycle.
 			return true
 		}
 		e = l.Parent
@@ -72,15 +72,12 @@ type placements struct {
 	first  id.Revision
 }
 
-// areByMembers reports whether only members can have brought e to l.
-func (h placements) areByMembers(e entry.ID, l entry.Location) bool {
-	if old := h.tree.At(e, h.first); old.IsLive() && old.Location == l && h.tree.Head(e).Location == l {
-		return true
-	}
+// areByMembers reports whether only members can have brought e to the places that it has had.
+func (h placements) areByMembers(e entry.ID) bool {
 	var newer history.Record
 	count := 0
 	for x := range h.tree.Records(e, ^id.Revision(0)) {
-		stayed := x.IsLive() && x.Location == newer.Location
+		stayed := x.IsLive() && x.Location == newer.Location && !h.mayHideReturn(newer)
 		if newer.IsLive() && !stayed && !h.isByMember(newer.Revision) {
 			return false
 		}
@@ -96,6 +93,12 @@ func (h placements) areByMembers(e entry.ID, l entry.Location) bool {
 	return !newer.IsLive() || h.isByMember(newer.Revision)
 }
 
+// mayHideReturn reports whether x is a guest's version of a file, and those before it are pruned. The
+// guest may have brought the file back then. Directories get versions from every change inside them.
+func (h placements) mayHideReturn(x history.Record) bool {
+	return x.Gap != 0 && x.Kind != entry.Dir && !h.hasMemberAsAuthor(x.Revision)
+}
+
 // isByMember reports whether a member made all the difference between revision r and what precedes it.
 func (h placements) isByMember(r id.Revision) bool {
 	if r > 1 {
@@ -103,6 +106,10 @@ func (h placements) isByMember(r id.Revision) bool {
 			return false
 		}
 	}
+	return h.hasMemberAsAuthor(r)
+}
+
+func (h placements) hasMemberAsAuthor(r id.Revision) bool {
 	commit, ok, err := h.view.Commit(h.folder, r)
 	if err != nil || !ok {
 		return false

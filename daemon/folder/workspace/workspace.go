@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	mathrand "math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -226,13 +227,18 @@ func HasStat(h vfs.Handle, want vfs.Stat) bool {
 	return err == nil && st.Same(want)
 }
 
-// NewIDs returns a generator of entry IDs and version names, for use by one goroutine. It counts up
-// from a random value, so that entries that are created together are stored together.
+// NewIDs returns a generator of entry IDs and version names, for use by one goroutine and for one folder.
+// The first half counts up from a random value, so that entries that are created together are stored
+// together. The second half is random, so that the other party of a share cannot take an ID first.
 func NewIDs() func() [16]byte {
-	var next [16]byte
-	_, _ = rand.Read(next[:11]) // never fails
-	return func() [16]byte {
-		binary.BigEndian.PutUint64(next[8:], binary.BigEndian.Uint64(next[8:])+1)
+	var seed [32]byte
+	_, _ = rand.Read(seed[:]) // never fails
+	random := mathrand.NewChaCha8(seed)
+	counter := random.Uint64()
+	return func() (next [16]byte) {
+		counter++
+		binary.BigEndian.PutUint64(next[:8], counter)
+		binary.BigEndian.PutUint64(next[8:], random.Uint64())
 		return next
 	}
 }

@@ -45,10 +45,9 @@ func refuse(code protocol.Code) error { return &protocol.Refusal{Code: code} }
 // spare the member from receiving content in vain.
 type planner struct {
 	*plan
-	view    *meta.View
-	share   meta.Share
-	entries *history.Tree
-	dirs    map[entry.ID]entry.Location // where the save puts directories
+	versions *meta.VersionFinder
+	entries  *history.Tree
+	dirs     map[entry.ID]entry.Location // where the save puts directories
 	// bases has the entries that are the base of an upload. Each may be that once, which limits the work
 	// that a save can cause to the size of the folder.
 	bases map[entry.ID]bool
@@ -59,8 +58,8 @@ func makePlan(ctx context.Context, v *meta.View, share meta.Share, save protocol
 		return nil, refuse(protocol.Invalid)
 	}
 	p := planner{
-		plan: &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
-		view: v, share: share, entries: v.Entries(share.Folder),
+		plan:     &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
+		versions: v.VisibleVersions(share), entries: v.Entries(share.Folder),
 		dirs: make(map[entry.ID]entry.Location), bases: make(map[entry.ID]bool),
 	}
 	p.cmd = meta.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}
@@ -121,7 +120,7 @@ func (p *planner) add(c protocol.Change) error {
 }
 
 func (p *planner) addCopy(c protocol.Change, change *entry.Change) error {
-	source, err := readableVersion(p.view, p.share, c.Source)
+	source, err := readableVersion(p.versions, c.Source)
 	if err != nil {
 		return err
 	}
@@ -170,7 +169,7 @@ func (p *planner) baseOf(c protocol.Change) (chunks.File, error) {
 		}
 		ref = protocol.VersionRef{Entry: c.Entry, Version: c.Base}
 	}
-	x, err := readableVersion(p.view, p.share, ref)
+	x, err := readableVersion(p.versions, ref)
 	switch {
 	case err != nil:
 		return chunks.File{}, err

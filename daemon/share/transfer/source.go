@@ -60,6 +60,7 @@ func (s *Source) read(ctx context.Context, share meta.Share, parts []protocol.Pa
 func (s *Source) visibleFiles(ctx context.Context, share meta.Share, parts []protocol.Part) (map[protocol.VersionRef]chunks.File, error) {
 	v := s.Machine.View()
 	defer v.Close()
+	versions := v.VisibleVersions(share)
 	files := make(map[protocol.VersionRef]chunks.File)
 	for _, p := range parts {
 		if _, done := files[p.Of]; done {
@@ -68,7 +69,7 @@ func (s *Source) visibleFiles(ctx context.Context, share meta.Share, parts []pro
 		if err := context.Cause(ctx); err != nil {
 			return nil, err
 		}
-		x, err := readableVersion(v, share, p.Of)
+		x, err := readableVersion(versions, p.Of)
 		if err != nil {
 			return nil, err
 		}
@@ -78,8 +79,8 @@ func (s *Source) visibleFiles(ctx context.Context, share meta.Share, parts []pro
 }
 
 // readableVersion returns a version of a file whose content the guest may have, or else the zero Record.
-func readableVersion(v *meta.View, share meta.Share, ref protocol.VersionRef) (history.Record, error) {
-	x, ok, err := v.VisibleVersion(share, ref.Entry, ref.Version)
+func readableVersion(versions *meta.VersionFinder, ref protocol.VersionRef) (history.Record, error) {
+	x, ok, err := versions.Find(ref.Entry, ref.Version)
 	if err != nil || !ok {
 		return history.Record{}, err
 	}

@@ -123,12 +123,22 @@ func policyError(text string, err error) error {
 	return reason.Errorf(reason.InvalidRequest, "retention=%q: %w", text, err)
 }
 
-// loadHistory fills in h.Times, h.Saved and h.Pins.
+// loadHistory fills in h.Times, h.Saved, h.Guests and h.Pins.
 func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revision, h *retention.History) error {
 	f := job.folder.ID
 	h.Times = make([]int64, head)
 	h.Saved = make([]int64, head)
-	err := v.Commits(f, head, 1, func(c meta.Commit) error {
+	guests, err := guestNumbers(v, f)
+	if err != nil {
+		return err
+	}
+	if len(guests) > 0 {
+		h.Guests = make([]int, head)
+	}
+	err = v.Commits(f, head, 1, func(c meta.Commit) error {
+		if number, ok := guests[c.Node]; ok {
+			h.Guests[c.Revision-1] = number
+		}
 		h.Times[c.Revision-1] = c.Time.UnixNano()
 		h.Saved[c.Revision-1] = c.SavedAt().UnixNano()
 		return context.Cause(ctx)
@@ -162,6 +172,18 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 		}
 	}
 	return err
+}
+
+// guestNumbers gives a positive number to each current or former guest of f.
+func guestNumbers(v *meta.View, f id.Folder) (map[id.Node]int, error) {
+	shares, err := v.Shares()
+	numbers := make(map[id.Node]int)
+	for i, s := range shares {
+		if s.Folder == f && !s.Guest.IsZero() {
+			numbers[s.Guest] = i + 1
+		}
+	}
+	return numbers, err
 }
 
 // tagPrefix starts the retention reason of a tagged revision.

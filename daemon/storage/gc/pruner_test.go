@@ -207,7 +207,7 @@ func TestRetentionKeepsWhatAGuestReplaced(t *testing.T) {
 		each = append(each, fmt.Sprint(x.Revision, x.KeptBy))
 		return nil
 	})
-	if want := []string{"3 [head last=1]", "2 [before a guest's change]", "1 []"}; err != nil || !slices.Equal(each, want) {
+	if want := []string{"3 [head last=1]", "2 [before a guest's change last=1]", "1 []"}; err != nil || !slices.Equal(each, want) {
 		t.Errorf("%q, %v; want %q", each, err, want)
 	}
 }
