@@ -402,7 +402,7 @@ func TestGuestSurvivesTheLossOfItsLog(t *testing.T) {
 	putFile(t, owner.root, "plan", "newer")
 	owner.settle()
 	g.start()
-	waitUntil(t, "the guest is in sync", func() bool { return g.tryWait() == nil })
+	g.wait()
 	owner.settle()
 	wantFile(t, g.root, "plan", "newer")
 	wantFile(t, owner.root, "plan", "newer")

@@ -119,12 +119,8 @@ func (l *Link) run(ctx context.Context) error {
 func (l *Link) openMirror(ctx context.Context) error {
 	settings := l.share.Settings()
 	create := meta.FolderCmd{Op: meta.FolderCreate, ID: settings.Folder, Name: settings.Name, Options: map[string]string{meta.OptionMirror: "true"}}
-	out, err := l.opts.Apply(ctx, create)
-	if err != nil {
+	if _, err := l.opts.Apply(ctx, create); err != nil {
 		return err
-	}
-	if isNew := out.Kind != meta.Refused; isNew && settings.Mirrored {
-		return l.share.StartOver("its copy of the owner's history was lost")
 	}
 	l.importer = feed.NewImporter(feed.ImporterOptions{
 		Machine: l.opts.Machine, Folder: settings.Folder, Trusted: settings.Trusted,

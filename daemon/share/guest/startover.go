@@ -1,8 +1,10 @@
 package guest
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strconv"
 	"time"
 
@@ -18,21 +20,29 @@ func (s *Share) mayStartOver() bool { return time.Since(s.get().StartedOver).Abs
 // StartOver records that the mirror must be replaced. It returns the error with which to stop the node,
 // so that it restarts and calls FinishStartOver. why is a complete lower-case clause.
 func (s *Share) StartOver(why string) error {
-	now := time.Now()
-	err := s.record(func(s *state) {
-		s.StartingOver = true
-		s.StartedOver = now
-		s.Mirrored = false
-	})
-	if err != nil {
+	if err := s.abandonMirror(); err != nil {
 		return err
 	}
 	return &cluster.FatalError{Remedy: cluster.Restart, Reason: why}
 }
 
-// FinishStartOver replaces the mirror with an empty one, if StartOver has asked for that. The old one
-// becomes a checkpoint. The key, the files and the queued saves stay. The stores must be closed.
+func (s *Share) abandonMirror() error {
+	now := time.Now()
+	return s.record(func(s *state) {
+		s.StartingOver = true
+		s.StartedOver = now
+		s.Mirrored = false
+	})
+}
+
+// FinishStartOver replaces the mirror with an empty one, if StartOver has asked for that or the log is
+// gone. The old one becomes a checkpoint. The key, the files and the queued saves stay. The stores must be closed.
 func (s *Share) FinishStartOver(log *slog.Logger, fatal func(error)) error {
+	if _, err := os.Lstat(s.home.RaftDir()); errors.Is(err, os.ErrNotExist) && s.Settings().Mirrored {
+		if err := s.abandonMirror(); err != nil {
+			return err
+		}
+	}
 	settings := s.Settings()
 	if !settings.StartingOver {
 		return nil
