@@ -26,8 +26,8 @@ export function Overview({ status }) {
       title="Overview"
       subtitle="${count(folders.length, "folder")} on ${node.name} · ${online} of ${count(cluster.nodes.length, "machine")} online"
     >
-      <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>
       <${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
+      <${Button} icon="link" action=${() => openDialog(AcceptShareDialog)}>Accept a share<//>
     <//>
     <${Banners}>
       <${Alerts} status=${status} />
