@@ -123,9 +123,6 @@ func (o owner) Commit(ctx context.Context, save protocol.Save, content io.Reader
 	if err != nil {
 		return protocol.Receipt{}, err
 	}
-	if err := g.commits.Wait(ctx); err != nil {
-		return protocol.Receipt{}, err
-	}
 	receipt, err := s.opts.Receiver.Commit(ctx, share, save, content)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -88,7 +88,9 @@ func New(o Options) *Server {
 // Run serves guests until ctx is done. It must be called at most once.
 func (s *Server) Run(ctx context.Context) error {
 	up, down := s.opts.Peers.Limits()
-	options := protocol.ServeOptions{Admit: s.admit, Limits: protocol.Limits{Up: up, Down: down}, Failed: s.logFailure}
+	options := protocol.ServeOptions{
+		Admit: s.admit, MayCommit: s.mayCommit, Limits: protocol.Limits{Up: up, Down: down}, Failed: s.logFailure,
+	}
 	ownerFor := func(key id.Node) protocol.Owner { return owner{s, key} }
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -166,6 +168,21 @@ func (s *Server) admit(key id.Node) (context.Context, error) {
 		return nil, err
 	}
 	return g.access, nil
+}
+
+// mayCommit implements protocol.ServeOptions.MayCommit.
+func (s *Server) mayCommit(ctx context.Context, key id.Node) error {
+	g, share, err := s.lookUp(key)
+	if err != nil {
+		return err
+	}
+	if err := g.commits.Wait(ctx); err != nil {
+		return err
+	}
+	if !share.Write {
+		return &protocol.Refusal{Code: protocol.ReadOnly}
+	}
+	return s.opts.Receiver.Pace(ctx, share.ID)
 }
 
 // lookUp returns the guest with the given key and its share, which is active.

@@ -37,6 +37,7 @@ type link struct {
 	ctx     context.Context
 	close   context.CancelCauseFunc
 	workers sync.WaitGroup
+	traffic *traffic
 
 	// in belongs to the receiver from when it takes a header until it signals consumed.
 	in       *bufio.Reader
@@ -51,10 +52,12 @@ type link struct {
 
 // newLink takes over conn until ctx is done or the link is closed. It reads at most budget bytes.
 func newLink(ctx context.Context, conn net.Conn, budget int64) *link {
+	timed := timedConn{conn, new(traffic)}
 	l := &link{
+		traffic:  timed.traffic,
 		conn:     conn,
-		in:       bufio.NewReader(io.LimitReader(timedConn{conn}, budget)),
-		out:      bufio.NewWriterSize(timedConn{conn}, recordSize),
+		in:       bufio.NewReader(io.LimitReader(timed, budget)),
+		out:      bufio.NewWriterSize(timed, recordSize),
 		headers:  make(chan header),
 		consumed: make(chan struct{}, 1),
 		writing:  make(chan struct{}, 1),
@@ -127,6 +130,7 @@ func lost(err error) error {
 
 // next waits for a frame. The caller must pass its header to payload or skip, or close the link.
 func (l *link) next(ctx context.Context) (header, error) {
+	defer l.traffic.wait()()
 	select {
 	case h := <-l.headers:
 		return h, nil
@@ -171,7 +175,10 @@ func (l *link) fill(b []byte, down peers.Limit) error {
 		if err != nil {
 			return err
 		}
-		if _, err := io.ReadFull(l.in, b[:n]); err != nil {
+		done := l.traffic.wait()
+		_, err = io.ReadFull(l.in, b[:n])
+		done()
+		if err != nil {
 			return lost(err)
 		}
 		b = b[n:]
@@ -269,14 +276,22 @@ func (s *speedometer) add(bytes int, took time.Duration) {
 }
 
 // timedConn renews the deadline for each read and write, so that only a lack of progress is a timeout.
-type timedConn struct{ conn net.Conn }
+type timedConn struct {
+	conn    net.Conn
+	traffic *traffic
+}
 
 func (c timedConn) Read(b []byte) (int, error) {
 	_ = c.conn.SetReadDeadline(time.Now().Add(idleTimeout))
-	return c.conn.Read(b)
+	n, err := c.conn.Read(b)
+	c.traffic.bytes.Add(int64(n))
+	return n, err
 }
 
 func (c timedConn) Write(b []byte) (int, error) {
 	_ = c.conn.SetWriteDeadline(time.Now().Add(stallTimeout))
-	return c.conn.Write(b)
+	defer c.traffic.wait()()
+	n, err := c.conn.Write(b)
+	c.traffic.bytes.Add(int64(n))
+	return n, err
 }

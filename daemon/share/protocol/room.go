@@ -36,7 +36,7 @@ var errReplaced = errors.New("the guest has too many connections")
 
 // room shares out a member's connections and memory among its guests.
 type room struct {
-	reads, commits *semaphore.Weighted
+	reads, commits *pool
 
 	mu     sync.Mutex
 	guests map[id.Node]*allowance // those with a connection; guarded by mu
@@ -51,8 +51,8 @@ type allowance struct {
 
 func newRoom() *room {
 	return &room{
-		reads:   semaphore.NewWeighted(maxReads),
-		commits: semaphore.NewWeighted(commitMemory),
+		reads:   newPool(maxReads),
+		commits: newPool(commitMemory),
 		guests:  make(map[id.Node]*allowance),
 	}
 }
@@ -93,28 +93,36 @@ func (s *seat) leave() {
 	}
 }
 
-// reserve waits until there is room for the call that h begins. It fails only if ctx is done.
-func (s *seat) reserve(ctx context.Context, h header) (release func(), err error) {
+// reserve waits until there is room for the call that h begins. A commit must also pass mayCommit, while it
+// holds nothing that guests share.
+func (s *seat) reserve(ctx context.Context, h header, mayCommit func(context.Context) error) (release func(), err error) {
 	switch h.kind {
 	case kindRead:
-		return reserveBoth(ctx, s.guest.reads, s.room.reads, 1)
+		return s.reserveBoth(ctx, s.guest.reads, context.Cause, s.room.reads, 1)
 	case kindCommit:
-		return reserveBoth(ctx, s.guest.commits, s.room.commits, commitCost(h.size))
+		return s.reserveBoth(ctx, s.guest.commits, mayCommit, s.room.commits, commitCost(h.size))
 	}
 	return func() {}, ctx.Err()
 }
 
 // reserveBoth takes one of a guest's own turns first, so that its backlog never queues ahead of other guests.
-func reserveBoth(ctx context.Context, own, shared *semaphore.Weighted, weight int64) (release func(), err error) {
+func (s *seat) reserveBoth(
+	ctx context.Context, own *semaphore.Weighted, check func(context.Context) error, shared *pool, weight int64,
+) (release func(), err error) {
 	if err := own.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	if err := shared.Acquire(ctx, weight); err != nil {
+	if err := check(ctx); err != nil {
+		own.Release(1)
+		return nil, err
+	}
+	releaseShared, err := shared.take(ctx, s.link, weight)
+	if err != nil {
 		own.Release(1)
 		return nil, err
 	}
 	return func() {
-		shared.Release(weight)
+		releaseShared()
 		own.Release(1)
 	}, nil
 }

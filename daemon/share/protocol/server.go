@@ -29,8 +29,11 @@ type ServeOptions struct {
 	// Admit is asked about each connection. For a guest, it returns a context that ends when the guest
 	// loses its access, with the error to tell it as the cause. For anyone else, it returns that error,
 	// and the connection is good for one Accept at most.
-	Admit  func(key id.Node) (context.Context, error)
-	Limits Limits
+	Admit func(key id.Node) (context.Context, error)
+	// MayCommit is asked before a guest's commit is read or given any memory, and after its previous one has
+	// ended. It may wait. Its error answers the call. It may be nil.
+	MayCommit func(ctx context.Context, guest id.Node) error
+	Limits    Limits
 	// Failed is told of each call that fails, and of each guest that breaks the protocol. It may be nil.
 	Failed func(key id.Node, err error)
 }
@@ -91,7 +94,7 @@ func (s *server) serve(ctx context.Context, conn net.Conn, key id.Node) {
 		c.link = newLink(ctx, conn, strangerBytes)
 		err = c.serveStranger(err)
 	}
-	if errors.Is(err, ErrMalformed) {
+	if errors.Is(err, ErrMalformed) || errors.Is(err, errTooSlow) {
 		s.report(key, err)
 	}
 	c.link.close(net.ErrClosed)
@@ -195,7 +198,7 @@ func (c *caller) answer(r result, err error) error {
 
 // run waits until there is room for a call, reads its request and makes it.
 func (c *caller) run(ctx context.Context, seat *seat, h header) (result, error) {
-	release, err := seat.reserve(ctx, h)
+	release, err := seat.reserve(ctx, h, c.mayCommit)
 	if err != nil {
 		_ = c.link.skip(h)
 		return result{}, err
@@ -217,6 +220,13 @@ func (c *caller) run(ctx context.Context, seat *seat, h header) (result, error) 
 	}
 	_ = c.link.skip(h)
 	return result{}, &Refusal{Code: Unsupported}
+}
+
+func (c *caller) mayCommit(ctx context.Context) error {
+	if c.server.opts.MayCommit == nil {
+		return nil
+	}
+	return c.server.opts.MayCommit(ctx, c.key)
 }
 
 // readRequest decodes the payload of h into request.

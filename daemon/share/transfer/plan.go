@@ -26,6 +26,8 @@ type plan struct {
 	room int64
 	// size is the total size of the new content.
 	size int64
+	// reused is the total size of the copies and of the bases of uploads.
+	reused int64
 }
 
 // An upload is a file that follows a save.
@@ -103,10 +105,17 @@ func entryOf(v protocol.Value) entry.Entry {
 func (p *planner) add(c protocol.Change) error {
 	change := entry.Change{ID: c.Entry, Version: c.Version, Base: c.Base, Old: entryOf(c.Old), New: entryOf(c.New)}
 	isFile := change.New.Kind == entry.File
-	var err error
 	switch {
 	case change.Check() != nil, c.Upload && !isFile, change.New.Size > maxSaveBytes-p.size:
 		return refuse(protocol.Invalid)
+	case c.Old.Kind == entry.Symlink, c.New.Kind == entry.Symlink:
+		return forbidden("")
+	}
+	if err := p.checkPath(change, c.Upload); err != nil {
+		return err
+	}
+	var err error
+	switch {
 	case c.Upload:
 		err = p.addUpload(c, &change)
 	case isFile && !change.New.SameContent(change.Old):
@@ -117,6 +126,33 @@ func (p *planner) add(c protocol.Change) error {
 	}
 	p.cmd.Changes = append(p.cmd.Changes, change)
 	return p.charge(meta.GuestChangeOverhead)
+}
+
+// checkPath refuses a change that uploads, creates or moves something to a path that is closed to guests.
+func (p *planner) checkPath(change entry.Change, upload bool) error {
+	stays := change.Old.Exists() && change.Old.Location == change.New.Location
+	if stays && !upload {
+		return nil
+	}
+	if !change.New.Exists() {
+		return nil
+	}
+	if path := p.pathOf(change.New.Location); !meta.GuestMayChange(path, change.New.Kind) {
+		return forbidden(path)
+	}
+	return nil
+}
+
+// replacedSize returns the size of the file that a change replaces. The guest's claim can only lower it.
+func (p *planner) replacedSize(c protocol.Change) int64 {
+	head := p.entries.Head(c.Entry)
+	if head.State == entry.Redirected {
+		head = p.entries.Head(head.Redirect)
+	}
+	if !head.IsLive() {
+		return 0
+	}
+	return min(c.Old.Size, head.Size)
 }
 
 func (p *planner) addCopy(c protocol.Change, change *entry.Change) error {
@@ -130,13 +166,11 @@ func (p *planner) addCopy(c protocol.Change, change *entry.Change) error {
 	change.New.Content = source.Content
 	p.copies[workspace.FileOf(source.Content)] = true
 	p.size += source.Size
-	return p.charge(max(0, c.New.Size-c.Old.Size))
+	p.reused += source.Size
+	return p.charge(max(0, source.Size-p.replacedSize(c)))
 }
 
 func (p *planner) addUpload(c protocol.Change, change *entry.Change) error {
-	if path := p.pathOf(change.New.Location); !meta.GuestMayChange(path, entry.File) {
-		return forbidden(path)
-	}
 	base, err := p.baseOf(c)
 	if err != nil {
 		return err
@@ -146,9 +180,10 @@ func (p *planner) addUpload(c protocol.Change, change *entry.Change) error {
 		change.Old.Hash = id.Sum(append([]byte("gone "), c.Old.Hash[:]...))
 	}
 	u := upload{change: len(p.cmd.Changes), size: c.New.Size, hash: c.New.Hash, base: base}
-	u.growth = max(0, u.size-min(base.Size, c.Old.Size))
+	u.growth = max(0, u.size-min(base.Size, p.replacedSize(c)))
 	p.uploads = append(p.uploads, u)
 	p.size += u.size
+	p.reused += base.Size
 	return p.charge(u.growth)
 }
 

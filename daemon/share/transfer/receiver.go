@@ -61,7 +61,9 @@ type Receiver struct {
 
 // guest is what a Receiver remembers of one share.
 type guest struct {
-	// turn admits one save at a time, and guards the other fields.
+	waste, reuse budget
+
+	// turn admits one save at a time, and guards the fields below.
 	turn *semaphore.Weighted
 	// spool is that of the save in progress, or of an interrupted one until expiry fires. Both may be nil.
 	spool  *spool
@@ -81,7 +83,9 @@ func (r *Receiver) guest(share meta.ShareID) *guest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.guests[share] == nil {
-		r.guests[share] = &guest{turn: semaphore.NewWeighted(1)}
+		r.guests[share] = &guest{
+			waste: newBudget(wasteRate, wasteBurst), reuse: newBudget(reuseRate, reuseBurst), turn: semaphore.NewWeighted(1),
+		}
 	}
 	return r.guests[share]
 }
@@ -139,14 +143,26 @@ func (r *Receiver) commit(ctx context.Context, g *guest, share meta.Share, save 
 	}
 	o := openObjects(r.opts.Chunks.For(share.Folder), r.opts.Peers, share.Folder)
 	defer o.close()
+	defer g.reuse.spend(p.reused)
 	fresh, err := verify(ctx, o, p, g.spool, content)
-	if err == nil {
-		g.stored += fresh
-		err = r.storeAndPropose(ctx, o, p, g)
+	if err != nil {
+		g.endUpload(err)
+		return err
 	}
-	if !isInterruption(err) {
-		g.dropSpool()
+	if err := r.apply(ctx, o, p, g, share); err != nil {
+		// That includes a guest that hangs up in order not to hear the refusal.
+		g.waste.spend(p.size + int64(len(p.cmd.Changes))*wastePerChange)
+		g.stored += p.size
+		return err
 	}
+	g.stored += fresh
+	return nil
+}
+
+// apply stores and proposes a verified save, and waits for the outcome.
+func (r *Receiver) apply(ctx context.Context, o *objects, p *plan, g *guest, share meta.Share) error {
+	err := r.storeAndPropose(ctx, o, p, g)
+	g.endUpload(err)
 	if err != nil {
 		return err
 	}
@@ -156,6 +172,13 @@ func (r *Receiver) commit(ctx context.Context, g *guest, share meta.Share, save 
 		return err
 	}
 	return r.outcomeError(share, outcome)
+}
+
+// endUpload drops the spool, unless the save can continue after err.
+func (g *guest) endUpload(err error) {
+	if !isInterruption(err) {
+		g.dropSpool()
+	}
 }
 
 // isInterruption reports whether a save has failed in a way that lets it continue later.
@@ -214,13 +237,17 @@ func (r *Receiver) cleanUp(ctx context.Context, g *guest, share meta.Share) erro
 	return nil
 }
 
-// openSpool sets g.spool if the save has uploads. It refuses unless the guest continues where the spool ends.
+// openSpool sets g.spool if the save has uploads. It refuses unless the guest continues where the spool ends,
+// and the disk has room for all files, since this member may lack what they take from visible versions.
 func (r *Receiver) openSpool(g *guest, p *plan, save protocol.Save) (err error) {
 	if g.spool != nil && g.spool.save != save.ID {
 		g.dropSpool()
 	}
-	if len(p.uploads) == 0 {
+	if len(p.uploads) == 0 && len(p.copies) == 0 {
 		return nil
+	}
+	if len(p.uploads) == 0 {
+		return r.spools.admit(p.size)
 	}
 	var have, least int64
 	if g.spool != nil {
@@ -232,7 +259,7 @@ func (r *Receiver) openSpool(g *guest, p *plan, save protocol.Save) (err error) 
 	for _, u := range p.uploads {
 		least += max(0, u.size-u.base.Size)
 	}
-	if err := r.spools.admit(2*least - have); err != nil { // in the spool, and then in the store
+	if err := r.spools.admit(least - have + p.size); err != nil { // in the spool, and then in the store
 		return err
 	}
 	if g.spool == nil {
@@ -269,18 +296,13 @@ func verify(ctx context.Context, o *objects, p *plan, s *spool, content io.Reade
 
 // storeAndPropose makes all new content durable, and queues the command, which protects it from then on.
 func (r *Receiver) storeAndPropose(ctx context.Context, o *objects, p *plan, g *guest) error {
+	// Collection waits for the lease, so the copies are pulled first. The second pass replaces what was collected.
+	if err := r.storeCopies(ctx, o, p); err != nil {
+		return err
+	}
 	defer o.store.Lease()()
-	for file := range p.copies { // Their versions could be pruned before the save is committed.
-		if o.store.IsStored(ctx, file) {
-			continue
-		}
-		err := fetch.Pack(ctx, o.store, o.puller, o.folder, nil, file)
-		if errors.Is(err, chunks.ErrMissing) {
-			return refuse(protocol.NotVisible)
-		}
-		if err != nil {
-			return err
-		}
+	if err := r.storeCopies(ctx, o, p); err != nil {
+		return err
 	}
 	if err := storeUploads(ctx, o, p, g.spool); err != nil {
 		return err
@@ -303,6 +325,31 @@ func (r *Receiver) storeAndPropose(ctx context.Context, o *objects, p *plan, g *
 	}
 	g.proposed = sequence
 	return nil
+}
+
+// storeCopies stores the content of copies, whose versions could be pruned before the save is committed.
+func (r *Receiver) storeCopies(ctx context.Context, o *objects, p *plan) error {
+	for file := range p.copies {
+		if err := r.storeCopy(ctx, o, file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Receiver) storeCopy(ctx context.Context, o *objects, file chunks.File) error {
+	defer o.store.Lease()()
+	if o.store.IsStored(ctx, file) {
+		return nil
+	}
+	if err := r.spools.admit(file.Size); err != nil { // Other saves may have taken the room.
+		return err
+	}
+	err := fetch.Pack(ctx, o.store, o.puller, o.folder, nil, file)
+	if errors.Is(err, chunks.ErrMissing) {
+		return refuse(protocol.NotVisible)
+	}
+	return err
 }
 
 func storeUploads(ctx context.Context, o *objects, p *plan, s *spool) error {
