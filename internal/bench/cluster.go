@@ -25,12 +25,7 @@ const (
 func clusterScenario() scenario {
 	return scenario{
 		name: "cluster", workloads: []string{"W17"}, tools: []string{"lockstep"}, nodes: clusterSizes[0], onRequest: true,
-		prepare: func(*bench) error {
-			if reason := missingProgram("ss"); reason != "" {
-				return errors.New(reason)
-			}
-			return nil
-		},
+		prepare: needSocketCounters,
 		steps: []func(context.Context, *runner) error{func(ctx context.Context, r *runner) error {
 			for i, full := range clusterSizes {
 				size := max(int(float64(full)*r.b.scale), clusterSizes[0]+i) // keep growing at any scale

@@ -39,6 +39,8 @@
 //	W16  a million files: first sync, restart, rename, delete and rollback
 //	W17  cost of a commit in one cluster of 3, 10, 20 and then 30 nodes
 //	W18  two nodes without a quorum, with 2,500 and then 10,000 saves queued
+//	W19  W1 and W4 to a guest, as ratios to the same to a member
+//	W20  one member delivers a 4 KiB file to 200 guests
 //
 // # Method
 //
@@ -81,6 +83,15 @@
 // compares an edit with one made earlier with a quorum. It then times the queues from
 // the first new revision until their nodes report them empty. If draining takes linear
 // time, a save costs the same at both sizes. The peak RSS covers the whole run so far.
+//
+// W19 uses one pair of nodes after the other, and even runs start with the guest. The
+// guest may write, and trusts the owner so that it gets executable bits. Its daemon and
+// child process count as one node, whose peak RSS is the sum of their peaks.
+//
+// W20 shares a folder of 1,000 files and then creates 20 more, one at a time. Its guests
+// run inside bench and store nothing: each follows the feed and downloads the new files.
+// An edit ends when the last has its content. Bytes are counted as in W17, but idle rates
+// are not subtracted. The member's peak RSS covers the whole run.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
 // ext4 image below -dir. Otherwise it works directly in -dir and omits W11, W13,

@@ -75,6 +75,8 @@ func scenarios() []scenario {
 		millionScenario(),
 		clusterScenario(),
 		tentativeScenario(),
+		guestScenario(),
+		readersScenario(),
 	}
 }
 

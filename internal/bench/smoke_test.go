@@ -22,7 +22,7 @@ func TestSmoke(t *testing.T) {
 	dir := t.TempDir()
 	lines := filepath.Join(dir, "figures.jsonl")
 	cmd := exec.Command("go", "run", ".", "-runs", "1", "-scale", "0.002", "-tools", "cp,floor,lockstep", "-dir", dir, "-json", lines, "-image", "2",
-		"-workloads", "W1,W3,W4,W4b,W5,W7,W9,W10,W12,W12b,W13,W16,W17,W18")
+		"-workloads", "W1,W3,W4,W4b,W5,W7,W9,W10,W12,W12b,W13,W16,W17,W18,W19,W20")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -43,7 +43,8 @@ func TestSmoke(t *testing.T) {
 		have[f.Workload+" "+f.Tool] = true
 	}
 	for _, want := range []string{"W1 cp", "W1 floor", "W3 floor", "W10 floor", "W1 lockstep", "W3 lockstep", "W4 lockstep", "W5 lockstep",
-		"W7 lockstep", "W9 lockstep", "W10 lockstep", "W12 lockstep", "W12b lockstep", "W4b lockstep", "W16 lockstep", "W18 lockstep"} {
+		"W7 lockstep", "W9 lockstep", "W10 lockstep", "W12 lockstep", "W12b lockstep", "W4b lockstep", "W16 lockstep", "W18 lockstep",
+		"W19 lockstep"} {
 		if !have[want] {
 			t.Errorf("no result for %s in\n%s", want, out)
 		}
@@ -51,8 +52,10 @@ func TestSmoke(t *testing.T) {
 	if !have["W13 lockstep"] && !strings.Contains(string(out), "counting traffic requires root") {
 		t.Errorf("no result for W13 in\n%s", out)
 	}
-	if !have["W17 lockstep"] && missingProgram("ss") == "" {
-		t.Errorf("no result for W17 in\n%s", out)
+	for _, want := range []string{"W17 lockstep", "W20 lockstep"} {
+		if !have[want] && missingProgram("ss") == "" {
+			t.Errorf("no result for %s in\n%s", want, out)
+		}
 	}
 	if err := writeReport(io.Discard, lines, filepath.Join(dir, "chart.svg")); err != nil {
 		t.Error(err)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -12,6 +13,14 @@ import (
 // socketCounters maps each TCP connection of a process to the payload bytes that the kernel has
 // sent on it. That includes TLS framing, but not TCP and IP headers.
 type socketCounters map[string]int64
+
+// needSocketCounters returns an error if readSockets cannot work here.
+func needSocketCounters(*bench) error {
+	if reason := missingProgram("ss"); reason != "" {
+		return errors.New(reason)
+	}
+	return nil
+}
 
 // readSockets returns the counters of a process.
 func readSockets(ctx context.Context, pid int) (socketCounters, error) {
