@@ -73,6 +73,9 @@ func writeCheckpoint(w *strings.Builder, c api.Checkpoint) {
 		}
 		line("why", why)
 	}
+	if c.Share != "" {
+		line("share", c.Share)
+	}
 	line("taken", formatTime(c.Taken))
 	if c.Expires == nil {
 		line("expires", "never")

@@ -52,7 +52,8 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 	}
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
-		if err := api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error { return out.add(c) }); err != nil {
+		err := api.OpConflicts.Call(ctx, svc, r, func(c api.Conflict) error { return out.add(c) })
+		if err := a.out.warnIfPartial(err); err != nil {
 			return err
 		}
 		return out.close()
@@ -71,7 +72,7 @@ func runConflicts(ctx context.Context, a *app, r api.ConflictsRequest) error {
 		}
 		return t.addTo(a.out.stdout, append(row, printable(c.Path))...)
 	})
-	if err != nil {
+	if err := a.out.warnIfPartial(err); err != nil {
 		return err
 	}
 	defer writeComingConflicts(ctx, a.out.stdout, svc, r.Folder)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -75,6 +76,7 @@ func confirmNow(ctx context.Context, a *app, svc api.Service, r api.GCRequest) (
 	if err != nil {
 		return "", err
 	}
+	list = slices.DeleteFunc(list, func(c api.Checkpoint) bool { return c.Share != "" }) // Those stay.
 	var text strings.Builder
 	for _, c := range list {
 		writeCheckpoint(&text, c)
@@ -202,6 +204,7 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if a.out.json {
 		return printJSON(a.out.stdout, s)
 	}
+	defer a.out.notice(s.Warning)
 	t := newTable("FOLDER", "FILES", "OLDER VERSIONS", "SAVED BY DEDUP", "SAVED BY COMPRESSION", "STORED")
 	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}
 	ended := false

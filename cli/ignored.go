@@ -19,7 +19,8 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	r := api.IgnoredRequest{Folder: o.folder}
 	if a.out.json {
 		out := jsonArray{w: a.out.stdout}
-		if err := api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error { return out.add(i) }); err != nil {
+		err := api.OpIgnored.Call(ctx, svc, r, func(i api.Ignored) error { return out.add(i) })
+		if err := a.out.warnIfPartial(err); err != nil {
 			return err
 		}
 		return out.close()
@@ -35,7 +36,7 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 		}
 		return t.addTo(a.out.stdout, cells...)
 	})
-	if err != nil {
+	if err := a.out.warnIfPartial(err); err != nil {
 		return err
 	}
 	if t == nil {

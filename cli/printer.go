@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"golang.org/x/term"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
 )
 
 // printer writes a command's results to stdout, and its messages and progress to stderr.
@@ -30,6 +32,15 @@ func (p *printer) notice(list ...string) {
 			fmt.Fprintln(p.messages(), printable(s))
 		}
 	}
+}
+
+// warnIfPartial turns the error of a list that only lacks some shares into a notice. It returns other errors.
+func (p *printer) warnIfPartial(err error) error {
+	if !api.IsPartial(err) {
+		return err
+	}
+	p.notice(api.ErrorText(err))
+	return nil
 }
 
 // colour reports whether output to w should be coloured.

@@ -363,12 +363,16 @@ func wrapPhrase(w *strings.Builder, head string, indent int, text string) {
 }
 
 func writeFreshness(w io.Writer, indent string, f api.Freshness) {
+	source := "the cluster"
+	if f.Shared {
+		source = "the folder's owner"
+	}
 	switch {
 	case f.Linearizable:
 	case f.LeaderContactS < 0:
-		fmt.Fprintf(w, "%sthis may be out of date: no contact with the cluster since startup\n", indent)
+		fmt.Fprintf(w, "%sthis may be out of date: no contact with %s since startup\n", indent, source)
 	case f.LeaderContactS > staleAfter.Seconds():
-		fmt.Fprintf(w, "%sthis may be out of date: last contact with the cluster was %s ago\n", indent, seconds(f.LeaderContactS))
+		fmt.Fprintf(w, "%sthis may be out of date: last contact with %s was %s ago\n", indent, source, seconds(f.LeaderContactS))
 	}
 }
 

@@ -23,6 +23,8 @@ type Checkpoint struct {
 	// Causes lists what the checkpoint holds back, oldest first.
 	Causes  []CheckpointCause  `json:"causes"`
 	Folders []CheckpointFolder `json:"folders"`
+	// Share is the name of the accepted share that the checkpoint belongs to, if it does.
+	Share string `json:"share,omitempty"`
 	// Error says why the checkpoint cannot be read. Folders is then empty.
 	Error string `json:"error,omitempty"`
 }

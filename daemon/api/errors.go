@@ -197,3 +197,9 @@ func HTTPStatus(c Code) int {
 	}
 	return http.StatusUnprocessableEntity
 }
+
+// IsPartial reports whether err only says that a list over all folders, which is otherwise complete, lacks
+// some accepted shares.
+func IsPartial(err error) bool {
+	return err != nil && AsError(err).Cause.Is(reason.SharesLeftOut)
+}

@@ -44,6 +44,8 @@ type Freshness struct {
 	// LeaderContactS is the number of seconds since the last contact with the leader. It is 0
 	// on the leader, and -1 if there has been no contact since startup.
 	LeaderContactS float64 `json:"leader_contact_s"`
+	// Shared is true for a folder that someone else shares. Its owner then stands for the leader.
+	Shared bool `json:"shared,omitempty"`
 }
 
 // NodeStatus describes the node that serves the request.

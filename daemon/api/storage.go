@@ -17,6 +17,8 @@ type Space struct {
 	Packs int64 `json:"packs_bytes"`
 	// Checkpoints counts this node's checkpoints. What only they hold is in Packs, but not in Folders.
 	Checkpoints int `json:"checkpoints"`
+	// Warning names the accepted shares that could not be measured, if there are any.
+	Warning string `json:"warning,omitempty"`
 }
 
 // FileSpace is the room that the older versions of a path take on this node. The path may no longer exist.

@@ -168,7 +168,7 @@ func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
 		Policy:       l.policy,
 	}
 	t.ReceiveOnly = l.receiveOnly()
-	t.Withholding = l.withholding(remote)
+	t.Withholding = l.opts.Guest.Withholding(remote)
 	if err := fn(t); err != nil {
 		return err
 	}

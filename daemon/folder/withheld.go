@@ -34,10 +34,9 @@ func (g *GuestPolicy) isUnsafeName(p id.Path, kind entry.Kind) bool {
 	return !meta.GuestMayChange(p, kind)
 }
 
-// withholding returns a policy that leaves out what this node must not install from the tree t. It is
-// not safe for concurrent use.
-func (e *Engine) withholding(t *history.Tree) reconcile.Withholding {
-	g := e.opts.Guest
+// Withholding returns a policy that leaves out what a guest must not write to its disk from the tree t.
+// It leaves out nothing if g is nil. The result is not safe for concurrent use.
+func (g *GuestPolicy) Withholding(t *history.Tree) reconcile.Withholding {
 	if g == nil {
 		return reconcile.Withholding{}
 	}
@@ -65,7 +64,7 @@ func (e *Engine) withholds(p id.Path, kind entry.Kind) bool {
 	}
 	v := e.ws.Machine.View()
 	defer v.Close()
-	return e.withholding(v.Entries(e.ws.ID)).Covers(p, kind)
+	return e.opts.Guest.Withholding(v.Entries(e.ws.ID)).Covers(p, kind)
 }
 
 // repositoryMarkers are the names that make a directory a Git repository.
@@ -103,7 +102,7 @@ func (e *Engine) countWithheld(ctx context.Context) {
 	view := e.ws.Machine.View()
 	defer view.Close()
 	head := view.Entries(e.ws.ID)
-	withholding := e.withholding(head)
+	withholding := e.opts.Guest.Withholding(head)
 	var found Withheld
 	var search func(id.Path, entry.ID)
 	search = func(dir id.Path, parent entry.ID) {

@@ -45,7 +45,7 @@ func (l *Library) openCheckpoint(name string) (_ *reader, release func(), err er
 	}
 	return &reader{
 		source: source, machine: machine, chunks: current.chunks, puller: current.puller,
-		leases: localLeases(current.chunks), views: current.views,
+		leases: localLeases(current.chunks), views: current.views, guest: current.guest,
 		hasCheckpoints: func() bool { return len(l.listCheckpoints()) > 1 },
 	}, release, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
@@ -42,6 +43,8 @@ type StoppedOptions struct {
 	Chunks      *chunks.Store
 	Checkpoints *checkpoint.Store
 	Sizes       CheckpointSizes
+	// Guest is described at Options.
+	Guest *folder.GuestPolicy
 }
 
 // NewStopped returns a Library for a node that is not running. It reads only local content.
@@ -52,7 +55,7 @@ func NewStopped(o StoppedOptions) (*Library, error) {
 	}
 	current := &reader{
 		source: source, self: o.Self, machine: o.Machine, local: o.Local, chunks: o.Chunks,
-		puller: noPeers{}, leases: localLeases(o.Chunks),
+		puller: noPeers{}, leases: localLeases(o.Chunks), guest: o.Guest,
 	}
 	return newLibrary(current, o.Checkpoints, o.Sizes), nil
 }

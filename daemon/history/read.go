@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // tree emits a summary followed by every entry under the target at a revision. With r.Hold, the
@@ -38,7 +39,18 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	info := api.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(), Notice: c.notice}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	purged := 0
+	withheld := 0
+	revision := history.Open(v.Rows(), f.ID, c.Revision)
+	defer revision.Close()
+	withholding := s.guest.Withholding(revision)
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
+		if withholding.Covers(x.Path, x.Entry.Kind) {
+			withheld++
+			if x.Path == p {
+				return reason.Because(reason.Explained, &reason.Reason{Code: reason.NotRestorable, Path: string(p)})
+			}
+			return ctx.Err()
+		}
 		if x.Purged {
 			purged++
 			if x.Path == p {
@@ -63,10 +75,16 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	if err != nil {
 		return err
 	}
+	if err := revision.Err(); err != nil {
+		return err
+	}
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
 		return s.notExistError(v, f, p, c.Revision)
 	}
 	info.Notice = s.notePurged(info.Notice, purged)
+	if withheld > 0 {
+		info.Notice = joinNotices(info.Notice, api.Message(&reason.Reason{Code: reason.LeftOutOfTree, Count: withheld}))
+	}
 	if r.Lease {
 		var release func()
 		info.Lease, release = s.views.add(s, v, f)
@@ -79,7 +97,11 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if x.Purged {
+		isWithheld := withholding.Covers(x.Path, x.Entry.Kind)
+		if err := revision.Err(); err != nil {
+			return err
+		}
+		if x.Purged || isWithheld {
 			return nil
 		}
 		it := api.TreeItem{State: pathState(v, f.ID, x)}

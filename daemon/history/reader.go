@@ -29,6 +29,8 @@ type reader struct {
 	views   *leasedViews // shared by the readers of a Library
 	// hasCheckpoints reports whether the node has any.
 	hasCheckpoints func() bool
+	// guest is nil unless the history is that of an accepted share.
+	guest *folder.GuestPolicy
 
 	cache viewCache
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
@@ -46,6 +47,8 @@ type Options struct {
 	// Checkpoints and Sizes may both be nil.
 	Checkpoints *checkpoint.Store
 	Sizes       CheckpointSizes
+	// Guest is set on the node of an accepted share. Trees then lack what its folder would withhold.
+	Guest *folder.GuestPolicy
 }
 
 // Service implements the history commands of a running node. It is safe for concurrent use.
@@ -69,6 +72,7 @@ func New(o Options) *Service {
 		chunks:  o.Chunks,
 		puller:  o.Puller,
 		leases:  o.Leases,
+		guest:   o.Guest,
 	}
 	return &Service{
 		Library: newLibrary(current, o.Checkpoints, o.Sizes),

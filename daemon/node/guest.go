@@ -42,6 +42,7 @@ func (n *node) guestRole(share *guest.Share) role {
 			up, down := n.peers.Limits()
 			link := guest.NewLink(guest.LinkOptions{
 				Share: share, Identity: n.ident, Machine: n.machine, Apply: apply, Limits: protocol.Limits{Up: up, Down: down}, Log: n.log,
+				Reserve: n.settings.Reserve,
 			})
 			notify := func(ctx context.Context) error {
 				return share.Notify(ctx, guest.Events{Changed: n.changes.Notify, RightsChanged: n.rightsChanged, Connected: n.peers.OriginChanged})
@@ -63,6 +64,16 @@ func (n *node) guestRole(share *guest.Share) role {
 		policy:       &folder.GuestPolicy{Trusted: settings.Trusted, Rights: share.Rights},
 		share:        share,
 	}
+}
+
+// stoppedPolicy returns the policy for reading the history in h while its node is not running, or nil if
+// that is a member's. If the share's settings cannot be read, the owner is not trusted.
+func stoppedPolicy(h home.Dir) *folder.GuestPolicy {
+	settings, err := guest.LoadSettings(string(h))
+	if errors.Is(err, guest.ErrNoShare) {
+		return nil
+	}
+	return &folder.GuestPolicy{Trusted: err == nil && settings.Trusted}
 }
 
 func (n *node) rightsChanged() {

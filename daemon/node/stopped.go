@@ -86,6 +86,7 @@ func (s *stoppedHistory) open() (api.Handlers, error) {
 	}
 	library, err := history.NewStopped(history.StoppedOptions{
 		Self: n.self, Machine: n.machine, Local: n.local, Chunks: n.chunks, Checkpoints: n.checkpoints, Sizes: sizes,
+		Guest: stoppedPolicy(n.home),
 	})
 	if err != nil {
 		return nil, errors.Join(err, n.closeStores())

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/quarantine"
@@ -46,7 +47,7 @@ type Notices struct {
 
 // Storage describes damage to this node's data and how it is being repaired.
 func (n *Notices) Storage() []*reason.Reason {
-	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.space(), n.Forecast())
+	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.refusedSaves(), n.space(), n.Forecast())
 	for _, r := range []*reason.Reason{n.Repair(), n.Purge(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
@@ -190,4 +191,19 @@ func pendingReason(p mappings.Pending) *reason.Reason {
 		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
 	}
 	return &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
+}
+
+// refusedSavesPeriod is how long the status says where refused versions were kept.
+const refusedSavesPeriod = 7 * 24 * time.Hour
+
+// refusedSaves says where the versions are that a share's owner has refused, until the user removes them.
+func (n *Notices) refusedSaves() []*reason.Reason {
+	var kept outbox.Kept
+	if _, err := n.Local.ReadNote(outbox.KeptNote, &kept); err != nil || time.Since(kept.At) > refusedSavesPeriod {
+		return nil
+	}
+	if _, err := os.Lstat(kept.Dir); err != nil {
+		return nil
+	}
+	return []*reason.Reason{{Code: reason.RefusedSavesKept, Path: kept.Dir, Count: kept.Versions}}
 }

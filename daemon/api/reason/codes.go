@@ -22,18 +22,27 @@ const (
 
 // States of a folder that someone else shares. Nodes has the owner's machine.
 const (
-	InSyncWithOwner     Code = "in_sync_with_owner"    // Nodes, Revision
-	AwaitingOwner       Code = "awaiting_owner"        // Nodes
-	SendingToOwner      Code = "sending_to_owner"      // Count
-	OwnerUnreachable    Code = "owner_unreachable"     // Nodes, Time
-	OwnerUnavailable    Code = "owner_unavailable"     // Nodes
-	OwnerIncompatible   Code = "owner_incompatible"    // Nodes
-	OwnerRevoked        Code = "owner_revoked"         // Nodes, Folder
-	OwnerShareExpired   Code = "owner_share_expired"   // Nodes
-	OwnerSuspended      Code = "owner_suspended"       // Nodes
-	OwnerRefuses        Code = "owner_refuses"         // Nodes, Folder
-	OwnerKeepsDiverging Code = "owner_keeps_diverging" // Nodes
-	OwnerSentInvalid    Code = "owner_sent_invalid"    // Nodes, Folder
+	InSyncWithOwner      Code = "in_sync_with_owner" // Nodes, Revision
+	AwaitingOwner        Code = "awaiting_owner"     // Nodes
+	SendingToOwner       Code = "sending_to_owner"   // Count
+	OwnerUnreachable     Code = "owner_unreachable"  // Nodes, Time
+	OwnerUnavailable     Code = "owner_unavailable"  // Nodes
+	NoRoomForShare       Code = "no_room_for_share"
+	ReadOnlyShareChanges Code = "read_only_share_changes" // Count, Folder
+	CreatedByReader      Code = "created_by_reader"
+	ChangedByReader      Code = "changed_by_reader"
+	DeletedByReader      Code = "deleted_by_reader"
+	RefusedSavesKept     Code = "refused_saves_kept"    // Path, Count
+	LeftOutOfTree        Code = "left_out_of_tree"      // Count
+	NotRestorable        Code = "not_restorable"        // Path
+	SharesLeftOut        Code = "shares_left_out"       // Detail
+	OwnerIncompatible    Code = "owner_incompatible"    // Nodes
+	OwnerRevoked         Code = "owner_revoked"         // Nodes, Folder
+	OwnerShareExpired    Code = "owner_share_expired"   // Nodes
+	OwnerSuspended       Code = "owner_suspended"       // Nodes
+	OwnerRefuses         Code = "owner_refuses"         // Nodes, Folder
+	OwnerKeepsDiverging  Code = "owner_keeps_diverging" // Nodes
+	OwnerSentInvalid     Code = "owner_sent_invalid"    // Nodes, Folder
 )
 
 // The state of a folder that syncs without a quorum.

@@ -12,6 +12,34 @@ var guestMessages = table{
 	},
 	reason.OwnerUnreachable: {text: "{nodes} cannot be reached (last contact {time:date})"},
 	reason.OwnerUnavailable: {text: "{nodes} cannot take changes until more of the owner's machines are online"},
+	reason.NoRoomForShare: {
+		text: "the owner's changes are not received because the disk with Lockstep's home directory is nearly full",
+		hint: "free some space, or lower the `free_space_reserve` setting; syncing then resumes",
+	},
+	reason.ReadOnlyShareChanges: {
+		text: "{count} local changes are not sent because the share is read-only",
+		one:  "1 local change is not sent because the share is read-only",
+		hint: "ask the owner for write access, or undo local changes with `lockstep folder revert {folder}`",
+	},
+	reason.CreatedByReader: {text: "it was created on this machine, and the share is read-only"},
+	reason.ChangedByReader: {text: "it was changed on this machine, and the share is read-only"},
+	reason.DeletedByReader: {text: "it was deleted on this machine, and the share is read-only"},
+	reason.RefusedSavesKept: {
+		text: "the owner refused some saves; {count} versions that you have since replaced or deleted are kept in {path}",
+		one:  "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",
+	},
+	reason.LeftOutOfTree: {
+		text: "{count} paths are left out, because symlinks and Git directories from the folder's owner could run programs here",
+		one:  "1 path is left out, because symlinks and Git directories from the folder's owner could run programs here",
+	},
+	reason.NotRestorable: {
+		text: "{path} is withheld, because symlinks and Git directories from the folder's owner could run programs here",
+		hint: "`lockstep cat` shows a file's content or a symlink's target",
+	},
+	reason.SharesLeftOut: {
+		text: "some shared folders are left out: {detail}",
+		hint: "name one in the command to ask it without a time limit",
+	},
 	reason.OwnerIncompatible: {
 		text: "{nodes} and this machine have versions of Lockstep that cannot share folders",
 		hint: "upgrade both; the files stay on this machine",

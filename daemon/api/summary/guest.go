@@ -34,3 +34,21 @@ func guestActivity(f api.FolderStatus, now time.Time) (out reasonList) {
 	}
 	return out
 }
+
+// isReader reports whether f is a share that this machine may not change.
+func isReader(f api.FolderStatus) bool { return f.Share != nil && !f.Share.Write }
+
+// readerCodes has a reader's wording for the changes of a receive-only machine.
+var readerCodes = map[reason.Code]reason.Code{
+	reason.CreatedLocally: reason.CreatedByReader,
+	reason.ChangedLocally: reason.ChangedByReader,
+	reason.DeletedLocally: reason.DeletedByReader,
+}
+
+// localOnlyCause returns the reason to show for a path in f.LocalOnly.
+func localOnlyCause(f api.FolderStatus, cause *reason.Reason) *reason.Reason {
+	if code, ok := readerCodes[cause.Code]; ok && isReader(f) {
+		return reason.New(code)
+	}
+	return cause
+}

@@ -371,6 +371,9 @@ func heldDeletions(f api.FolderStatus) (n int) {
 
 // localOnlyCode returns the reason that the folder's local-only changes are not committed.
 func localOnlyCode(f api.FolderStatus) reason.Code {
+	if f.Mode == "receive" && isReader(f) {
+		return reason.ReadOnlyShareChanges
+	}
 	if f.Mode == "receive" {
 		return reason.LocalOnlyChanges
 	}

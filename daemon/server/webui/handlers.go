@@ -219,6 +219,10 @@ func withChanges[In, Out any](node api.Service, op api.Stream[In, api.RollbackCh
 func (h handlers) conflicts(ctx context.Context, r api.ConflictsRequest) (*list[api.Conflict], error) {
 	conflicts := newList[api.Conflict](0)
 	err := api.OpConflicts.Call(ctx, h.node, r, conflicts.add)
+	if api.IsPartial(err) { // Each folder's own count still shows.
+		conflicts.More = true
+		return conflicts, nil
+	}
 	return conflicts, ignoreEnough(err)
 }
 

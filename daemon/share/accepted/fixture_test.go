@@ -23,6 +23,8 @@ type scripted struct {
 	hung  atomic.Bool
 	runs  atomic.Int32
 	crash chan error
+	// overrides has handlers by *api.Operation.
+	overrides sync.Map
 
 	mu      sync.Mutex // guards the fields below
 	status  api.Status
@@ -72,6 +74,9 @@ func (n *scripted) Do(ctx context.Context, c *api.Call) error {
 	if n.hung.Load() || c.Op.Live {
 		<-ctx.Done()
 		return ctx.Err()
+	}
+	if handle, ok := n.overrides.Load(c.Op); ok {
+		return handle.(func(context.Context, *api.Call) error)(ctx, c)
 	}
 	n.mu.Lock()
 	n.calls = append(n.calls, c.Op)

@@ -3,12 +3,11 @@ package accepted
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 )
@@ -104,29 +103,42 @@ func (r *router) wait(ctx context.Context, req api.WaitRequest) (api.WaitResult,
 		return api.OpWait.Call(ctx, r.own, req)
 	}
 	began := time.Now()
-	var mu sync.Mutex // guards res
-	var res api.WaitResult
-	group, ctx := errgroup.WithContext(ctx)
-	waitFor := func(node api.Service, req api.WaitRequest) {
-		group.Go(func() error {
-			part, err := api.OpWait.Call(ctx, node, req)
-			mu.Lock()
-			defer mu.Unlock()
-			res.Folders = append(res.Folders, part.Folders...)
-			res.Disconnected = append(res.Disconnected, part.Disconnected...)
-			res.Warnings = append(res.Warnings, part.Warnings...)
-			return err
-		})
+	shares := r.set.snapshot().shares
+	parts := make([]api.WaitResult, 1+len(shares))
+	failures := make([]error, len(parts))
+	var waiting sync.WaitGroup
+	waitFor := func(i int, node api.Service, req api.WaitRequest) {
+		waiting.Go(func() { parts[i], failures[i] = api.OpWait.Call(ctx, node, req) })
 	}
-	waitFor(r.own, req)
-	for _, s := range r.set.snapshot().shares {
+	waitFor(0, r.own, req)
+	for i, s := range shares {
 		// How many copies a share's history has is up to its owner.
-		waitFor(s, api.WaitRequest{Folder: s.name, Timeout: req.Timeout, All: req.All, Linearizable: req.Linearizable, Attempted: req.Attempted})
+		waitFor(1+i, s, api.WaitRequest{Folder: s.name, Timeout: req.Timeout, All: req.All, Linearizable: req.Linearizable, Attempted: req.Attempted})
 	}
-	err := group.Wait()
+	waiting.Wait()
+	var res api.WaitResult
+	for _, part := range parts {
+		res.Folders = append(res.Folders, part.Folders...)
+		res.Disconnected = append(res.Disconnected, part.Disconnected...)
+		res.Warnings = append(res.Warnings, part.Warnings...)
+	}
 	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
 	res.ElapsedS = time.Since(began).Seconds()
-	return res, err
+	return res, joinInLine(failures)
+}
+
+// joinInLine is like errors.Join, but keeps the text on one line. The first error decides the class.
+func joinInLine(failures []error) (joined error) {
+	for _, err := range failures {
+		switch {
+		case err == nil:
+		case joined == nil:
+			joined = err
+		default:
+			joined = fmt.Errorf("%w; %w", joined, err)
+		}
+	}
+	return joined
 }
 
 func (r *router) conflicts(ctx context.Context, req api.ConflictsRequest, emit func(api.Conflict) error) error {
@@ -140,12 +152,9 @@ func (r *router) conflicts(ctx context.Context, req api.ConflictsRequest, emit f
 	if err != nil || req.Folder != "" {
 		return err
 	}
-	for _, s := range r.answering(ctx) {
-		if err := api.OpConflicts.Call(ctx, s, req, emit); err != nil {
-			return err
-		}
-	}
-	return nil
+	return listShares(ctx, r.answering(ctx), emit, func(ctx context.Context, s *share, emit func(api.Conflict) error) error {
+		return api.OpConflicts.Call(ctx, s, req, emit)
+	})
 }
 
 func (r *router) ignored(ctx context.Context, req api.IgnoredRequest, emit func(api.Ignored) error) error {
@@ -153,12 +162,9 @@ func (r *router) ignored(ctx context.Context, req api.IgnoredRequest, emit func(
 	if err != nil || req.Folder != "" {
 		return err
 	}
-	for _, s := range r.answering(ctx) {
-		if err := api.OpIgnored.Call(ctx, s, req, emit); err != nil {
-			return err
-		}
-	}
-	return nil
+	return listShares(ctx, r.answering(ctx), emit, func(ctx context.Context, s *share, emit func(api.Ignored) error) error {
+		return api.OpIgnored.Call(ctx, s, req, emit)
+	})
 }
 
 func (r *router) space(ctx context.Context, req api.SpaceRequest) (api.Space, error) {
@@ -166,19 +172,58 @@ func (r *router) space(ctx context.Context, req api.SpaceRequest) (api.Space, er
 	if err != nil || req.Folder != "" {
 		return res, err
 	}
-	for _, s := range r.answering(ctx) {
-		part, err := api.OpSpace.Call(ctx, s, req)
-		if err != nil {
-			return res, err
-		}
+	add := func(part api.Space) error {
 		res.Folders = append(res.Folders, part.Folders...)
 		res.Largest = append(res.Largest, part.Largest...)
 		res.Packs += part.Packs
+		return nil
+	}
+	err = listShares(ctx, r.answering(ctx), add, func(ctx context.Context, s *share, emit func(api.Space) error) error {
+		part, err := api.OpSpace.Call(ctx, s, req)
+		if err != nil {
+			return err
+		}
+		return emit(part)
+	})
+	if api.IsPartial(err) {
+		res.Warning = api.ErrorText(err)
+	} else if err != nil {
+		return res, err
 	}
 	slices.SortStableFunc(res.Folders, func(a, b api.FolderSpace) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(res.Largest, func(a, b api.FileSpace) int { return cmp.Compare(b.Stored, a.Stored) })
 	res.Largest = res.Largest[:min(len(res.Largest), maxLargest)]
 	return res, nil
+}
+
+// checkpoints leaves out the shares that fail, because the list is needed most when something is damaged.
+func (r *router) checkpoints(ctx context.Context, req api.CheckpointsRequest) ([]api.Checkpoint, error) {
+	all, ownErr := api.OpCheckpoints.Call(ctx, r.own, req)
+	if req.Name != "" && ownErr == nil {
+		return all, nil
+	}
+	add := func(list []api.Checkpoint) error {
+		all = append(all, list...)
+		return nil
+	}
+	err := listShares(ctx, r.answering(ctx), add, func(ctx context.Context, s *share, emit func([]api.Checkpoint) error) error {
+		list, err := api.OpCheckpoints.Call(ctx, s, req)
+		if err != nil {
+			return err
+		}
+		for i := range list {
+			list[i].Share = s.name
+		}
+		return emit(list)
+	})
+	if err != nil && !api.IsPartial(err) {
+		return nil, err
+	}
+	if req.Name != "" && len(all) > 0 {
+		return all[:1], nil
+	}
+	slices.SortStableFunc(all, func(a, b api.Checkpoint) int { return a.Taken.Compare(b.Taken) })
+	return all, ownErr
 }
 
 // collect handles api.OpGC.

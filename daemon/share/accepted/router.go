@@ -35,6 +35,7 @@ func (set *Set) Route(own api.Service) api.Service {
 	api.OpIgnored.Handle(r.unnamed, r.ignored)
 	api.OpConflicts.Handle(r.unnamed, r.conflicts)
 	api.OpSpace.Handle(r.unnamed, r.space)
+	api.OpCheckpoints.Handle(r.unnamed, r.checkpoints)
 	api.OpGC.Handle(r.unnamed, r.collect)
 	api.OpVerify.Handle(r.unnamed, r.verify)
 	api.OpShares.Handle(r.unnamed, r.shares)

@@ -262,5 +262,6 @@ func (q Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshness
 			return api.Freshness{LeaderContactS: -1}, err
 		}
 	}
-	return api.Freshness{Linearizable: linearizable, LeaderContactS: time.Since(q.Share.Status().LastContact).Seconds()}, nil
+	age := time.Since(q.Share.Status().LastContact)
+	return api.Freshness{Linearizable: linearizable, LeaderContactS: age.Seconds(), Shared: true}, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -41,7 +42,9 @@ type LinkOptions struct {
 	// Apply is propose.Proposer.Do.
 	Apply  func(context.Context, meta.Command) (meta.Outcome, error)
 	Limits protocol.Limits
-	Log    *slog.Logger
+	// Reserve is the machine's setting. The feed pauses while less than twice that is free.
+	Reserve vfs.Reserve
+	Log     *slog.Logger
 }
 
 // Link keeps one of the owner's machines connected, and imports its feed into the mirror.
@@ -103,7 +106,7 @@ func (l *Link) run(ctx context.Context) error {
 			return err
 		}
 		pause := &l.retry
-		if l.share.get().isStopped() {
+		if l.share.get().isStopped() && !errors.Is(failure, errNoRoom) {
 			pause = &l.recheck
 		}
 		select {
@@ -126,6 +129,9 @@ func (l *Link) openMirror(ctx context.Context) error {
 		Machine: l.opts.Machine, Folder: settings.Folder, Trusted: settings.Trusted,
 		// A write outlasts its feed, so that the cursor does not move once the next one has begun.
 		Apply: func(_ context.Context, cmd meta.Command) (meta.Outcome, error) {
+			if l.lacksRoom() {
+				return meta.Outcome{}, errNoRoom
+			}
 			out, err := l.opts.Apply(ctx, cmd)
 			if err != nil {
 				return out, localError{err}
@@ -145,6 +151,9 @@ func (l *Link) attempt(ctx context.Context) error {
 	l.tried = nil
 	l.worked = false
 	l.takeRequests()
+	if l.share.get().failure == reason.NoRoomForShare && l.lacksRoom() {
+		return errNoRoom
+	}
 	failure := protocol.ErrUnreachable
 	var client *protocol.Client
 	for ctx.Err() == nil {
@@ -192,7 +201,7 @@ func isFinal(err error) bool {
 	if refusal, ok := errors.AsType[*protocol.Refusal](err); ok {
 		return refusal.Code != protocol.UnknownGuest
 	}
-	return isInvalid(err)
+	return isInvalid(err) || errors.Is(err, errNoRoom)
 }
 
 func isInvalid(err error) bool {
@@ -216,6 +225,8 @@ func (l *Link) conclude(failure error) error {
 		refused = refusal.Code
 	case isInvalid(failure):
 		refused = protocol.Invalid
+	case errors.Is(failure, errNoRoom):
+		cause = reason.NoRoomForShare
 	case errors.Is(failure, protocol.ErrIncompatible):
 		cause = reason.OwnerIncompatible
 	case errors.Is(failure, protocol.ErrUnavailable):

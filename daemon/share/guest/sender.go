@@ -72,13 +72,8 @@ var errNotYet = errors.New("an earlier save is being sent")
 // awaitDecision waits for the delivery of the lane's next proposal. It fails for a later one instead of
 // waiting for its turn, because the proposer withdraws that if an earlier one is refused.
 func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body meta.Body) error {
-	v := s.opts.Machine.View()
-	lane, err := v.Lane(s.opts.Self, s.folder)
-	if err := errors.Join(err, v.Close()); err != nil || sequence <= lane.Last {
+	if decided, err := s.checkTurn(sequence, body); err != nil || decided {
 		return err
-	}
-	if sequence > lane.Last+1 {
-		return errNotYet
 	}
 	d, err := s.deliveryOf(sequence, body)
 	if err != nil {
@@ -92,16 +87,52 @@ func (s *Sender) awaitDecision(ctx context.Context, sequence id.Sequence, body m
 	}
 }
 
-var errAfterRefusal = errors.New("the previous save was refused")
-
-// checkAccepted fails if a proposal was refused. The next one may build on it, so the lane must get the
-// chance to withdraw that.
-func (s *Sender) checkAccepted(v *meta.View, sequence id.Sequence) error {
-	outcome, _, err := v.Outcome(s.opts.Self, s.folder, sequence)
-	if err == nil && outcome.Kind == meta.Refused {
-		return errAfterRefusal
+// checkTurn fails unless a proposal may be delivered now, or has been decided.
+func (s *Sender) checkTurn(sequence id.Sequence, body meta.Body) (decided bool, err error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	lane, err := v.Lane(s.opts.Self, s.folder)
+	switch {
+	case err != nil:
+		return false, err
+	case sequence <= lane.Last:
+		return true, nil
+	case sequence > lane.Last+1:
+		return false, errNotYet
 	}
-	return err
+	cmd, err := body.Command()
+	if err != nil {
+		return false, err
+	}
+	return false, checkAccepted(sequence, cmd, func(earlier id.Sequence) (meta.Outcome, bool, error) {
+		return v.Outcome(s.opts.Self, s.folder, earlier)
+	})
+}
+
+var errAfterRefusal = errors.New("an earlier save was refused")
+
+// refusalReach exceeds the number of proposals that a lane sends at once. The lane itself holds back
+// those that follow a refusal at a greater distance.
+const refusalReach = 16
+
+// checkAccepted fails for a save that was queued behind one that the owner has refused. It may build on
+// that one, and the outbox is about to replace it with an empty command. Those pass, as do the saves that
+// were queued after the outbox had seen the refusal.
+func checkAccepted(sequence id.Sequence, cmd meta.Command, outcomeOf func(id.Sequence) (meta.Outcome, bool, error)) error {
+	save, ok := cmd.(meta.CommitCmd)
+	if !ok || len(meta.Edits(save)) == 0 {
+		return nil
+	}
+	for earlier := sequence - 1; earlier > save.Acked && sequence-earlier <= refusalReach; earlier-- {
+		outcome, _, err := outcomeOf(earlier)
+		if err != nil {
+			return err
+		}
+		if outcome.Reason == meta.ReasonOwnerRefused {
+			return errAfterRefusal
+		}
+	}
+	return nil
 }
 
 // deliveryOf starts a delivery, unless that has been done.

@@ -57,7 +57,7 @@ func (s state) link() (api.LinkState, reason.Code) {
 	switch {
 	case s.Refused != "":
 		return api.LinkStopped, reason.OwnerRefuses
-	case s.failure == reason.OwnerIncompatible:
+	case s.failure == reason.OwnerIncompatible, s.failure == reason.NoRoomForShare:
 		return api.LinkStopped, s.failure
 	case s.failure != "":
 		return api.LinkOffline, s.failure

@@ -259,7 +259,7 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 		if !ok {
 			break
 		}
-		if outcome.Reason == meta.ReasonOwnerRefused && len(p.changes) > 0 {
+		if outcome.Reason == meta.ReasonOwnerRefused {
 			if err := o.withdraw(); err != nil {
 				return nil, err
 			}

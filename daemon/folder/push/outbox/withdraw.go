@@ -13,7 +13,7 @@ import (
 
 // When a folder's owner refuses a guest's save, that save and all later ones are withdrawn: the synced
 // tree goes back to the versions that they were based on. The disk stays as it is, so whatever they had
-// changed counts as a local change again.
+// changed counts as a local change again. Versions that only the queue has are first copied aside.
 
 // Refusal is a change in a save that the owner has refused.
 type Refusal struct {
@@ -48,6 +48,12 @@ func CostOf(old, next entry.Entry) int64 {
 // that do nothing. It can be repeated after a crash.
 func (o *Outbox) withdraw() error {
 	saves := slices.DeleteFunc(slices.Clone(o.proposals), func(p *proposal) bool { return len(p.changes) == 0 })
+	if len(saves) == 0 {
+		return nil
+	}
+	if err := o.keepReplaced(saves); err != nil {
+		return err
+	}
 	if err := o.noteRefusals(saves[0]); err != nil {
 		return err
 	}
