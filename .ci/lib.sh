@@ -26,8 +26,8 @@ readonly GATE_TESTS=(
 
 # The concurrent packages that .ci/run tests with the race detector. .ci/soak covers the others.
 readonly GATE_RACE_PACKAGES=(
-  ./daemon/node ./daemon/network/... ./daemon/folder/push/...
-  ./daemon/storage/keeper ./daemon/server ./internal/test/scenario ./watcher
+  ./daemon/network/... ./daemon/folder/push/... ./daemon/share/host ./daemon/share/protocol
+  ./daemon/storage/keeper ./daemon/server ./watcher
 )
 
 tmp=$(mktemp -d)
