@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 )
 
@@ -93,6 +94,9 @@ func newCluster(t *testing.T, change ...func(*harness.Options)) *harness.Cluster
 		if err := c.Close(); err != nil {
 			t.Errorf("close the cluster: %v", err)
 		}
+		if err := waitSharesExit(c); err != nil {
+			t.Error(err)
+		}
 		if t.Failed() {
 			for _, n := range c.Nodes {
 				t.Logf("log tail of %s:\n%s", n.Name, n.Tail(30))
@@ -113,6 +117,25 @@ func newCluster(t *testing.T, change ...func(*harness.Options)) *harness.Cluster
 		}
 	})
 	return c
+}
+
+// waitSharesExit waits for the processes of accepted shares, which still write to their homes after their
+// daemon has been killed.
+func waitSharesExit(c *harness.Cluster) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	return harness.Until(ctx, "the processes of shares to exit", func() error {
+		for _, n := range c.Nodes {
+			dir := filepath.Join(n.Home, home.SharesDir)
+			shares, _ := os.ReadDir(dir) // Most nodes have none.
+			for _, share := range shares {
+				if locked, _ := home.Dir(filepath.Join(dir, share.Name())).Locked(); locked {
+					return fmt.Errorf("share %s on %s is running", share.Name(), n.Name)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // startCluster starts n nodes named a, b, c and so on that sync the test folder. With three or
