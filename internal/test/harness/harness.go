@@ -172,6 +172,10 @@ func (c *Cluster) PartitionBetween(a, b *Node, m PartitionMode) error {
 	return c.net.partitionBetween(a.Name, b.Name, m)
 }
 
+// RefuseOutsiders resets the connections to n from processes that are not the cluster's daemons, such
+// as guests, until Heal is called.
+func (c *Cluster) RefuseOutsiders(n *Node) error { return c.net.partitionBetween("", n.Name, Reset) }
+
 // Heal removes all partitions.
 func (c *Cluster) Heal() { c.net.healAll() }
 
