@@ -264,6 +264,8 @@ components:
             - "null"
         name:
           type: string
+        share:
+          type: string
         size:
           format: int64
           type:
@@ -1513,6 +1515,8 @@ components:
           format: double
           type: number
         linearizable:
+          type: boolean
+        shared:
           type: boolean
       type: object
     Guest:
@@ -3393,6 +3397,8 @@ components:
         packs_bytes:
           format: int64
           type: integer
+        warning:
+          type: string
       type: object
     SpaceRequest:
       additionalProperties: false
