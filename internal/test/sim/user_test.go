@@ -58,6 +58,7 @@ func read(f vfs.FS, p id.Path) (string, bool) {
 func (u *user) retireWrites(p id.Path) {
 	if p != "" {
 		u.dropGroups(p)
+		u.followMoveTo(p)
 	}
 	f := u.m.disk.Plain()
 	for q, n := range u.writes {
@@ -70,6 +71,26 @@ func (u *user) retireWrites(p id.Path) {
 			u.required[n.text] = fmt.Sprintf("%s: the node removed it from %s", u.m.name, q)
 		case n.safe || u.m.uptimeSince(n.at) >= captureTime:
 			u.required[n.text] = fmt.Sprintf("%s: unchanged at %s since %s", u.m.name, q, n.at.Format("15:04:05.000"))
+		}
+	}
+}
+
+// followMoveTo tracks a write at p if the node has renamed its file to that. Otherwise the node would be
+// blamed when the user changes p before the write has been captured.
+func (u *user) followMoveTo(p id.Path) {
+	f := u.m.disk.Plain()
+	text, exists := read(f, p)
+	if _, tracked := u.writes[p]; tracked || !exists {
+		return
+	}
+	for from, write := range u.writes {
+		if write.text != text {
+			continue
+		}
+		if left, _ := read(f, from); left != text {
+			delete(u.writes, from)
+			u.writes[p] = write
+			return
 		}
 	}
 }
