@@ -108,7 +108,8 @@ for 30 days with "lockstep folder restore". After that its history is erased. To
 erase it sooner, run "lockstep folder destroy". Its shares end for good.
 
 To get back a folder that someone else shares, you need a new invitation. It is
-not removed while the owner lacks some of your changes, unless you use --force.`,
+not removed while changes are waiting to be sent, unless you use --force. Changes
+that a read-only or revoked share cannot send do not count. They stay in your files.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderRm(cmd.Context(), a, api.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, Force: force, DryRun: dryRun})
@@ -143,6 +144,9 @@ func runFolderRm(ctx context.Context, a *app, r api.FolderRemoveRequest) error {
 	}
 	_, err = fmt.Fprintf(a.out.stdout, format, res.Name)
 	printGuestsOfRemoved(a.out.stdout, res)
+	if res.Unsent > 0 {
+		fmt.Fprintf(a.out.stdout, "the owner does not have %s that you made in %s\n", plural(uint64(res.Unsent), "change", "changes"), printable(res.Path))
+	}
 	if res.Archive != "" {
 		fmt.Fprintf(a.out.stdout, "this machine's history of it is kept in %s, which you can delete\n", printable(res.Archive))
 	}

@@ -352,6 +352,8 @@ func runRollback(ctx context.Context, a *app, r api.RollbackRequest) error {
 	case res.Local:
 		_, err = fmt.Fprintf(a.out.stdout, "rolled back %s to revision %s: %s changed on this machine and queued to sync\nundo: lockstep rollback %s@%s\n",
 			source, target, n, source, api.FormatRevision(res.Previous))
+	case unchanged && res.Skipped > 0:
+		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s by a guest\n", source, target)
 	case unchanged && res.Purged > 0:
 		_, err = fmt.Fprintf(a.out.stdout, "nothing in %s can be rolled back to revision %s: the content of every file that differs was purged\n", source, target)
 	case unchanged:

@@ -267,6 +267,7 @@ func runUndelete(ctx context.Context, a *app, r api.UndeleteRequest) error {
 	if res.Purged > 0 {
 		a.out.notice(fmt.Sprintf("skipped %s", plural(res.Purged, "purged file", "purged files")))
 	}
+	a.out.notice(res.Notice)
 	if res.Held > 0 {
 		a.out.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `lockstep folder revert %s`", count(res.Held), res.Folder))
 	}

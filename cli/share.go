@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -179,7 +180,8 @@ func newShareSetCommand(a *app) *cobra.Command {
 		Use:   "set FOLDER NAME",
 		Short: "Change a guest's rights, quota or expiry",
 		Long: `Change the share of FOLDER with the guest NAME. What you do not name stays as it
-is. A guest whose share has expired continues if you extend it.
+is. A guest whose share has expired continues if you extend it. After --write,
+the changes that the guest made while it could only read are sent too.
 
 Removing a machine suspends the shares that it created or last changed, and
 "lockstep recover" suspends all shares. Use --resume for those you still want.`,
@@ -238,6 +240,9 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 		return printJSON(a.out.stdout, g)
 	}
 	fmt.Fprintf(a.out.stdout, "%s is shared with %s: %s\n", g.Folder, g.Name, shareTerms(g))
+	if r.Write != nil && g.Write && g.Accepted {
+		fmt.Fprintf(a.out.stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)
+	}
 	return printShareAdvice(a.out.stdout, []api.Guest{g})
 }
 
@@ -400,6 +405,10 @@ func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
 	if s == nil {
 		return
 	}
+	if isRevoked(f) {
+		wrapPhrase(w, indent, len(indent), fmt.Sprintf("was shared by %q", s.Owner))
+		return
+	}
 	text := fmt.Sprintf("shared by %q, %s", s.Owner, accessLabel(s.Write))
 	if s.Write && s.Quota > 0 {
 		text += ", " + usageLabel(s.Used, s.Quota) + " used"
@@ -408,6 +417,11 @@ func writeSharing(w *strings.Builder, indent string, f api.FolderStatus) {
 		text += ", until " + formatMinute(s.Expires)
 	}
 	wrapPhrase(w, indent, len(indent), text)
+}
+
+// isRevoked reports whether f is a share that its owner has ended for good.
+func isRevoked(f api.FolderStatus) bool {
+	return f.Share != nil && f.Share.Cause.Is(reason.OwnerRevoked)
 }
 
 // listNames joins names, and abbreviates a long list.

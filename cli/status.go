@@ -306,7 +306,10 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 	if len(f.Held) > 0 {
 		wrapPhrase(w, "  ", 2, fmt.Sprintf("commit the deletions with `lockstep folder allow %s`, or restore the files with `lockstep folder revert %s`", f.Name, f.Name))
 	}
-	if len(f.LocalOnly) > 0 && f.Mode != "receive" {
+	if len(f.LocalOnly) > 0 && isRevoked(f) {
+		fmt.Fprintf(w, "\nchanges in %s that the owner does not have, and that stay on this machine:\n", f.Name)
+		printPaths(w, f.LocalOnly)
+	} else if len(f.LocalOnly) > 0 && f.Mode != "receive" {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `lockstep folder allow %s`, or restore them with `lockstep folder revert %s`):", f.Name, f.Name, f.Name))
 		printPaths(w, f.LocalOnly)
 	} else if len(f.LocalOnly) > 0 {

@@ -81,6 +81,8 @@ type FolderRemoveResult struct {
 	HistoryDir string `json:"history_dir,omitempty"`
 	// Archive is where this machine's history of a folder that someone else shared is kept.
 	Archive string `json:"archive,omitempty"`
+	// Unsent counts the local changes that the owner of such a folder does not have, as far as is known.
+	Unsent int `json:"unsent,omitempty"`
 	// Guests names those with whom the folder is shared. Their shares end only if Everywhere is true.
 	Guests []string `json:"guests,omitempty"`
 }

@@ -322,6 +322,9 @@ type RollbackResult struct {
 	Local bool `json:"local,omitempty"`
 	// Purged counts the files that differ, but are skipped because their content was purged.
 	Purged int `json:"purged,omitempty"`
+	// Skipped counts the topmost paths that a guest leaves alone, because only the owner can change them.
+	// Notice names them.
+	Skipped uint64 `json:"skipped,omitempty"`
 	// Counts is the number of changes by action. It is set only in a dry run.
 	Counts map[string]uint64 `json:"counts,omitempty"`
 	// Notice is set if a different revision was used than the one requested, for example

@@ -88,5 +88,6 @@ type Save struct {
 	// Queued is its name, such as "queued~hq3k2m9x1a", while it is not committed.
 	Queued string `json:"queued,omitempty"`
 	// Carrier is the machine that added it to history, or has it queued, if that is not its author.
+	// It is empty for the saves of guests.
 	Carrier string `json:"carrier,omitempty"`
 }

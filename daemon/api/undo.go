@@ -45,10 +45,11 @@ type SkipReason string
 
 // The reasons for leaving a path alone.
 const (
-	SkipChanged   SkipReason = "changed"   // it has changed since
-	SkipOccupied  SkipReason = "occupied"  // something else is in its old place
-	SkipNotEmpty  SkipReason = "not_empty" // the directory has contents that stay
-	SkipPurged    SkipReason = "purged"    // its earlier content was purged
-	SkipPruned    SkipReason = "pruned"    // its earlier version was pruned
-	SkipUntracked SkipReason = "untracked" // the revision only started or stopped syncing it
+	SkipChanged   SkipReason = "changed"    // it has changed since
+	SkipOccupied  SkipReason = "occupied"   // something else is in its old place
+	SkipNotEmpty  SkipReason = "not_empty"  // the directory has contents that stay
+	SkipPurged    SkipReason = "purged"     // its earlier content was purged
+	SkipPruned    SkipReason = "pruned"     // its earlier version was pruned
+	SkipUntracked SkipReason = "untracked"  // the revision only started or stopped syncing it
+	SkipOwnerOnly SkipReason = "owner_only" // a guest cannot change it, or something in it
 )

@@ -190,7 +190,11 @@ func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
 	if n := publicNumber(v, c.Folder, c.Revision); api.IsQueued(n) {
 		save.Queued = api.FormatRevision(n)
 	}
-	if !c.Carrier.IsZero() {
+	if c.Carrier.IsZero() {
+		return save
+	}
+	// Every save by a guest arrives through a member, so that is not worth showing.
+	if isGuest, err := v.IsGuest(c.Node); err != nil || !isGuest {
 		save.Carrier = s.source.nodeName(c.Carrier)
 	}
 	return save

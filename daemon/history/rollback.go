@@ -72,6 +72,14 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
 	}
+	if limits := s.guestLimits(v, f.ID, e); limits != nil {
+		if changes, err = limits.limitRollback(changes, c.Revision); err != nil {
+			return res, err
+		}
+		skipped, notice := limits.report()
+		res.Skipped = skipped
+		res.Notice = joinNotices(res.Notice, notice)
+	}
 	// No command copies from another path.
 	copiesLocally := c.path != p && e != nil && e.SendsEdits() && !r.DryRun
 	if offline || copiesLocally {

@@ -99,6 +99,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	}
 	plan.offline = offline
 	plan.view = v
+	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
 	plan.res.Previous = publicNumber(v, f.ID, head.Revision)
 	self, _, err := v.At(f.ID, p, head.Revision)
@@ -119,6 +120,9 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	})
 	if err != nil {
 		return plan.res, err
+	}
+	if plan.limits != nil {
+		plan.res.Skipped, plan.res.Notice = plan.limits.report()
 	}
 	if self.To != "" && len(plan.paths) == 0 {
 		return plan.res, s.notExistError(v, f, p, head.Revision)
@@ -200,6 +204,7 @@ type undeletePlan struct {
 	target id.Path
 	root   string // the folder's directory, or "" if this node does not sync it
 	emit   func(api.RollbackChange) error
+	limits *guestLimits // nil except on a guest
 
 	dirs  map[id.Path]*plannedDir
 	paths []deletion
@@ -250,6 +255,10 @@ func (u *undeletePlan) add(x meta.Version) error {
 	}
 	if d.commit.SavedAt().Before(since) {
 		u.res.Older++
+		return nil
+	}
+	if u.limits != nil && u.limits.forbidsRestoring(x.Path, d.last.Entry, d.until) {
+		u.limits.left[x.Path] = true
 		return nil
 	}
 	isDir := d.last.Entry.Kind == entry.Dir
@@ -379,7 +388,7 @@ func (u *undeletePlan) checkTarget(x meta.Version) error {
 		return nil
 	case u.res.Occupied > 0:
 		return reason.Errorf(reason.UndeleteObstructed, "undelete %s: another file is in its place or in that of a parent directory", name)
-	case u.res.Older > 0:
+	case u.res.Older > 0, u.res.Skipped > 0:
 		return nil
 	}
 	return reason.Errorf(reason.NotInHistory, "undelete %s: it was forgotten, or its last version was pruned", name).

@@ -82,6 +82,9 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	res.Node = s.source.nodeName(undone.Node)
 
 	plan := planUndo(selector.tree, changes)
+	if limits := s.guestLimits(v, f.ID, e); limits != nil {
+		limits.limitUndo(plan)
+	}
 	list := plan.describe()
 	res.Warning = plan.warning()
 	if err := plan.tree.Err(); err != nil {

@@ -34,6 +34,8 @@ const (
 	DeletedByReader      Code = "deleted_by_reader"
 	RefusedSavesKept     Code = "refused_saves_kept"    // Path, Count
 	LeftOutOfTree        Code = "left_out_of_tree"      // Count
+	LeftToOwner          Code = "left_to_owner"         // Count, Detail (the first paths)
+	NotSentToOwner       Code = "not_sent_to_owner"     // Count, Folder
 	NotRestorable        Code = "not_restorable"        // Path
 	SharesLeftOut        Code = "shares_left_out"       // Detail
 	OwnerIncompatible    Code = "owner_incompatible"    // Nodes

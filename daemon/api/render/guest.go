@@ -32,6 +32,14 @@ var guestMessages = table{
 		text: "{count} paths are left out, because symlinks and Git directories from the folder's owner could run programs here",
 		one:  "1 path is left out, because symlinks and Git directories from the folder's owner could run programs here",
 	},
+	reason.LeftToOwner: {
+		text: "{count} paths are left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one: {detail}",
+		one:  "{detail} is left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one",
+	},
+	reason.NotSentToOwner: {
+		text: "{count} local changes have not been sent (see `lockstep log {folder}`)",
+		one:  "1 local change has not been sent (see `lockstep log {folder}`)",
+	},
 	reason.NotRestorable: {
 		text: "{path} is withheld, because symlinks and Git directories from the folder's owner could run programs here",
 		hint: "`lockstep cat` shows a file's content or a symlink's target",

@@ -44,7 +44,7 @@ var pathMessages = table{
 	},
 	reason.GuestMayNotChange: {
 		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files named HEAD, or move a directory that has an ignore file",
-		hint: "to keep it only here, add a rule to .lockstep/ignore; `lockstep folder revert {folder}` restores the owner's version",
+		hint: "if you created it, move it out of the folder, or add a rule to .lockstep/ignore and then pause and resume the folder; otherwise put it back as it was (`lockstep cat {folder}:PATH` prints the owner's version)",
 	},
 	reason.ExceedsQuota: {
 		text: "the change was not sent, because it does not fit in what is left of your quota",

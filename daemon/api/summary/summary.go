@@ -20,7 +20,11 @@ const BehindTime = time.Hour
 // main activity. The rest give progress and conditions that need attention.
 func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Reason {
 	if f.State == api.StateHalted {
-		return append(reasonList{haltReason(f)}, peerProblems(f.Nodes)...)
+		out := reasonList{haltReason(f)}
+		if f.Share != nil {
+			out.addCount(reason.NotSentToOwner, f.Name, sendableChanges(f))
+		}
+		return append(out, peerProblems(f.Nodes)...)
 	}
 	if f.Share != nil {
 		return slices.Concat(guestActivity(f, now), conditions(f))

@@ -56,6 +56,7 @@ func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (
 			return res, err
 		}
 	}
+	res.Unsent = s.report(ctx).folder.LocalChanges
 	if req.DryRun {
 		return res, nil
 	}

@@ -73,7 +73,9 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
     plan.result.changes === 0
       ? plan.result.purged
         ? html`<p>Nothing would change, because every file that differs was purged. <${Sentence} text=${plan.result.notice} /></p>`
-        : html`<p>Nothing would change, because ${name} already matches that revision.</p>`
+        : plan.result.skipped
+          ? html`<p>Nothing would change. <${Sentence} text=${plan.result.notice} /></p>`
+          : html`<p>Nothing would change, because ${name} already matches that revision.</p>`
       : html`<p>
             <${Sentence} text=${plan.result.notice} />This changes ${count(plan.result.changes, "item")} on every
             machine. You can undo it.
@@ -96,5 +98,6 @@ export async function recover(folder, path) {
   const { result } = await call("undelete", { target: target(folder, path) });
   if (result.changes === 0 && result.occupied > 0)
     throw new Error("another file is in its place; rename that file first");
+  if (result.changes === 0 && result.skipped > 0) throw new Error(result.notice);
   report(`Recovered ${display(baseName(path))}`, folder, path, result);
 }

@@ -17,6 +17,7 @@ const skipReasons = {
   purged: "its earlier content was purged",
   pruned: "its earlier version was pruned",
   untracked: "this revision only started or stopped syncing it",
+  owner_only: "a guest cannot change it, or something in it",
 };
 
 /** plannedChange shows one item of a dry run. */
