@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -139,10 +140,29 @@ func (e *episode) expire() bool {
 	return e.last.IsZero()
 }
 
-// isTemporary reports whether a file was written after start and while others were being deleted, as
-// in a spool directory. A mass deletion removes what existed when it began.
-func (e *episode) isTemporary(r local.Row, start time.Time) bool {
-	return !e.began.IsZero() && r.Stat.CTime > max(e.began.UnixNano(), start.UnixNano())
+// isTemporary reports whether a program on this machine wrote a file after start and while others were
+// being deleted, as in a spool directory. A mass deletion removes what existed when it began.
+func (g *Guard) isTemporary(r local.Row, start time.Time) bool {
+	isRecent := !g.began.IsZero() && r.Stat.CTime > max(g.began.UnixNano(), start.UnixNano())
+	return isRecent && g.isOwn(r.ID)
+}
+
+// isOwn reports whether an entry's latest version came from this machine's disk. The time of any other
+// file only says when it was installed. It returns false if history cannot be read.
+func (g *Guard) isOwn(e entry.ID) bool {
+	v := g.ws.Machine.View()
+	defer v.Close()
+	remote := v.Entries(g.ws.ID)
+	revision := remote.Revision(e)
+	if revision == 0 { // It is still queued.
+		return remote.Err() == nil
+	}
+	c, _, err := v.Commit(g.ws.ID, revision)
+	if err != nil || c.Origin != meta.OriginEdit {
+		return false
+	}
+	own, err := v.SameNode(g.ws.Self, c.Node)
+	return err == nil && own
 }
 
 func (g *Guard) needsCount(deleted, backlog int) bool {

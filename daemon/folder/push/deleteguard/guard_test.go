@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -26,6 +27,8 @@ type folder struct {
 	ws    *workspace.Workspace
 	fs    vfs.FS
 	guard *deleteguard.Guard
+	// history has only what commit adds.
+	history *historytest.Fixture
 }
 
 func (f folder) must(errs ...error) {
@@ -62,6 +65,26 @@ func (f folder) fill(format string, n int) (paths []id.Path) {
 		f.write(p, p.Base())
 		f.track(p, entry.File, id.Sum([]byte(p.Base())))
 		paths = append(paths, p)
+	}
+	return paths
+}
+
+// commit is like fill, but the files are in history, as saves of the fixture's machine.
+func (f folder) commit(format string, n int) (paths []id.Path) {
+	for i := range n {
+		p := id.Path(fmt.Sprintf(format, i))
+		paths = append(paths, p)
+		// A large commit would be compressed, by an encoder that cannot be shared between bubbles.
+		f.history.Commit(fmt.Sprintf("put %s %s", p, p))
+	}
+	v := f.ws.Machine.View()
+	defer v.Close()
+	remote := v.Entries(f.ws.ID)
+	for _, p := range paths {
+		e, _ := remote.Child(entry.Location{Name: p.Base()})
+		f.write(p, p.Base())
+		row := local.Row{ID: e, Entry: remote.Head(e).Entry, Stat: vfs.Stat{Kind: vfs.File, CTime: time.Now().UnixNano()}}
+		f.record(reconcile.Update{Path: p, New: row})
 	}
 	return paths
 }
@@ -119,6 +142,17 @@ var cases = map[string]func(f folder, all []id.Path){
 		}
 		f.review(f.unlink(all), 0, "held")
 	},
+	"spool that is in history": func(f folder, all []id.Path) {
+		f.review(f.unlink(all[:1]), 0, "immediate")
+		time.Sleep(time.Second)
+		f.review(f.unlink(f.commit("a%d", 120)), 0, "immediate")
+	},
+	"just installed from another machine": func(f folder, all []id.Path) {
+		f.ws.Self = id.Node{0xb}
+		f.review(f.unlink(all[:1]), 0, "immediate")
+		time.Sleep(time.Second)
+		f.review(f.unlink(f.commit("a%d", 120)), 0, "held")
+	},
 	"branch switch": func(f folder, all []id.Path) {
 		f.fill("other/%038x", 90)
 		f.review(f.unlink(all), 0, "immediate")
@@ -161,12 +195,13 @@ func TestReview(t *testing.T) {
 	for name, run := range cases {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				ws := &workspace.Workspace{ID: id.Folder{1}, Root: t.TempDir(), OpenRoot: vfs.OpenReal, Log: slog.New(slog.DiscardHandler)}
-				f := folder{T: t, ws: ws, guard: deleteguard.New(ws, func() {})}
+				h := historytest.New(t)
+				ws := &workspace.Workspace{
+					ID: h.Folder, Root: t.TempDir(), Self: h.Self, Machine: h.Machine, Local: h.Local,
+					OpenRoot: vfs.OpenReal, Log: slog.New(slog.DiscardHandler),
+				}
+				f := folder{T: t, ws: ws, guard: deleteguard.New(ws, func() {}), history: h}
 				var err error
-				ws.Local, err = local.Open("local", local.Options{InMemory: true})
-				f.must(err)
-				defer ws.Local.Close()
 				f.fs, err = vfs.OpenReal(ws.Root)
 				f.must(err)
 				defer f.fs.Close()
