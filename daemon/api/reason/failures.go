@@ -227,6 +227,7 @@ const (
 // Failures of commands that create, change or accept shares.
 const (
 	ShareHasFiles   Code = "share_has_files"
+	ShareInPlace    Code = "share_in_place" // Folder
 	ShareUnsent     Code = "share_unsent"
 	AcceptJoinToken Code = "accept_join_token"
 	NoSuchGuest     Code = "no_such_guest"

@@ -33,6 +33,8 @@ type plan struct {
 	root    string
 	// missing lists the directories to create for root, innermost first.
 	missing []string
+	// replaces is the revoked share that has root now, or nil.
+	replaces *share
 }
 
 // accept handles api.OpShareAccept.
@@ -62,6 +64,11 @@ func (r *router) accept(ctx context.Context, req api.ShareAcceptRequest) (api.Sh
 		return res, reason.Errorf(reason.ShareHasFiles, "accept share: %s already has files, which the owner could receive", p.root)
 	}
 
+	if p.replaces != nil {
+		if _, err := r.set.giveUp(p.replaces); err != nil {
+			return res, fmt.Errorf("accept share: %w", err)
+		}
+	}
 	settings, err := r.redeem(ctx, p, req)
 	if err != nil {
 		return res, err
@@ -87,27 +94,48 @@ func (r *router) plan(ctx context.Context, token protocol.Token, req api.ShareAc
 	_, err := os.Lstat(string(p.home))
 	p.isRetry = err == nil
 
+	if p.root, p.missing, err = realPath(string(req.Path)); err != nil {
+		return p, fmt.Errorf("accept share: %w", err)
+	}
+	if p.replaces, err = now.revokedAt(p.root); err != nil {
+		return p, err
+	}
 	taken := r.ownNames(ctx)
-	for _, s := range now.shares {
-		taken = append(taken, s.name)
+	for _, other := range now.places(p.replaces) {
+		taken = append(taken, other.name)
 	}
 	if p.name, err = chooseName(req.Name, token, taken); err != nil {
 		return p, err
 	}
-	if p.root, p.missing, err = realPath(string(req.Path)); err != nil {
-		return p, fmt.Errorf("accept share: %w", err)
+	if req.Name == "" && p.replaces != nil && !slices.Contains(taken, p.replaces.name) {
+		p.name = p.replaces.name
 	}
-	if err := r.checkShareRoot(p.root, nil); err != nil {
+	if err := r.checkShareRoot(p.root, p.replaces); err != nil {
 		return p, fmt.Errorf("accept share: %w", err)
 	}
 	// guest.Accept makes these checks itself. After an earlier attempt, the directory may have its marker.
-	if req.DryRun && len(p.missing) == 0 && !p.isRetry {
+	if req.DryRun && len(p.missing) == 0 && !p.isRetry && p.replaces == nil {
 		folder := manager.FirstFolder{Home: r.set.opts.Home, Name: p.name, Root: p.root, Only: req.Only}
 		if err := folder.Check(ctx); err != nil {
 			return p, fmt.Errorf("accept share: %w", err)
 		}
 	}
 	return p, nil
+}
+
+// revokedAt returns the share whose directory is root, or nil. It fails if that share could still continue.
+func (sn snapshot) revokedAt(root string) (*share, error) {
+	for _, s := range sn.shares {
+		if s.path() != root {
+			continue
+		}
+		settings, err := guest.LoadSettings(string(s.home))
+		if err == nil && settings.Refused == protocol.Revoked {
+			return s, nil
+		}
+		return nil, reason.Because(reason.Explained, &reason.Reason{Code: reason.ShareInPlace, Folder: s.name})
+	}
+	return nil, nil
 }
 
 // chooseName returns the name that the user wants, or else a free one that resembles the owner's.

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
@@ -66,21 +67,32 @@ func (f sharedFolder) remove(ctx context.Context, req api.FolderRemoveRequest) (
 	if set.snapshot().named(s.name) != s {
 		return res, reason.Errorf(reason.UnknownFolder, "there is no folder %q", s.name)
 	}
+	var err error
+	res.Archive, err = set.giveUp(s)
+	return res, err
+}
+
+// giveUp stops a share for good, frees its directory, and returns where its home is archived. The caller
+// holds changeMu.
+func (set *Set) giveUp(s *share) (archive string, err error) {
 	s.stop()
 	set.drop(s)
-	archive, err := s.archive(set.opts.Home)
+	archive, err = s.archive(set.opts.Home)
 	if err != nil {
 		set.start(s.home)
-		return res, fmt.Errorf("remove folder: %w", err)
+		return "", fmt.Errorf("remove folder: %w", err)
 	}
-	res.Archive = archive
-	if folder.CheckRoot(res.Path, s.folder) != nil {
-		return res, nil // The directory is gone, or belongs to another folder.
+	root := s.path()
+	if folder.CheckRoot(root, s.folder) != nil {
+		return archive, nil // The directory is gone, or belongs to another folder.
 	}
-	if err := os.Remove(folder.MarkerPath(res.Path)); err != nil {
-		return res, fmt.Errorf("remove folder marker: %w", err)
+	if err := guest.SaveBases(home.Dir(archive), s.folder, root, s.log); err != nil {
+		s.log.Warn("cannot record the files' versions; after a new invitation, all of them count as new", "error", err)
 	}
-	return res, nil
+	if err := os.Remove(folder.MarkerPath(root)); err != nil {
+		return archive, fmt.Errorf("remove folder marker: %w", err)
+	}
+	return archive, nil
 }
 
 // checkAllSent returns an error unless the owner has all the changes that this machine would send.

@@ -3,7 +3,8 @@
 // when the local index was lost, and when the "only" setting is widened. [Exclude] does the reverse.
 //
 // It changes no content. An adopted file is later updated, moved or removed like any other that is
-// behind the head. A file that is not adopted is proposed as new.
+// behind the head. A file that is not adopted is proposed as new, unless it is left over from an
+// earlier share; see [SaveShareBases].
 package adopt
 
 import (
@@ -91,6 +92,8 @@ type Adopter struct {
 	rules ignore.Set
 	// selection is Options.Only without what the local rules ignore.
 	selection *ignore.Only
+	// continues is true if Options.Bases is from an earlier share of the folder.
+	continues bool
 
 	mu        sync.Mutex // guards the rest while Compare runs
 	remote    *history.Tree
@@ -99,6 +102,7 @@ type Adopter struct {
 	unwritten []reconcile.Update
 	edited    []*item
 	differing []*item // parents first
+	outdated  []*item // parents first
 	report    Report
 }
 
@@ -278,7 +282,7 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 			err = errors.Join(err, b.Commit(false))
 		}
 	}()
-	if len(versions) > 0 {
+	if len(versions) > 0 || a.mayBeOutdated(it) {
 		if ok, err := a.read(ctx, it, a.locate); !ok {
 			a.unread(it.path)
 			return err
@@ -353,6 +357,10 @@ func (a *Adopter) match(it *item, versions []entry.Version) *Paths {
 
 // classifyUnmatched returns the class of an item that matches no version.
 func (a *Adopter) classifyUnmatched(it *item) (class *Paths, err error) {
+	if a.isOutdated(it) {
+		a.outdated = append(a.outdated, it)
+		return &a.report.Gone, nil
+	}
 	it.differs = it.head.IsLive() || it.parent.differs
 	if !it.differs {
 		return &a.report.OnlyHere, nil

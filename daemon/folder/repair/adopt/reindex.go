@@ -35,6 +35,12 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 		return err
 	}
 	defer a.Close()
+	beginsShare := ws.Guest && m.NeedsReindex
+	if beginsShare {
+		if err := a.continueShare(); err != nil {
+			return fmt.Errorf("read the record of an earlier share: %w", err)
+		}
+	}
 	report, err := a.Compare(ctx)
 	if err == nil && m.NeedsReindex {
 		if !ws.Guest { // That is how a share begins.
@@ -43,6 +49,9 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 		err = a.adoptOwnEdits()
 	}
 	if err != nil {
+		return err
+	}
+	if err := a.setOutdatedAside(); err != nil {
 		return err
 	}
 	if err := ws.Chunks.Sync(ctx); err != nil {
@@ -56,7 +65,10 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 	m.Applied = 0
 	b := ws.Local.NewBatch()
 	b.SetFolder(m)
-	return b.Commit(true)
+	if err := b.Commit(true); err != nil || !beginsShare {
+		return err
+	}
+	return RemoveBases(ws.Root)
 }
 
 // adoptOwnEdits is like PreferMine for the files whose current content came from this node's disk.
