@@ -1204,6 +1204,9 @@ components:
           type: integer
         path:
           type: string
+        unsent:
+          format: int64
+          type: integer
       type: object
     FolderRevertRequest:
       additionalProperties: false
@@ -2979,6 +2982,10 @@ components:
           format: int64
           minimum: 0
           type: integer
+        skipped:
+          format: int64
+          minimum: 0
+          type: integer
         target:
           format: int64
           minimum: 0
@@ -3737,6 +3744,8 @@ components:
           type: integer
         local:
           type: boolean
+        notice:
+          type: string
         occupied:
           format: int64
           minimum: 0
@@ -3760,6 +3769,10 @@ components:
           minimum: 0
           type: integer
         revision:
+          format: int64
+          minimum: 0
+          type: integer
+        skipped:
           format: int64
           minimum: 0
           type: integer
