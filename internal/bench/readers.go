@@ -65,6 +65,12 @@ func serveReaders(ctx context.Context, r *runner) error {
 	if err != nil {
 		return err
 	}
+	// Each reader downloads this as it joins, which shows that it has caught up and opens the connection
+	// on which it reads. If all connected at once, the member's limit on handshakes would turn some away.
+	warmup, err := a.edit("warmup")
+	if err != nil {
+		return err
+	}
 	if err := s.run(ctx, "", nil, s.binary, "--home", a.member.Home, "wait"); err != nil {
 		return err
 	}
@@ -72,10 +78,9 @@ func serveReaders(ctx context.Context, r *runner) error {
 		if err := a.join(ctx, fmt.Sprint("reader", i)); err != nil {
 			return fmt.Errorf("add reader %d: %w", i, err)
 		}
-	}
-	// This edit shows that every reader has caught up, and opens the connection on which it reads.
-	if _, err := a.deliver(ctx, "warmup"); err != nil {
-		return err
+		if err := a.await(ctx, warmup, 1); err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(r.waitQuiet(ctx), syncFS(r.b.fs)); err != nil {
 		return err
@@ -188,21 +193,35 @@ func (a *audience) download(ctx context.Context, owner protocol.Owner, edit prot
 
 // deliver makes an edit on the member, and returns the time until the last reader has its content.
 func (a *audience) deliver(ctx context.Context, name string) (time.Duration, error) {
-	content := make([]byte, readerEditBytes)
-	_, _ = rand.Read(content) // never fails
 	start := time.Now()
-	if err := os.WriteFile(a.r.path(0, readerEditPrefix+name), content, 0o644); err != nil {
+	content, err := a.edit(name)
+	if err != nil {
 		return 0, err
 	}
-	for range a.size {
+	if err := a.await(ctx, content, a.size); err != nil {
+		return 0, fmt.Errorf("deliver edit %s: %w", name, err)
+	}
+	return time.Since(start), nil
+}
+
+// edit writes a new file on the member, and returns its content.
+func (a *audience) edit(name string) ([]byte, error) {
+	content := make([]byte, readerEditBytes)
+	_, _ = rand.Read(content) // never fails
+	return content, os.WriteFile(a.r.path(0, readerEditPrefix+name), content, 0o644)
+}
+
+// await waits until the given number of readers have downloaded content.
+func (a *audience) await(ctx context.Context, content []byte, readers int) error {
+	for range readers {
 		select {
 		case got := <-a.received:
 			if !bytes.Equal(got, content) {
-				return 0, fmt.Errorf("a reader got the wrong content for edit %s", name)
+				return errors.New("a reader got the wrong content")
 			}
 		case <-ctx.Done():
-			return 0, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 	}
-	return time.Since(start), nil
+	return nil
 }
