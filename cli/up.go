@@ -211,7 +211,7 @@ func checkFolderPath(env *environment, dir, home string) error {
 		return fmt.Errorf("%s is inside Lockstep's home directory %s; choose another directory or a different --home", dir, home)
 	}
 	if isBelow(home, dir) {
-		return fmt.Errorf("Lockstep's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
+		return fmt.Errorf("%s contains Lockstep's home directory %s; choose a subdirectory such as %s, or a different --home", dir, home, filepath.Join(dir, "Sync"))
 	}
 	st, err := os.Stat(dir)
 	switch {

@@ -21,9 +21,9 @@ var guestMessages = table{
 		one:  "1 local change is not sent because the share is read-only",
 		hint: "ask the owner for write access, or undo local changes with `lockstep folder revert {folder}`",
 	},
-	reason.CreatedByReader: {text: "it was created on this machine, and the share is read-only"},
-	reason.ChangedByReader: {text: "it was changed on this machine, and the share is read-only"},
-	reason.DeletedByReader: {text: "it was deleted on this machine, and the share is read-only"},
+	reason.CreatedByReader: {text: "it was created on this machine, which may not change the share"},
+	reason.ChangedByReader: {text: "it was changed on this machine, which may not change the share"},
+	reason.DeletedByReader: {text: "it was deleted on this machine, which may not change the share"},
 	reason.RefusedSavesKept: {
 		text: "the owner refused some saves; {count} versions that you have since replaced or deleted are kept in {path}",
 		one:  "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",

@@ -36,7 +36,12 @@ func guestActivity(f api.FolderStatus, now time.Time) (out reasonList) {
 }
 
 // isReader reports whether f is a share that this machine may not change.
-func isReader(f api.FolderStatus) bool { return f.Share != nil && !f.Share.Write }
+func isReader(f api.FolderStatus) bool {
+	if f.Share == nil {
+		return false
+	}
+	return !f.Share.Write || f.Share.Cause.Is(reason.OwnerRevoked)
+}
 
 // readerCodes has a reader's wording for the changes of a receive-only machine.
 var readerCodes = map[reason.Code]reason.Code{
