@@ -77,6 +77,9 @@ type lineage struct {
 	// document contested until the cluster has converged.
 	actedOn   map[placed]bool
 	contested map[document]bool
+	// overwritten has the saves that a user has replaced since the cluster last converged. Another change to
+	// one of them is concurrent too, even if a rename has reached that disk before the new text.
+	overwritten map[*save]bool
 	// vacated has the paths that a user has removed or renamed.
 	vacated map[id.Path]bool
 	disks   map[*machine]map[id.Path]sighting
@@ -88,7 +91,7 @@ type lineage struct {
 func newLineage(w *world) *lineage {
 	return &lineage{
 		w: w, saves: map[string]*save{}, actedOn: map[placed]bool{}, contested: map[document]bool{},
-		vacated: map[id.Path]bool{}, disks: map[*machine]map[id.Path]sighting{},
+		overwritten: map[*save]bool{}, vacated: map[id.Path]bool{}, disks: map[*machine]map[id.Path]sighting{},
 	}
 }
 
@@ -97,7 +100,7 @@ func (l *lineage) act(m *machine, p id.Path) *save {
 	text, exists := read(m.disk.Root(), p)
 	state := placed{p, l.saves[text]}
 	torn := exists && state.save == nil
-	if l.actedOn[state] || torn {
+	if l.actedOn[state] || l.overwritten[state.save] || torn {
 		l.contested[documentAt(p)] = true
 	}
 	if m.interrupted && l.mayHaveInstalled(m, state.save) {
@@ -120,7 +123,11 @@ func (l *lineage) mayHaveInstalled(m *machine, s *save) bool {
 func (l *lineage) willWrite(m *machine, p id.Path, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.saves[text] = &save{text: text, document: documentAt(p), author: m, at: time.Now(), parent: l.act(m, p)}
+	parent := l.act(m, p)
+	if parent != nil {
+		l.overwritten[parent] = true
+	}
+	l.saves[text] = &save{text: text, document: documentAt(p), author: m, at: time.Now(), parent: parent}
 }
 
 // willVacate records that m's user is about to remove or to rename p.
@@ -321,6 +328,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.contested)
+	clear(l.overwritten)
 }
 
 // movedConcurrently reports whether a user renamed a save that s descends from, while another changed it.
