@@ -263,6 +263,7 @@ func (t *Tree) replay(q meta.QueuedCommit) (meta.Replayed, error) {
 // accept notes that a queued commit has been replayed.
 func (t *Tree) accept(b *batch, q meta.QueuedCommit, result meta.Replayed) error {
 	t.fork.replayed = q.Sequence
+	t.outbox.MarkReplayed(q.Sequence)
 	if !result.Known {
 		t.fork.changes += len(q.Changes)
 		t.fork.sources.afterReplay(t.Remote(), q.CommitCmd)

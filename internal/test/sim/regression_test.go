@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -322,4 +324,47 @@ func TestQueuedChangeReturnsAfterPowerLoss(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Without a quorum, a queued edit is merged on disk with a change that history already has. If the file
+// is then deleted, the edit brings it back without that change, and the author's disk must follow.
+// The seeds vary whether the folder learns of the deletion and of the edit in one step.
+func TestEditMergedTentativelyThenRevivesFile(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			simulate(t, seed, 5, mergeEditAndReviveFile)
+		})
+	}
+}
+
+func mergeEditAndReviveFile(w *world) {
+	author, messenger, other := w.machines[0], w.machines[1], w.machines[2]
+	isolate := func(group ...*machine) {
+		for _, a := range w.machines {
+			for _, b := range w.machines {
+				w.setLinkDown(a, b, slices.Contains(group, a) != slices.Contains(group, b))
+			}
+		}
+		time.Sleep(time.Minute)
+	}
+	atAuthor, atOther := newUser(author), newUser(other)
+	w.users = append(w.users, atAuthor, atOther)
+	w.must(atAuthor.write("f", "old"))
+	w.converge()
+	time.Sleep(time.Minute)
+
+	isolate(author)
+	w.must(atAuthor.write("f", "newer"))
+	w.must(other.disk.Plain().Chmod("f", 0o700))
+	time.Sleep(time.Minute)
+	isolate(author, messenger)
+	if got := author.tree()["f"]; !strings.Contains(got, "700") {
+		w.failf("the author has %s, want the new mode", got)
+	}
+	w.must(atOther.remove("f"))
+	time.Sleep(time.Minute)
+	w.healNetwork()
+	w.converge()
 }

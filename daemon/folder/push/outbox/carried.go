@@ -120,6 +120,15 @@ func (o *Outbox) MarkInHistory(s id.Sequence) {
 	o.disown(p)
 }
 
+// MarkReplayed records that a save has been replayed on a fork. The synced tree may then follow the fork,
+// so Change.Became no longer vouches for the save's entries.
+func (o *Outbox) MarkReplayed(s id.Sequence) {
+	changes := o.find(s).changes
+	for i := range changes {
+		changes[i].recorded = 0
+	}
+}
+
 // disown stops counting the entries whose newest local change is in p.
 func (o *Outbox) disown(p *proposal) {
 	for _, c := range p.changes {
