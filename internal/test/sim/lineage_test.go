@@ -84,8 +84,10 @@ type lineage struct {
 	vacated map[id.Path]bool
 	disks   map[*machine]map[id.Path]sighting
 	faults  []string
-	// conflicts is the number of the last conflict that was checked.
+	// conflicts and revisions are the numbers of the last ones that were checked. Which documents were
+	// contested at their time has since been forgotten.
 	conflicts uint64
+	revisions id.Revision
 }
 
 func newLineage(w *world) *lineage {
@@ -199,7 +201,7 @@ func (l *lineage) look(m *machine, disk *memfs.FS, p id.Path) {
 		return
 	case now == last.save && !l.contested[now.document]:
 		fault("%q returned after its removal", now.text)
-	case last.save != nil && last.save.descendsFrom(now):
+	case last.save != nil && last.save.descendsFrom(now) && !now.unrecorded:
 		fault("%q replaced the newer %q", now.text, last.save.text)
 	}
 	l.disks[m][p] = sighting{save: now, since: time.Now()}
@@ -310,12 +312,14 @@ func (l *lineage) checkHistory(head meta.Commit) {
 			case committed[s] == 0:
 				committed[s] = r
 				l.checkAttribution(s, commit)
+			case r <= l.revisions:
 			case previous[s] == "" && !s.moved && !l.movedConcurrently(s): // A move survives a concurrent removal.
 				w.failf("%q was committed twice: in revisions %d and %d", s.text, committed[s], r)
 			}
 		}
 		previous = current
 	}
+	l.revisions = head.Revision
 	l.checkReplaced(committed, previous)
 	checked := l.conflicts
 	w.must(v.Conflicts(w.folder, func(x meta.Conflict) error {
