@@ -149,7 +149,7 @@ func (b *Batch) trackDurability(f id.Folder, old, r Row) uint64 {
 	case same && old.Stat.MayHaveMoved(r.Stat):
 		// A directory was renamed and back. No proposal will sync this row, which is the only evidence.
 		b.needsSync = true
-	case same && r.Epoch != 0:
+	case same && r.Epoch != 0 && r.ID == old.ID: // Dirty knows the file only by its ID.
 		return r.Epoch
 	}
 	epoch, dirty := b.db.epoch.Load(), b.dirty.of(f)

@@ -201,3 +201,21 @@ func TestCatchingUpKeepsIndexOfNewHistory(t *testing.T) {
 		t.Errorf("Committed() = %d, %v; want 100", got, err)
 	}
 }
+
+// Dirty lists files by ID. One that gets another ID before it is fsynced must be listed under that.
+func TestFileStaysDirtyUnderAnotherID(t *testing.T) {
+	d, f := open(t), id.Folder{1}
+	written := newRow("a", entry.File, 1)
+	written.Fsynced = false
+	apply(t, d, f, reconcile.Update{Path: "a", New: written})
+	original := d.Tree(f).Lookup("a")
+	conflictCopy := original
+	conflictCopy.ID = idOf("copy")
+	apply(t, d, f, reconcile.Update{Path: "a", Old: original, New: conflictCopy})
+
+	_, dirty, err := d.EndEpoch(f)
+	check(t, err)
+	if !dirty.Entries[conflictCopy.ID] {
+		t.Errorf("the dirty entries are %v, want %s among them", dirty.Entries, conflictCopy.ID)
+	}
+}
