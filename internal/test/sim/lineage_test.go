@@ -34,6 +34,8 @@ type save struct {
 	// unrecorded is true if a user changed it on a node that crashed, perhaps before recording its arrival.
 	// The change may then conflict with it; see docs/reference/limitations.md.
 	unrecorded bool
+	// mayBePutBack is true if a user removed or renamed it, or a later save, between a power loss and the restart.
+	mayBePutBack bool
 	// sharedAt is when the text was first seen on another machine, or zero.
 	sharedAt time.Time
 	// held is true if the text stayed on another machine for captureTime. heldAtHead is the oldest head that
@@ -140,6 +142,13 @@ func (l *lineage) willVacate(m *machine, p id.Path, moves bool) {
 	s := l.act(m, p)
 	if s != nil && moves {
 		s.moved = true
+	}
+	// The node cannot tell this from damage, and puts the file back; see docs/reference/limitations.md.
+	if m.lostPower {
+		delete(l.disks[m], p)
+		for older := s; older != nil; older = older.parent {
+			older.mayBePutBack = true
+		}
 	}
 }
 
@@ -319,8 +328,8 @@ func (l *lineage) checkHistory(head meta.Commit) {
 		}
 		previous = current
 	}
-	l.revisions = head.Revision
 	l.checkReplaced(committed, previous)
+	l.revisions = head.Revision
 	checked := l.conflicts
 	w.must(v.Conflicts(w.folder, func(x meta.Conflict) error {
 		if x.Number > checked && !l.isContested(documentAt(x.Path)) {
@@ -348,13 +357,21 @@ func (l *lineage) movedConcurrently(s *save) bool {
 // checkReplaced verifies that the head has no save that a committed one has replaced. That would be a
 // conflict between edits that were not concurrent. A rename keeps the save that it moved.
 func (l *lineage) checkReplaced(committed map[*save]id.Revision, head map[*save]id.Path) {
-	for newer := range committed {
+	for newer, revision := range committed {
+		if revision <= l.revisions {
+			continue
+		}
 		for s, p := range head {
-			if newer.descendsFrom(s) && !s.moved && !s.unrecorded {
+			if newer.descendsFrom(s) && !l.mayReturn(s) {
 				l.w.failf("the head keeps %q at %s, although a user replaced it with %q", s.text, p, newer.text)
 			}
 		}
 	}
+}
+
+// mayReturn reports whether s may be in the head although a user has replaced it.
+func (l *lineage) mayReturn(s *save) bool {
+	return s.moved || s.unrecorded || s.mayBePutBack || l.movedConcurrently(s)
 }
 
 // checkAttribution verifies the author and the time of the commit that brought s into history.

@@ -50,6 +50,7 @@ type machine struct {
 	packLatency atomic.Int64 // maximum latency of pack reads, in ns
 	faulty      bool         // a disk fault was injected, so the node may stop
 	interrupted bool         // the node is down after a power loss, or after a crash in the middle of a change
+	lostPower   bool         // the node is down after a power loss
 
 	mu      sync.Mutex
 	boots   int        // number of reboots
@@ -157,6 +158,7 @@ const metaMemtable = 8 << 10
 func (m *machine) start() {
 	w := m.w
 	m.interrupted = false
+	m.lostPower = false
 	m.packs.ClearFaults() // the chunk store must be able to open
 	log := testLog(m.name)
 	p := &process{m: m, disk: m.disk, home: m.home, trans: newTransport(m), wake: make(chan struct{}, 1), signals: &watcher.Injector{Root: "/" + m.name}}
@@ -360,6 +362,7 @@ func (m *machine) crash(mode memfs.CrashMode, seed uint64) memfs.CrashMode {
 		return mode
 	}
 	m.interrupted = home != nil || mode != memfs.Kill
+	m.lostPower = mode != memfs.Kill
 	// Freeze the other disks before cloning the home directory, so that it cannot record writes
 	// they never received.
 	m.log.off.Store(true)
