@@ -32,7 +32,8 @@ type save struct {
 	parent *save
 	moved  bool
 	// unrecorded is true if a user changed it on a node that crashed, perhaps before recording its arrival.
-	// The change may then conflict with it; see docs/reference/limitations.md.
+	// The change may then conflict with it, or leave a copy of it; see
+	// docs/reference/limitations.md.
 	unrecorded bool
 	// mayBePutBack is true if a user removed or renamed it, or a later save, between a power loss and the restart.
 	mayBePutBack bool
@@ -310,7 +311,7 @@ func (l *lineage) checkHistory(head meta.Commit) {
 			if s == nil {
 				return nil
 			}
-			if other := current[s]; other != "" {
+			if other := current[s]; other != "" && !s.unrecorded {
 				w.failf("%q was committed twice: revision %d has it at %s and at %s", s.text, r, other, x.Path)
 			}
 			current[s] = x.Path
