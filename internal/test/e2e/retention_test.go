@@ -161,13 +161,17 @@ func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Option
 		keepers = append(keepers, n.Name)
 	}
 	model := newGCModel(c.Nodes, thin)
-	for i := range edits {
+	edit := func(i int) *harness.Node {
 		n := c.Nodes[rnd.IntN(3)]
 		randomEdit(t, rnd, n, i)
 		waitSynced(t, ctx, c, n)
 		lockstep(t, ctx, n, 0, "wait", folderName, "--copies", fmt.Sprint(len(keepers)))
 		waitKeepers(t, ctx, n, keepers...)
 		model.recordEdit(n, waitIdle(t, ctx, c).HeadRevision, snapshot(t, n))
+		return n
+	}
+	for i := range edits {
+		n := edit(i)
 		switch rnd.IntN(8) {
 		case 0:
 			lockstep(t, ctx, n, 0, "tag", fmt.Sprint("t", i, ".x"), folderName)
@@ -182,7 +186,10 @@ func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Option
 			killDuring(t, ctx, n, n, "gc")
 		}
 	}
-	waitIdle(t, ctx, c) // Let the last killed node catch up.
+	// A killed keeper may resume from an older watermark and publish that until it has checked the
+	// rest again. Thin nodes do not evict those versions meanwhile. The keeper is past that
+	// point once it claims a revision that was made after its restart.
+	edit(edits)
 	for _, n := range c.Nodes {
 		model.collect(t, ctx, n)
 		model.checkTotals(t, n)
