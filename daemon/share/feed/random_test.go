@@ -24,7 +24,40 @@ type randomOwner struct {
 	// names are the components of paths.
 	names  []string
 	texts  int
-	purged []id.Digest
+	purges []pastPurge
+}
+
+// pastPurge is a purge that the owner has made.
+type pastPurge struct {
+	meta.PurgePlan
+	path id.Path
+}
+
+// spares reports whether a mirror has some content only in files that the purge was not about: it named none of
+// their versions, and they have never been within its path. Resolving a conflict can give such a file the content
+// of another. The owner keeps it there too, but may prune it, which a mirror never does.
+func (p pastPurge) spares(t *testing.T, mirror *meta.View, hash id.Digest) bool {
+	holders := map[entry.ID]bool{}
+	for x := range mirror.Entries(folder).All() {
+		hasContent := x.IsLive() || x.State == entry.Hidden
+		if hasContent && x.Hash == hash && !x.Purged {
+			holders[x.ID] = true
+		}
+	}
+	if slices.ContainsFunc(p.Versions, func(x meta.Position) bool { return holders[x.ID] }) {
+		return false
+	}
+	head, err := mirror.Head(folder)
+	must(t, err)
+	for r := range head.Revision {
+		must(t, mirror.Tree(folder, "", r+1, func(x meta.Version) error {
+			if holders[x.ID] && x.Path.Within(p.path) {
+				clear(holders)
+			}
+			return nil
+		}))
+	}
+	return len(holders) > 0
 }
 
 func (o *randomOwner) path() (p id.Path) {
@@ -76,9 +109,8 @@ func (o *randomOwner) step() {
 		last := o.revision().Revision
 		o.prune(last-min(last, id.Revision(o.rand.IntN(20))), last)
 	case 2:
-		for hash := range o.purge(o.path()).Contents {
-			o.purged = append(o.purged, hash)
-		}
+		path := o.path()
+		o.purges = append(o.purges, pastPurge{PurgePlan: o.purge(path), path: path})
 	case 3:
 		mode := []string{"copy", "history"}[o.rand.IntN(2)]
 		o.do(meta.FolderCmd{Op: meta.FolderSet, ID: folder, Options: map[string]string{"conflicts": mode}})
@@ -156,6 +188,7 @@ func TestRandomHistories(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { followRandomHistory(t, uint64(seed)) })
 	}
+	t.Run("purged content in another file", func(t *testing.T) { followRandomHistory(t, 150) })
 }
 
 func followRandomHistory(t *testing.T, seed uint64) {
@@ -207,11 +240,13 @@ func followRandomHistory(t *testing.T, seed uint64) {
 		retained[x.Lost.Hash] = true
 		return nil
 	}))
-	for _, hash := range o.purged {
-		_, _, stored, err := v.MirrorSource(folder, hash)
-		must(t, err)
-		if stored && !retained[hash] {
-			t.Errorf("the mirror keeps the purged content %v", hash)
+	for _, purge := range o.purges {
+		for hash := range purge.Contents {
+			_, _, stored, err := v.MirrorSource(folder, hash)
+			must(t, err)
+			if stored && !retained[hash] && !purge.spares(t, v, hash) {
+				t.Errorf("the mirror keeps the purged content %v", hash)
+			}
 		}
 	}
 	for x := range o.view().Entries(folder).All() {
