@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -164,5 +167,35 @@ func TestPackedChunksAreNotCompressedAgain(t *testing.T) {
 	})
 	if err != nil || !bytes.Equal(got, text) {
 		t.Errorf("read %d bytes: %v", len(got), err)
+	}
+}
+
+// A guest gives up a read at the first wrong part, so a member must never send one.
+func TestMemberLeavesOutADamagedChunk(t *testing.T) {
+	w := newWorld(t)
+	noise := random(1, 100)
+	contents := [][]byte{noise, append(bytes.Repeat([]byte("compressed "), 500), noise...), []byte("intact")}
+	var parts []protocol.Part
+	w.grant(0)
+	for i, data := range contents {
+		path := id.Path(fmt.Sprint(i))
+		w.member.edit(put(path, ingest(t, w.member.Chunks, data)))
+		parts = append(parts, protocol.Part{Of: refOf(w.member.at(path))})
+	}
+	check(t, filepath.WalkDir(w.member.Home.PacksDir(), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		check(t, err)
+		return os.WriteFile(path, bytes.ReplaceAll(data, noise[40:48], []byte("damaged!")), 0o600)
+	}))
+	var got []int
+	err := w.source.ReadCompressed(t.Context(), w.share(), parts, func(i int, _ []byte, _ int) error {
+		got = append(got, i)
+		return nil
+	})
+	if err != nil || !slices.Equal(got, []int{2}) {
+		t.Errorf("the member has sent the parts %v: %v", got, err)
 	}
 }
