@@ -36,8 +36,13 @@ type AcceptedShare struct {
 	Quota int64     `json:"quota"`
 	Used  int64     `json:"used"`
 	State LinkState `json:"state"`
-	// Cause explains the states LinkOffline and LinkStopped.
+	// Cause explains the states LinkOffline and LinkStopped. In the others, it is nil or says why saves wait.
 	Cause *reason.Reason `json:"cause,omitempty"`
 	// LastContact is when the owner last answered. It is the present while there is a connection.
 	LastContact time.Time `json:"last_contact,omitzero"`
+}
+
+// IsOutOfTouch reports whether the link is offline or has stopped, for the reason in Cause.
+func (s AcceptedShare) IsOutOfTouch() bool {
+	return s.Cause != nil && !s.Cause.Is(reason.OwnerOutOfSpace)
 }

@@ -84,3 +84,30 @@ func TestGuestFeedRespectsTheReserve(t *testing.T) {
 	g.wait()
 	wantFile(t, g.root, "later", "content of later")
 }
+
+func TestGuestSaysThatTheOwnerIsOutOfSpace(t *testing.T) {
+	t.Parallel()
+	owner := newHostFixture(t)
+	owner.save(owner.root, "first")
+	g := newGuestFixture(t).join(owner.invite("friend", true))
+	g.wait()
+	reserve := func(size string) {
+		owner.whileStopped(func() { putFile(t, string(owner.n.home), "config.toml", "free_space_reserve = \""+size+"\"\n") })
+	}
+	reserve("900000 GiB")
+	putFile(t, g.root, "mine", "mine")
+	var st api.Status
+	waitUntil(t, "the status says why the save waits", func() bool {
+		st = g.status()
+		return strings.Contains(st.Folders[0].Summary, "queued because the owner's machine is out of disk space")
+	})
+	if f := st.Folders[0]; f.InSync || !f.Share.Cause.Is(reason.OwnerOutOfSpace) || len(st.Problems) == 0 {
+		t.Errorf("in sync: %v, cause: %v, problems: %v", f.InSync, f.Share.Cause, st.Problems)
+	}
+	g.must(api.OpStatus.Call(g.ctx, g.client, api.StatusRequest{Linearizable: true}))
+
+	reserve("1 MiB")
+	g.await(reason.InSyncWithOwner)
+	owner.settle()
+	wantFile(t, owner.root, "mine", "mine")
+}

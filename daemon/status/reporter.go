@@ -305,7 +305,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		if caveat := summary.HeadUnknown(c); caveat != nil {
 			res.PeerReasons = append(res.PeerReasons, caveat)
 		}
-		if st.Share != nil && st.Share.Cause != nil {
+		if st.Share != nil && st.Share.IsOutOfTouch() {
 			res.PeerReasons = append(res.PeerReasons, &reason.Reason{Code: reason.HeadUnknown, Cause: st.Share.Cause})
 		}
 	}
@@ -354,7 +354,7 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, s
 	case x.Step == folder.Receiving && x.Head.Entry.Kind != entry.Absent:
 		w.Sources = r.Cluster.sources(rec.ID)
 	case x.Step == folder.Missing && st.Share != nil:
-		w.Holders = []api.WhyHolder{{Name: st.Share.Owner, Online: st.Share.Cause == nil}}
+		w.Holders = []api.WhyHolder{{Name: st.Share.Owner, Online: !st.Share.IsOutOfTouch()}}
 	case x.Step == folder.Missing:
 		w.Holders = r.Cluster.holders(rec.ID, x.Head.Revision)
 	}

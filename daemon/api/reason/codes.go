@@ -27,6 +27,7 @@ const (
 	SendingToOwner       Code = "sending_to_owner"   // Count
 	OwnerUnreachable     Code = "owner_unreachable"  // Nodes, Time
 	OwnerUnavailable     Code = "owner_unavailable"  // Nodes
+	OwnerOutOfSpace      Code = "owner_out_of_space" // Nodes
 	NoRoomForShare       Code = "no_room_for_share"
 	ReadOnlyShareChanges Code = "read_only_share_changes" // Count, Folder
 	CreatedByReader      Code = "created_by_reader"

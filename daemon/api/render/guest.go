@@ -12,6 +12,10 @@ var guestMessages = table{
 	},
 	reason.OwnerUnreachable: {text: "{nodes} cannot be reached (last contact {time:date})"},
 	reason.OwnerUnavailable: {text: "{nodes} cannot take changes until more of the owner's machines are online"},
+	reason.OwnerOutOfSpace: {
+		text: "the owner's machine is out of disk space",
+		hint: "ask the owner to free some space; your changes stay on this machine and are then sent automatically",
+	},
 	reason.NoRoomForShare: {
 		text: "the owner's changes are not received because the disk with Lockstep's home directory is nearly full",
 		hint: "free some space, or lower the `free_space_reserve` setting; syncing then resumes",

@@ -313,6 +313,9 @@ func folderProblems(f api.FolderStatus, now time.Time) (out reasonList) {
 	case api.StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 	}
+	if f.Share != nil && f.Share.Cause.Is(reason.OwnerOutOfSpace) {
+		out = append(out, f.Share.Cause)
+	}
 	if f.Tentative != nil && f.Tentative.Full {
 		out.add(reason.Reason{Code: reason.ExchangeFull})
 	}

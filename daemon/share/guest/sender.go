@@ -19,6 +19,10 @@ import (
 // avoidAfter is the number of failures to commit after which another member is tried.
 const avoidAfter = 3
 
+// admittedAfter is how long an attempt must last to show that the member has room for it. One that has none
+// says so before the upload.
+const admittedAfter = 5 * time.Second
+
 // SenderOptions holds the dependencies of a Sender. All are required.
 type SenderOptions struct {
 	Share    *Share
@@ -192,7 +196,10 @@ func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
 		if err != nil {
 			return err
 		}
+		admitted := time.AfterFunc(admittedAfter, func() { s.share.setOwnerFull(false) })
 		err = s.send(ctx, now.client, save)
+		admitted.Stop()
+		s.share.setOwnerFull(errors.Is(err, transfer.ErrNoSpace))
 		if err == nil {
 			return nil
 		}

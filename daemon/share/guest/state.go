@@ -36,6 +36,8 @@ type state struct {
 	reading bool
 	// failure is why the last attempt to reach the owner failed, unless a member has answered since.
 	failure reason.Code
+	// ownerIsFull is true while a save waits for room on a member's disk. The link works meanwhile.
+	ownerIsFull bool
 	// asked counts the requests for news from the owner. Those up to answered have been served.
 	asked, answered uint64
 }
@@ -199,10 +201,20 @@ func (s *Share) Status() api.AcceptedShare {
 		Expires: now.Grant.Expires, Quota: now.Grant.Quota, Used: now.Grant.Used, Cause: now.cause(), LastContact: now.LastContact,
 	}
 	out.State, _ = now.link()
+	if out.Cause == nil && now.ownerIsFull {
+		out.Cause = &reason.Reason{Code: reason.OwnerOutOfSpace, Folder: now.Name, Nodes: []string{now.Grant.Owner}}
+	}
 	if now.client != nil {
 		out.LastContact = time.Now()
 	}
 	return out
+}
+
+// setOwnerFull records whether a save waits for room on a member's disk.
+func (s *Share) setOwnerFull(full bool) {
+	if s.get().ownerIsFull != full {
+		s.update(func(now *state) { now.ownerIsFull = full })
+	}
 }
 
 // Rights implements folder.GuestPolicy.Rights.

@@ -63,6 +63,7 @@ export function folderState(folder) {
   if (folder.share?.state === "stopped") return { label: "Share stopped", tone: "warn" };
   if (folder.state === "halted") return { label: "Stopped", tone: "bad" };
   if (folder.state === "paused") return { label: "Paused", tone: "neutral" };
+  if (folder.share?.cause?.code === "owner_out_of_space") return { label: "Owner's disk full", tone: "warn" };
   if (["folder_superseded", "folder_split"].includes(folder.reasons[0].code)) return { label: "Out of sync", tone: "bad" };
   if (["upgrade_this_node", "upgrade_other_nodes"].includes(folder.reasons[0].code)) return { label: "Upgrade needed", tone: "bad" };
   if (folder.reasons[0].code === "synced_with") return { label: "Synced", tone: "good" };
