@@ -38,7 +38,7 @@ var guestMessages = table{
 	},
 	reason.LeftToOwner: {
 		text: "{count} paths are left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one: {detail}",
-		one:  "{detail} is left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one",
+		one:  "1 path is left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one: {detail}",
 	},
 	reason.NotSentToOwner: {
 		text: "{count} local changes have not been sent (see `lockstep log {folder}`)",

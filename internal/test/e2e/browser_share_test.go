@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +18,7 @@ func TestBrowserSharing(t *testing.T) {
 	b := newBrowser(t, ctx)
 	owner := startCluster(t, ctx, 1, withoutProxies).Nodes[0]
 	writeFile(t, owner, "plan.txt", []byte("plan"))
+	must(t, os.Symlink("plan.txt", treePath(owner, "shortcut")))
 	lockstep(t, ctx, owner, 0, "wait")
 
 	b.signIn(owner)
@@ -55,6 +58,10 @@ func TestBrowserSharing(t *testing.T) {
 	b.audit("share-guest-overview")
 	b.click(folderName, "Sharing")
 	b.see("Your changes appear under the name alice")
+	b.see("1 path not installed here")
+	b.seeNo("shortcut")
+	b.call(`() => document.querySelector("summary").click()`)
+	b.see("shortcut")
 	b.audit("share-guest-terms")
 	b.click("Space")
 	b.see("The history of " + folderName)
@@ -86,4 +93,32 @@ func TestBrowserSharing(t *testing.T) {
 	openAsGuest()
 	b.see("no longer shares this folder")
 	b.audit("share-guest-revoked")
+}
+
+// A guest gives up a share although the owner, who is off, lacks one of its files.
+func TestBrowserForcedShareRemoval(t *testing.T) {
+	ctx := testContext(t, 5*time.Minute)
+	b := newBrowser(t, ctx)
+	owner := startCluster(t, ctx, 1, withoutProxies).Nodes[0]
+	var invitation struct{ Token string }
+	added := lockstep(t, ctx, owner, 0, "share", "add", folderName, "alice", "--write", "--json")
+	must(t, json.Unmarshal([]byte(added.Stdout), &invitation))
+
+	alice := newUser(t, "b")
+	alice.write(t, ".local/share/lockstep/config.toml", "listen = \""+freeAddress(t)+"\"\n")
+	t.Cleanup(func() { _ = alice.shell(context.Background(), "lockstep stop").Run() })
+	alice.run(t, ctx, 0, "lockstep share accept "+invitation.Token+" ~/Trip")
+	lockstep(t, ctx, owner, 0, "stop")
+	alice.write(t, "Trip/late.txt", "late")
+
+	url, _ := alice.run(t, ctx, 0, "lockstep ui --print")
+	b.do(chromedp.Navigate(strings.TrimSpace(url)))
+	b.see("not counting queued saves")
+	b.click(folderName, "Settings", "Remove folder", "Remove")
+	b.see("check the box above")
+	b.seeNo("--force")
+	b.audit("share-guest-remove")
+	b.click("Remove it even if the owner lacks some of my changes", "Remove")
+	b.see("no longer syncs")
+	waitContent(t, ctx, filepath.Join(alice.dir, "Trip", "late.txt"), "late")
 }

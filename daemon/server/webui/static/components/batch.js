@@ -17,6 +17,13 @@ const operations = {
   undelete: { title: (items) => `Recover ${items}?`, submit: "Recover", done: "Recovered", guarded: false },
 };
 
+// whyUnchanged explains a dry run that lists nothing.
+function whyUnchanged({ occupied, skipped }) {
+  if (occupied) return "another file is in its place";
+  if (skipped) return "only the folder's owner can change it";
+  return "nothing would change";
+}
+
 // plan makes a dry run for each path, parents first, and omits those that an earlier one covers.
 async function plan(operation, requestFor, paths, signal) {
   const steps = [];
@@ -26,7 +33,7 @@ async function plan(operation, requestFor, paths, signal) {
     try {
       const { result, items } = await call(operation, { ...requestFor(path), dry_run: true }, signal);
       const added = items.filter((change) => !changes.has(pathOf(change)));
-      if (items.length === 0) problems.push(`${display(path)}: ${result.occupied ? "another file is in its place" : "nothing would change"}`);
+      if (items.length === 0) problems.push(`${display(path)}: ${whyUnchanged(result)}`);
       if (added.length > 0 && result.changes > 0) steps.push({ path, previous: result.previous, warning: result.warning, unlisted: Math.max(0, result.changes - items.length) });
       for (const change of added) changes.set(pathOf(change), change);
     } catch (error) {

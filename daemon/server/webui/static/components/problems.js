@@ -130,6 +130,8 @@ function remedy(problem, status) {
   const diagnose = link("#/diagnostics", "Run diagnostics");
 
   if (folder?.share?.state === "stopped" && cause.code === folder.share.cause?.code) {
+    // The daemon's hint for these says what ends the wait, and names no command.
+    if (["owner_suspended", "owner_share_expired"].includes(cause.code)) return {};
     return { hint: "Your files stay on this machine", actions: link(folderURL(folder.name, "settings"), "Open settings") };
   }
   switch (cause.code) {

@@ -63,6 +63,9 @@ export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   async function commit() {
     try {
       const { result } = await call("rollback", { ...request, if_unchanged_since: preview.data.result.previous });
+      // The preview has explained what a guest leaves alone, which is too long for a toast.
+      const explained = result.skipped > 0 && result.notice === preview.data.result.notice;
+      if (explained) result.notice = `${count(result.skipped, "item")} left alone`;
       report(`${path ? "Restored" : "Rolled back"} ${name} to ${revisionName(result.target)}`, folder, path, result);
     } catch (error) {
       preview.reload();

@@ -54,8 +54,12 @@ export function Withheld({ status, name }) {
   const folder = status.folders.find((other) => other.name === name);
   if (!folder?.withheld) return null;
   const more = folder.withheld - folder.withheld_paths.length;
-  return html`<p class="muted">
-    The owner's symlinks and Git directories could run programs on this machine, so they are not installed:${" "}
-    ${folder.withheld_paths.map((path) => display(path)).join(", ")}${more > 0 && `, and ${number(more)} more`}.
-  </p>`;
+  return html`<details class="muted">
+    <summary>${count(folder.withheld, "path")} not installed here</summary>
+    <p>The owner's symlinks and Git directories could run programs on this machine.</p>
+    <ul class="changes scroll" tabindex="0" aria-label="Paths that are not installed">
+      ${folder.withheld_paths.map((path) => html`<li><span>${display(path)}</span></li>`)}
+      ${more > 0 && html`<li>and ${number(more)} more</li>`}
+    </ul>
+  </details>`;
 }

@@ -118,14 +118,24 @@ function IgnoreForm({ name, rules, focus }) {
 
 function RemoveDialog({ name, share, guests }) {
   const [force, setForce] = useState(false);
+  // The daemon decides whether force is needed. It can be for a reader too, if its share is not running.
+  const [refused, setRefused] = useState(false);
   async function remove() {
-    await call("folder/rm", { name, force });
+    try {
+      await call("folder/rm", { name, force });
+    } catch (error) {
+      if (share && !force && error.code === "failed") {
+        setRefused(true);
+        error.hint = "to remove it anyway, check the box above; your files stay either way";
+      }
+      throw error;
+    }
     notify(`This machine no longer syncs ${name}`);
     navigate("#/");
   }
   return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
     <p>No files are deleted. ${share ? "To sync it again, you need a new invitation." : "You can add the folder again later."}</p>
-    ${share?.write && html`<label class="check"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if the owner lacks some of my changes</label>`}
+    ${refused && html`<label class="check"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if the owner lacks some of my changes</label>`}
     ${guests && html`<p>It stays shared with ${guests.join(", ")}. To end that, use the Sharing tab first.</p>`}
   <//>`;
 }
