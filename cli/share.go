@@ -112,24 +112,9 @@ func runShareAdd(ctx context.Context, a *app, r api.ShareAddRequest, limits shar
 	if a.out.json {
 		return printJSON(a.out.stdout, invitation)
 	}
-	if err := warnIfLoopback(ctx, a); err != nil {
-		return err
-	}
 	fmt.Fprint(a.out.stderr, explainInvitation(invitation))
 	_, err = fmt.Fprintln(a.out.stdout, invitation.Token)
 	return err
-}
-
-// warnIfLoopback warns if only programs on this machine can connect to it.
-func warnIfLoopback(ctx context.Context, a *app) error {
-	home, err := a.env.home()
-	if err != nil {
-		return err
-	}
-	if st, err := a.daemon.status(ctx); err == nil { // The invitation must be printed in any case.
-		warnAddress(a.out.stderr, st.Node, node.Paths(home).Config)
-	}
-	return nil
 }
 
 // explainInvitation says what the guest will see, and how it accepts.

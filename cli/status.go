@@ -316,6 +316,12 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", f.Name, f.Name))
 		printPaths(w, f.LocalOnly)
 	}
+	if len(f.UnsentPaths) > 0 {
+		fmt.Fprintf(w, "\nthe changes in %s that have not been sent include:\n", f.Name)
+		for _, p := range f.UnsentPaths {
+			fmt.Fprintf(w, "  %q\n", p)
+		}
+	}
 	if f.Withheld > 0 {
 		fmt.Fprintf(w, "\nnot installed in %s, because they could run programs on this machine:\n", f.Name)
 		for _, p := range f.WithheldPaths {

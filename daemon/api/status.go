@@ -210,6 +210,8 @@ type FolderStatus struct {
 	// up to 20 of them for display.
 	Withheld      int      `json:"withheld,omitempty"`
 	WithheldPaths []string `json:"withheld_paths,omitempty"`
+	// UnsentPaths lists, for display, up to 20 paths with saves that a stopped share has not sent.
+	UnsentPaths []string `json:"unsent_paths,omitempty"`
 	// Stranded is set if there are files on disk that only the "only" setting keeps from syncing.
 	Stranded *Stranded `json:"stranded,omitempty"`
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true

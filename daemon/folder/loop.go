@@ -394,6 +394,7 @@ func (l *loop) publish() {
 	pulls := l.pulls.Status(obstacles(local))
 	applied := id.Revision(max(int64(before.applied), pulls.Applied))
 	rejected := l.rejectedPaths()
+	unsent := l.sampleUnsent()
 	l.board.update(func(s *snapshot) {
 		s.phase = StateScanning
 		s.applied = applied
@@ -401,6 +402,7 @@ func (l *loop) publish() {
 		s.pulls = pulls
 		s.queued = l.outbox.Len()
 		s.proposals = l.outbox.Proposals()
+		s.unsent = unsent
 		s.tentative = l.tentative.Status(pulls)
 		s.rejected = rejected
 		s.withdrawals = l.withdrawals

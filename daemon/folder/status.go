@@ -42,6 +42,7 @@ type snapshot struct {
 	pulls      schedule.Status
 	queued     int
 	proposals  int
+	unsent     []id.Path
 	tentative  Tentative
 	rejected   []Blocked
 	authors    []id.Node
@@ -202,6 +203,8 @@ type Info struct {
 	Unqueued int
 	// QueuedSaves counts this node's own proposals in the outbox.
 	QueuedSaves int
+	// Unsent has some of the paths that a guest's queued saves change, in byte order.
+	Unsent []id.Path
 	// Tentative also covers the saves that it carries for others. It is zero while the folder is paused.
 	Tentative Tentative
 	// PendingFiles and PendingBytes measure what remains to be pulled. ReceiveRate is in bytes per
@@ -245,7 +248,7 @@ func (e *Engine) Info() (Info, error) {
 		ID: e.ws.ID, Root: e.ws.Root, Mode: e.mode(), Only: e.opts.Only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
 		LocalChanges: unqueued + s.queued + len(s.local.LocalOnly), Unqueued: unqueued,
-		QueuedSaves: s.proposals, Tentative: s.tentative,
+		QueuedSaves: s.proposals, Unsent: s.unsent, Tentative: s.tentative,
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
 		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
 		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),

@@ -3,6 +3,7 @@ package node
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -97,6 +98,13 @@ func TestExpiredGuestReportsUnsentChanges(t *testing.T) {
 		f := g.status().Folders[0]
 		return f.QueuedSaves == 1 && strings.Contains(f.Summary, "1 local change has not been sent")
 	})
+	isNamed := func() bool {
+		folders := g.status().Folders
+		return len(folders) == 1 && slices.Equal(folders[0].UnsentPaths, []string{"plan"})
+	}
+	waitUntil(t, "the edit is named", isNamed)
+	g.restart()
+	waitUntil(t, "the edit is named after a restart", isNamed)
 	var newest api.LogEntry
 	g.must(api.OpLog.Call(g.ctx, g.client, api.LogRequest{Target: docs("plan"), Limit: 1}, func(e api.LogEntry) error {
 		newest = e

@@ -56,8 +56,12 @@ func TestGuestRestoresNothingThatItWithholds(t *testing.T) {
 	putFile(t, g.root, "mine", "mine")
 	waitUntil(t, "the status names the share", func() bool {
 		f := g.status().Folders[0]
-		return strings.Contains(f.Summary, "share is read-only") && strings.Contains(f.LocalOnly[0].Reason, "may not change the share")
+		return strings.Contains(f.Summary, "share is read-only") && strings.Contains(f.LocalOnly[0].Reason, "share is read-only")
 	})
+	why, err := api.OpWhy.Call(g.ctx, g.client, api.WhyRequest{Target: docs("mine")})
+	if err != nil || !why.Cause.Is(reason.CreatedByReader) {
+		t.Errorf("why: %+v, %v", why, err)
+	}
 	if fresh, err := api.OpLog.Call(g.ctx, g.client, api.LogRequest{Target: docs("")}, func(api.LogEntry) error { return nil }); !fresh.Shared {
 		t.Errorf("the log's freshness: %+v, %v", fresh, err)
 	}

@@ -19,6 +19,9 @@ func applyShare(st *api.FolderStatus, share api.AcceptedShare, info folder.Info)
 	case share.State == api.LinkStopped:
 		st.State = api.StateHalted
 		st.Cause = share.Cause
+		for _, p := range info.Unsent {
+			st.UnsentPaths = append(st.UnsentPaths, string(p))
+		}
 	case share.State == api.LinkConnecting && st.State == api.StateIdle:
 		st.State = api.StateSyncing
 	}

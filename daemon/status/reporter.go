@@ -327,7 +327,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 // whyPath combines an engine's explanation with the relevant cluster state.
 func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, st api.FolderStatus, x folder.Explanation) (api.WhyPath, error) {
 	w := api.WhyPath{
-		Step: string(x.Step), Cause: x.Reason.InFolder(rec.Name), Since: optionalTime(x.Since),
+		Step: string(x.Step), Cause: summary.PathCause(st, x.Reason.InFolder(rec.Name)), Since: optionalTime(x.Since),
 		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,
 	}
 	w.Path, w.PathB64 = api.EncodePath(string(x.Path))

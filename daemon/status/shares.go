@@ -53,13 +53,21 @@ func (d *Diagnostics) AdviseShare(
 		if err != nil {
 			return api.ShareInvitation{}, err
 		}
-		if cause := d.outsideAdvice(); cause != nil {
-			invitation.Cause = &reason.Reason{Code: reason.GuestCannotReach, Cause: cause}
-			if cause.Code == reason.NoPublicAddress { // Its message plays the matter down.
-				invitation.Cause.Code = reason.GuestNeedsAddress
-			}
-			invitation.Notice = render.Text(invitation.Cause)
+		if invitation.Cause == nil {
+			invitation.Cause = guestAdvice(d.outsideAdvice())
 		}
+		invitation.Notice = render.Text(invitation.Cause)
 		return invitation, nil
 	}
+}
+
+// guestAdvice words the result of outsideAdvice for someone who invites a guest.
+func guestAdvice(cause *reason.Reason) *reason.Reason {
+	switch {
+	case cause == nil:
+		return nil
+	case cause.Code == reason.NoPublicAddress: // Its message plays the matter down.
+		return &reason.Reason{Code: reason.GuestNeedsAddress, Cause: cause}
+	}
+	return &reason.Reason{Code: reason.GuestCannotReach, Cause: cause}
 }

@@ -1461,6 +1461,12 @@ components:
         unprotected_bytes:
           format: int64
           type: integer
+        unsent_paths:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         unstored_versions:
           format: int64
           type: integer

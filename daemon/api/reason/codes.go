@@ -33,6 +33,7 @@ const (
 	CreatedByReader      Code = "created_by_reader"
 	ChangedByReader      Code = "changed_by_reader"
 	DeletedByReader      Code = "deleted_by_reader"
+	ContainsReaderFiles  Code = "contains_reader_files"
 	RefusedSavesKept     Code = "refused_saves_kept"    // Path, Count
 	LeftOutOfTree        Code = "left_out_of_tree"      // Count
 	LeftToOwner          Code = "left_to_owner"         // Count, Detail (the first paths)
@@ -570,4 +571,5 @@ const (
 	GuestNearQuota    Code = "guest_near_quota"    // Folder, Detail, Bytes, TotalBytes
 	GuestNeedsAddress Code = "guest_needs_address" // Cause
 	GuestCannotReach  Code = "guest_cannot_reach"  // Cause
+	GuestOnlyLoopback Code = "guest_only_loopback"
 )

@@ -12,11 +12,11 @@ var alertMessages = table{
 	reason.AlertsFolded: {text: "{cause}, after {count} similar actions that are not listed", one: "{cause}, after a similar action that is not listed"},
 
 	reason.FilesRewritten: {
-		text: "{author} rewrote or renamed {count} of the {total} files in {folder}, starting {when}",
+		text: "{author} rewrote or renamed {count} of the {total} files that were in {folder} at revision {revision}, starting {when}",
 		hint: "if that was not intended, stop that machine and run `lockstep rollback {folder}@{revision}`",
 	},
 	reason.GuestDeletedFiles: {
-		text: "{author} deleted or changed {count} of the {total} files in {folder}, starting {when}",
+		text: "{author} deleted or changed {count} of the {total} files that were in {folder} at revision {revision}, starting {when}",
 		hint: "if that was not intended, end that guest's share and run `lockstep rollback {folder}@{revision}`",
 	},
 	reason.HistoryPurged: {

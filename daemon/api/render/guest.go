@@ -2,6 +2,8 @@ package render
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
+const hintReadOnlyShare = "ask the owner for write access, or undo local changes with `lockstep folder revert {folder}`"
+
 // guestMessages has the wording for folders that others share with this machine.
 var guestMessages = table{
 	reason.InSyncWithOwner: {text: "in sync with {nodes} at revision {revision}"},
@@ -23,11 +25,24 @@ var guestMessages = table{
 	reason.ReadOnlyShareChanges: {
 		text: "{count} local changes are not sent because the share is read-only",
 		one:  "1 local change is not sent because the share is read-only",
-		hint: "ask the owner for write access, or undo local changes with `lockstep folder revert {folder}`",
+		hint: hintReadOnlyShare,
 	},
-	reason.CreatedByReader: {text: "it was created on this machine, which may not change the share"},
-	reason.ChangedByReader: {text: "it was changed on this machine, which may not change the share"},
-	reason.DeletedByReader: {text: "it was deleted on this machine, which may not change the share"},
+	reason.CreatedByReader: {
+		text: "it was created on this machine, and the share is read-only",
+		hint: hintReadOnlyShare,
+	},
+	reason.ChangedByReader: {
+		text: "it was changed on this machine, and the share is read-only",
+		hint: hintReadOnlyShare,
+	},
+	reason.DeletedByReader: {
+		text: "it was deleted on this machine, and the share is read-only",
+		hint: hintReadOnlyShare,
+	},
+	reason.ContainsReaderFiles: {
+		text: "the owner deleted it, but it contains files created on this machine, and the share is read-only",
+		hint: hintReadOnlyShare,
+	},
 	reason.RefusedSavesKept: {
 		text: "the owner refused some saves; {count} versions that you have since replaced or deleted are kept in {path}",
 		one:  "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",

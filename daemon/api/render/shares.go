@@ -15,6 +15,10 @@ var ownerMessages = table{
 	},
 	reason.GuestNeedsAddress: {text: "the guest can connect only from this network or over a VPN, because none of your machines has a public address"},
 	reason.GuestCannotReach:  {text: "the guest may be able to connect only from this network or over a VPN: {cause}"},
+	reason.GuestOnlyLoopback: {
+		text: "the guest cannot connect from another machine, because the invitation has only loopback addresses",
+		hint: "change `listen` or `advertise` in the file that `lockstep config` names, restart the daemon, and invite the guest again",
+	},
 
 	reason.AcceptJoinToken: {hint: "ask the owner for an invitation from `lockstep share add`, or if the machines are all yours, use `lockstep up --join`"},
 	reason.NoSuchGuest:     {hint: "see `lockstep share ls`"},

@@ -48,7 +48,7 @@ func completeFolder(f *api.FolderStatus, c api.ClusterStatus, now time.Time) {
 	// The summary already has the hints for these.
 	for i, p := range f.LocalOnly {
 		if p.Cause != nil {
-			f.LocalOnly[i].Reason = render.Message(localOnlyCause(*f, p.Cause))
+			f.LocalOnly[i].Reason = render.Message(PathCause(*f, p.Cause))
 		}
 	}
 	for i, h := range f.Held {

@@ -45,15 +45,24 @@ func isReader(f api.FolderStatus) bool {
 
 // readerCodes has a reader's wording for the changes of a receive-only machine.
 var readerCodes = map[reason.Code]reason.Code{
-	reason.CreatedLocally: reason.CreatedByReader,
-	reason.ChangedLocally: reason.ChangedByReader,
-	reason.DeletedLocally: reason.DeletedByReader,
+	reason.CreatedLocally:     reason.CreatedByReader,
+	reason.ChangedLocally:     reason.ChangedByReader,
+	reason.DeletedLocally:     reason.DeletedByReader,
+	reason.ContainsLocalFiles: reason.ContainsReaderFiles,
 }
 
-// localOnlyCause returns the reason to show for a path in f.LocalOnly.
-func localOnlyCause(f api.FolderStatus, cause *reason.Reason) *reason.Reason {
-	if code, ok := readerCodes[cause.Code]; ok && isReader(f) {
-		return reason.New(code)
+// PathCause returns the reason to show for a path of f. That is cause, which may be nil, unless a
+// reader needs other words for it.
+func PathCause(f api.FolderStatus, cause *reason.Reason) *reason.Reason {
+	if cause == nil || !isReader(f) {
+		return cause
 	}
-	return cause
+	code, ok := readerCodes[cause.Code]
+	switch {
+	case !ok:
+		return cause
+	case f.Share.Cause.Is(reason.OwnerRevoked):
+		return f.Share.Cause
+	}
+	return &reason.Reason{Code: code, Folder: f.Name}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -83,7 +84,24 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 	if err != nil {
 		return none, err
 	}
-	return api.ShareInvitation{Guest: s.describe(folder.Name, share), Token: token.String(), Replaced: exists}, nil
+	invitation := api.ShareInvitation{Guest: s.describe(folder.Name, share), Token: token.String(), Replaced: exists}
+	if onlyLoopback(token.Members) {
+		invitation.Cause = reason.New(reason.GuestOnlyLoopback)
+	}
+	return invitation, nil
+}
+
+// onlyLoopback reports whether no address of the members can be reached from another machine.
+func onlyLoopback(members []protocol.Contact) bool {
+	for _, member := range members {
+		for _, address := range member.Addresses {
+			host, _, _ := net.SplitHostPort(address)
+			if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Set handles api.OpShareSet.

@@ -411,7 +411,7 @@ func TestDismissedRewriteStaysDismissed(t *testing.T) {
 	w := newWorld(t)
 	w.open()
 	w.Commit(each(0, 30, "put d/# encrypted")...)
-	w.expect(`"a" rewrote or renamed 30 of the 40 files in docs`)
+	w.expect(`"a" rewrote or renamed 30 of the 40 files that were in docs at revision `)
 	_, err := w.service.Dismiss(t.Context(), api.DismissRequest{IDs: []uint64{1}})
 	w.must(err)
 	w.Commit(each(30, 40, "put d/# encrypted")...)

@@ -63,3 +63,10 @@ export function Withheld({ status, name }) {
     </ul>
   </details>`;
 }
+
+/** Unsent names some of the changes that a stopped share has not sent. */
+export function Unsent({ status, name }) {
+  const paths = status.folders.find((other) => other.name === name)?.unsent_paths;
+  if (!paths) return null;
+  return html`<p class="muted">The changes that have not been sent include: ${paths.map((path) => display(path)).join(", ")}.</p>`;
+}

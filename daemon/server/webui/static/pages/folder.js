@@ -4,7 +4,7 @@ import { Banners } from "../components/banners.js";
 import { Badge, PageHeader } from "../components/basic.js";
 import { PauseButton, Problems } from "../components/problems.js";
 import { Stranded } from "../components/selection.js";
-import { IgnoredHere, StillSynced, Withheld } from "../components/stillsynced.js";
+import { IgnoredHere, StillSynced, Unsent, Withheld } from "../components/stillsynced.js";
 import { Waiting } from "../components/waiting.js";
 import { bytes, count } from "../lib/format.js";
 import { folderURL } from "../lib/router.js";
@@ -47,6 +47,7 @@ export function Folder({ status, folder, tab, path, query }) {
       <${StillSynced} status=${status} only=${folder.name} />
     <//>
     <${IgnoredHere} status=${status} name=${folder.name} />
+    <${Unsent} status=${status} name=${folder.name} />
     <${Withheld} status=${status} name=${folder.name} />
     <nav class="tabs" aria-label="Folder">
       ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}

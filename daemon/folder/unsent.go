@@ -1,0 +1,46 @@
+package folder
+
+import (
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// unsentSample is the number of queued changes that sampleUnsent looks at.
+const unsentSample = 20
+
+// sampleUnsent returns Info.Unsent.
+func (l *loop) sampleUnsent() []id.Path {
+	if l.opts.Guest == nil || l.outbox.Len() == 0 {
+		return nil
+	}
+	var sample []id.Path
+	seen := 0
+	for c := range l.outbox.Changes() {
+		if c.Path == "" { // An earlier run queued it.
+			c.Path = l.lastPath(c.ID)
+		}
+		if c.Path != "" {
+			sample = append(sample, c.Path)
+		}
+		seen++
+		if seen == unsentSample {
+			break
+		}
+	}
+	slices.Sort(sample)
+	return slices.Compact(sample)
+}
+
+// lastPath returns an entry's path in the synced tree or else in the head, or "" if it has neither.
+func (l *loop) lastPath(e entry.ID) id.Path {
+	synced := l.ws.Local.Tree(l.ws.ID)
+	if r := synced.Get(e); r.Exists() {
+		return reconcile.SyncedPaths(synced).Of(r.Location)
+	}
+	v := l.ws.Machine.View()
+	defer v.Close()
+	return v.Entries(l.ws.ID).Path(e)
+}
