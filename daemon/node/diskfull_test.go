@@ -100,8 +100,14 @@ func TestResumesAfterFullDisk(t *testing.T) {
 			if len(st.Folders) != 1 || st.Folders[0].Name != "docs" || st.Folders[0].InSync {
 				t.Errorf("folders: %+v", st.Folders)
 			}
-			_, err := waitDocs(ctx, f.client)
-			checkCause(t, err, reason.StoppedDiskFull)
+			// The node may answer a last request while it stops, and words its refusal differently.
+			waitUntil(t, "waiting fails because the node has stopped", func() bool {
+				_, err := waitDocs(ctx, f.client)
+				if err == nil {
+					t.Fatal("waiting succeeded although the disk is full")
+				}
+				return api.AsError(err).Cause.Is(reason.StoppedDiskFull)
+			})
 
 			f.full.Store(false)
 			if written != nil {
