@@ -150,15 +150,44 @@ func (r *runner) waitQuiet(ctx context.Context) error {
 }
 
 // requireQuiet is the step before W4 and W6, whose results would be meaningless for a tool that is
-// still working on its first sync.
+// still busy after its first sync. Such a tool is restarted once: with a watcher delay below one
+// second, Syncthing 2.0 can spin on a timer after it has received a tree, until it is restarted.
 func requireQuiet(ctx context.Context, r *runner) error {
 	if !r.b.wants("W4") && !r.b.wants("W6") {
 		return nil
 	}
-	quiet, err := r.becomesQuiet(ctx, r.b.limit)
-	if err == nil && !quiet {
-		return fmt.Errorf("still busy %s after its first sync; raise -limit or lower -scale", r.b.limit)
+	quiet, err := r.becomesQuiet(ctx, r.quietMax)
+	if quiet || err != nil {
+		return err
 	}
+	fmt.Fprintf(r.b.out, "#   %s is still busy after %s; restarting it\n", r.tool, r.quietMax)
+	if err := r.restartNodes(ctx); err != nil {
+		return err
+	}
+	quiet, err = r.becomesQuiet(ctx, r.b.limit)
+	if quiet || err != nil {
+		return err
+	}
+	return fmt.Errorf("still busy %s after a restart; raise -limit or lower -scale", r.b.limit)
+}
+
+// restartNodes restarts each node in turn, and returns once a new file has been synced.
+func (r *runner) restartNodes(ctx context.Context) error {
+	s, isDaemon := r.s.(restarter)
+	if !isDaemon {
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, r.b.limit, errTimeLimit)
+	defer cancel()
+	for node := range r.s.roots() {
+		if err := s.stop(ctx, node); err != nil {
+			return err
+		}
+		if err := s.start(ctx, node); err != nil {
+			return err
+		}
+	}
+	_, _, err := r.trial(ctx, "restarted")
 	return err
 }
 
