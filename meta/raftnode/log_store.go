@@ -78,7 +78,7 @@ func (s *logStore) FirstIndex() (uint64, error) { return s.inner.FirstIndex() }
 // LastIndex implements raft.LogStore.
 func (s *logStore) LastIndex() (uint64, error) { return s.inner.LastIndex() }
 
-// GetLog implements raft.LogStore.
+// GetLog implements raft.LogStore. The entry's data may be shared with the cache, and must not be modified.
 func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 	s.mu.Lock()
 	if index >= s.lo && index < s.hi {
@@ -87,6 +87,8 @@ func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 		return nil
 	}
 	s.mu.Unlock()
+	// The decoder would overwrite the data that log refers to, which may be that of a cached entry.
+	*log = raft.Log{}
 	if err := s.inner.GetLog(index, log); err != nil {
 		if errors.Is(err, ErrLogCorrupt) { // a follower that needs this entry would wait forever
 			s.onBroken(err)

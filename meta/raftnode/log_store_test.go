@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"errors"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,6 +90,33 @@ func TestLogTruncationGuard(t *testing.T) {
 		var l raft.Log
 		if err := s.GetLog(i, &l); err != nil || l.Index != i || (i >= 15) != (l.Term == 2) {
 			t.Errorf("entry %d: %+v, %v", i, l.Index, err)
+		}
+	}
+}
+
+// The decoder of the on-disk log reuses the buffer that it is given, which may belong to the cache.
+func TestReadingFromDiskLeavesTheCacheIntact(t *testing.T) {
+	t.Parallel()
+	disk, err := openBolt(filepath.Join(t.TempDir(), "log"), 0, quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer disk.Close()
+	want := map[uint64]string{1: "on disk", 2: "in the cache too"}
+	if err := disk.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte(want[1])}); err != nil {
+		t.Fatal(err)
+	}
+	s := newLogStore(disk, time.Hour, 1<<20)
+	if err := s.StoreLog(&raft.Log{Index: 2, Term: 1, Data: []byte(want[2])}); err != nil {
+		t.Fatal(err)
+	}
+	var reused raft.Log
+	for _, index := range []uint64{2, 1, 2} {
+		if err := s.GetLog(index, &reused); err != nil {
+			t.Fatal(err)
+		}
+		if string(reused.Data) != want[index] {
+			t.Errorf("entry %d is %q, want %q", index, reused.Data, want[index])
 		}
 	}
 }
