@@ -46,7 +46,7 @@ func newMounted(t *testing.T) *mounted {
 	}
 	m := &mounted{t: t, home: filepath.Join(t.TempDir(), "h"), synced: t.TempDir(), point: t.TempDir(), spool: t.TempDir()}
 	m.must(device.Close())
-	m.must(daemon.Init(daemon.InitOptions{Home: m.home, Name: "a", Listen: "127.0.0.1:0"}))
+	m.must(daemon.Init(daemon.InitOptions{Home: m.home, Name: "a", Listen: testutil.PrivateLoopback()}))
 	m.daemon = api.NewClient(m.home).KeepingAlive()
 	m.startDaemon()
 	t.Cleanup(func() { m.stopDaemon() })

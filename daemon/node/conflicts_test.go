@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -38,7 +39,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 	h := filepath.Join(base, "home")
 	x := &conflictFixture{T: t, c: api.NewClient(h), root: filepath.Join(base, "docs")}
 	x.must(os.Mkdir(x.root, 0o755))
-	x.must(Init(InitOptions{Home: h, Name: "a", Listen: privateLoopback()}))
+	x.must(Init(InitOptions{Home: h, Name: "a", Listen: testutil.PrivateLoopback()}))
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	x.ctx = ctx
 	ready, done := make(chan struct{}), make(chan error, 1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // newHome initializes a node in h, a subdirectory of the temporary directory base.
@@ -19,7 +20,7 @@ func newHome(t *testing.T) (base, h string) {
 		t.Fatal(err)
 	}
 	h = filepath.Join(base, "home")
-	if err := Init(InitOptions{Home: h, Name: "a", Listen: privateLoopback()}); err != nil {
+	if err := Init(InitOptions{Home: h, Name: "a", Listen: testutil.PrivateLoopback()}); err != nil {
 		t.Fatal(err)
 	}
 	return base, h
@@ -124,11 +125,11 @@ func voterCluster(b testing.TB, configure ...func(*node)) []*node {
 		h := filepath.Join(dir, fmt.Sprint(i))
 		var err error
 		if i == 0 {
-			err = Init(InitOptions{Home: h, Name: "n0", Listen: privateLoopback()})
+			err = Init(InitOptions{Home: h, Name: "n0", Listen: testutil.PrivateLoopback()})
 		} else {
 			var inv api.Invite
 			if inv, err = api.OpInvite.Call(ctx, nodes[0].api(), api.InviteRequest{Role: "auto"}); err == nil {
-				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: privateLoopback()})
+				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: testutil.PrivateLoopback()})
 			}
 		}
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // Of several concurrent adds with overlapping roots, one succeeds and the others change
@@ -125,7 +126,7 @@ func TestGitIgnoresMarker(t *testing.T) {
 		t.Skip("git is not installed")
 	}
 	home, root := filepath.Join(t.TempDir(), "h"), t.TempDir()
-	if err := Init(InitOptions{Home: home, Name: "a", Listen: "127.0.0.1:0"}); err != nil {
+	if err := Init(InitOptions{Home: home, Name: "a", Listen: testutil.PrivateLoopback()}); err != nil {
 		t.Fatal(err)
 	}
 	ctx := testContext(t)
@@ -169,7 +170,7 @@ func TestGitIgnoresMarker(t *testing.T) {
 func TestFolderRemoveLeavesForeignMarker(t *testing.T) {
 	t.Parallel()
 	home, root := filepath.Join(t.TempDir(), "h"), t.TempDir()
-	if err := Init(InitOptions{Home: home, Name: "a", Listen: "127.0.0.1:0"}); err != nil {
+	if err := Init(InitOptions{Home: home, Name: "a", Listen: testutil.PrivateLoopback()}); err != nil {
 		t.Fatal(err)
 	}
 	ctx := testContext(t)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // leaveFixture has two machines that sync the folder "docs". The one that joined is about to leave.
@@ -53,7 +54,7 @@ func (x *leaveFixture) join() {
 	x.t.Helper()
 	invite, err := api.OpInvite.Call(x.ctx, x.stayer, api.InviteRequest{Role: "auto"})
 	x.must(nil, err)
-	x.must(nil, Join(x.ctx, JoinOptions{Home: x.leaver.home, Token: invite.Token, Name: "b", Listen: privateLoopback()}))
+	x.must(nil, Join(x.ctx, JoinOptions{Home: x.leaver.home, Token: invite.Token, Name: "b", Listen: testutil.PrivateLoopback()}))
 	x.stopLeaver = startNode(x.t, x.ctx, x.leaver.home)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // A node commits a file and still has it after a restart.
@@ -26,7 +27,7 @@ func TestNodeRuns(t *testing.T) {
 	if err := os.Mkdir(root, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := Init(InitOptions{Home: h, Name: "a", Listen: privateLoopback()}); err != nil {
+	if err := Init(InitOptions{Home: h, Name: "a", Listen: testutil.PrivateLoopback()}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // A read-only directory syncs its own changes, but not those that come from replacing it. It is added
@@ -132,7 +133,7 @@ func TestReadOnlyDirectoryKeepsItsRules(t *testing.T) {
 					return api.IsNotSetUp(err)
 				})
 				stop()
-				must(nil, Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}))
+				must(nil, Init(InitOptions{Home: h, Name: "a", Listen: testutil.PrivateLoopback()}))
 				stop = startNode(t, m.ctx, h)
 			} else {
 				must(api.OpFolderRemove.Call(m.ctx, m.c, api.FolderRemoveRequest{Name: "docs"}))

@@ -4,18 +4,17 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // machine is a real node that syncs the folder docs and has webdav_listen.
@@ -38,11 +37,7 @@ func must(t *testing.T, err error) {
 // freeAddress uses a random loopback address where it can, so that no other test takes the port.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	host := "127.0.0.1"
-	if runtime.GOOS == "linux" {
-		host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), 1+rand.IntN(254), 1+rand.IntN(254))
-	}
-	l, err := net.Listen("tcp", host+":0")
+	l, err := net.Listen("tcp", testutil.PrivateLoopback())
 	must(t, err)
 	defer l.Close()
 	return l.Addr().String()

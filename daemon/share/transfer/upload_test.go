@@ -213,6 +213,7 @@ func TestSavesThatFailLateAreCollected(t *testing.T) {
 	if _, err := w.uploader.send(t.Context(), w, s); codeIn(err) != protocol.Invalid || w.collections != 0 {
 		t.Fatalf("%v after %d collections", err, w.collections)
 	}
+	w.member.waitForEmptyQueue() // The refused save leaves the queue after its outcome is known.
 	w.write("good", []byte("text"))
 	if w.collections != 1 || w.member.Chunks.IsStored(t.Context(), failed) {
 		t.Errorf("the failed save is still stored after %d collections", w.collections)

@@ -92,6 +92,21 @@ func (m machine) do(lane id.Folder, cmd meta.Command) {
 	}
 }
 
+// waitForEmptyQueue waits until no proposal protects its content from garbage collection.
+func (m machine) waitForEmptyQueue() {
+	m.T.Helper()
+	for {
+		lanes, err := m.Local.Lanes()
+		if err != nil {
+			m.T.Fatal(err)
+		}
+		if len(lanes) == 0 {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
 func (m machine) edit(edit func(*pathedit.Editor)) { m.do(m.Folder, m.Plan(edit)) }
 
 func (m machine) at(path id.Path) meta.Version {

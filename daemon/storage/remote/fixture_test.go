@@ -23,12 +23,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/daemon/storage/backup"
 	"github.com/lockstep-sync/lockstep/internal/test/s3test"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 const (
 	folderName = "docs"
 	remoteName = "offsite"
-	loopback   = "127.0.0.1:0"
 	kib        = 1 << 10
 	// patience only ends a test that hangs.
 	patience = 3 * time.Minute
@@ -87,7 +87,7 @@ func newMachine(t *testing.T) *machine {
 func newCluster(t *testing.T) *machine {
 	t.Helper()
 	m := newMachine(t)
-	must(t, node.Init(node.InitOptions{Home: m.home, Name: "a", Listen: loopback}))
+	must(t, node.Init(node.InitOptions{Home: m.home, Name: "a", Listen: testutil.PrivateLoopback()}))
 	m.start()
 	m.addFolder()
 	return m
@@ -98,7 +98,7 @@ func (m *machine) invite() *machine {
 	m.t.Helper()
 	invite := call(m, api.OpInvite, api.InviteRequest{Role: "auto"})
 	other := newMachine(m.t)
-	must(m.t, node.Join(m.t.Context(), node.JoinOptions{Home: other.home, Token: invite.Token, Name: "b", Listen: loopback}))
+	must(m.t, node.Join(m.t.Context(), node.JoinOptions{Home: other.home, Token: invite.Token, Name: "b", Listen: testutil.PrivateLoopback()}))
 	other.start()
 	other.addFolder()
 	return other
@@ -348,7 +348,7 @@ func (p *prefix) restoreBefore(before time.Time, readOnly bool) *machine {
 	res, err := backup.Recover(p.t.Context(), backup.RecoverOptions{
 		Home:     m.home,
 		Remote:   p.request(p.key),
-		Listen:   loopback,
+		Listen:   testutil.PrivateLoopback(),
 		To:       filepath.Dir(m.root),
 		ReadOnly: readOnly,
 		Before:   before,

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/storage/remote"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
 // The tests in this file need no S3 server.
@@ -23,7 +24,7 @@ import (
 // unreachable returns a valid request for a server that is not running.
 func unreachable(t *testing.T) api.RemoteAddRequest {
 	t.Helper()
-	listener, err := net.Listen("tcp", loopback)
+	listener, err := net.Listen("tcp", testutil.PrivateLoopback())
 	must(t, err)
 	must(t, listener.Close())
 	return api.RemoteAddRequest{

@@ -1,4 +1,4 @@
-package node
+package testutil
 
 import (
 	"fmt"
@@ -6,9 +6,9 @@ import (
 	"runtime"
 )
 
-// privateLoopback returns a listen address for a new node. Its port is free from setting the node up until
+// PrivateLoopback returns a listen address for a new node. Its port is free from setting the node up until
 // it starts, and another test could take it meanwhile. On Linux, a random loopback address prevents that.
-func privateLoopback() string {
+func PrivateLoopback() string {
 	if runtime.GOOS != "linux" {
 		return "127.0.0.1:0"
 	}
