@@ -17,7 +17,8 @@ import (
 // syncthingTool runs directly connected Syncthing instances tuned for speed: the watcher delay
 // is at its minimum of 10 ms instead of 10 s, the puller delay of version 2 is off, and the process
 // priority is normal. Features that contact the internet are off. TLS and fsync stay on. Periodic
-// timers keep their defaults, so that the tuning does not add to its idle CPU time.
+// timers keep their defaults, so that the tuning does not add to its idle CPU time, but see
+// requireQuiet.
 type syncthingTool struct{}
 
 func (syncthingTool) name() string    { return "syncthing" }
