@@ -219,7 +219,11 @@ func (m *matcher) isSameDir(r Record, p id.Path, overridesPath bool) bool {
 			break
 		}
 	}
-	return count == 0
+	if count > 0 {
+		return false
+	}
+	// An empty directory has no other evidence than its times. Moving it does not change its mtime.
+	return known || m.local.Stat(p).MTime == r.Stat.MTime
 }
 
 // isSwapped reports whether r is in a cycle of files under examination that took each other's names.
