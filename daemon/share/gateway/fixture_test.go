@@ -49,7 +49,7 @@ func newMachine(t *testing.T) *machine {
 	must(t, err)
 	m := &machine{t: t, home: filepath.Join(base, "home"), root: filepath.Join(base, "docs"), address: freeAddress(t)}
 	m.api = api.NewClient(m.home)
-	m.http = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	m.http = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, ExpectContinueTimeout: time.Minute}}
 	must(t, os.Mkdir(m.root, 0o755))
 	must(t, node.Init(node.InitOptions{Home: m.home, Name: "a", Listen: freeAddress(t)}))
 	return m
@@ -137,6 +137,10 @@ func (l login) do(method, path, body string, headers ...string) answer {
 	r, err := http.NewRequestWithContext(l.ctx, method, l.URL+path, strings.NewReader(body))
 	must(l.t, err)
 	r.SetBasicAuth(l.User, l.Password)
+	// Like curl, ask before sending a large body. An early refusal would otherwise race with the upload.
+	if len(body) > 16<<10 {
+		r.Header.Set("Expect", "100-continue")
+	}
 	for _, header := range headers {
 		key, value, _ := strings.Cut(header, ": ")
 		r.Header.Set(key, value)
