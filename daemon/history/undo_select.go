@@ -146,17 +146,40 @@ func (u undoSelector) arrival(p id.Path, changes []pastChange) (*api.DirectoryAr
 	if err != nil {
 		return nil, err
 	}
-	oldName, err := u.view.PathAt(u.folder.ID, p, before, u.head)
+	moved, err := u.holdsEntryFrom(p, before)
 	if err != nil {
 		return nil, err
 	}
-	if oldName != "" {
-		return nil, nil // It was renamed, not created.
+	if moved {
+		return nil, nil // Removing the directory would delete what was there before it.
 	}
 	return &api.DirectoryArrival{
 		First:  publicNumber(u.view, u.folder.ID, first),
 		Before: publicNumber(u.view, u.folder.ID, before),
 	}, nil
+}
+
+// holdsEntryFrom reports whether p is or contains an entry that had another path at the retained
+// revision r. Nothing may have been at p then.
+func (u undoSelector) holdsEntryFrom(p id.Path, r id.Revision) (bool, error) {
+	oldName, err := u.view.PathAt(u.folder.ID, p, r, u.head)
+	if err != nil {
+		return false, err
+	}
+	if oldName != "" {
+		return true, nil
+	}
+	for position := range u.tree.Between(r+1, u.head) {
+		then := u.tree.At(position.ID, r)
+		if !then.IsLive() {
+			continue
+		}
+		now := u.tree.At(position.ID, u.head)
+		if now.IsLive() && u.tree.PathOf(now.Location, u.head).Within(p) {
+			return true, u.tree.Err()
+		}
+	}
+	return false, u.tree.Err()
 }
 
 // creationLeadingUpTo follows the changes within p back from last, and returns the revision in which p
