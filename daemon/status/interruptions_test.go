@@ -162,7 +162,7 @@ func TestDisconnection(t *testing.T) {
 	expect("")
 	now.advance(30 * time.Second)
 	in.observeCluster(true, voters(true, true, true))
-	expect(`"b" and "c" could not be reached for 34 s until 12:00:39; this machine is catching up; receiving 12 paths; processing 3 local changes`)
+	expect(`"b" and "c" could not be reached for 34 s until 12:00:39; this machine is catching up; receiving 12 paths; processing 3 changed paths`)
 
 	in.observeInSync() // too early: missed commits may not be known yet
 	expect("this machine is catching up")

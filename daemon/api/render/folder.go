@@ -12,9 +12,10 @@ var folderMessages = table{
 	reason.AwaitingLog:     {text: "checking the cluster for newer revisions"},
 	reason.Scanning:        {text: "scanning for local changes"},
 	reason.TransactionOpen: {text: "a transaction is open on {path}"},
+	// The count includes paths that the daemon has just written, until it has checked them for edits.
 	reason.Ingesting: {
-		text: "processing {count} local changes",
-		one:  "processing 1 local change",
+		text: "processing {count} changed paths",
+		one:  "processing 1 changed path",
 	},
 	reason.Receiving: {
 		text: "receiving {count} paths",

@@ -60,7 +60,7 @@ func TestSummaryText(t *testing.T) {
 		"in sync at revision 42 on 3 of 3 machines; the system dropped file events at 15:04:05, so the folder was rescanned": func(f *api.FolderStatus) {
 			f.EventsLost = lost
 		},
-		"processing 12 local changes; the system dropped file events at 15:04:05, so the folder is being rescanned": func(f *api.FolderStatus) {
+		"processing 12 changed paths; the system dropped file events at 15:04:05, so the folder is being rescanned": func(f *api.FolderStatus) {
 			f.EventsLost, f.Rescanning, f.LocalChanges = lost, true, 12
 		},
 		"applying revision 42; 1 path is blocked; 1 special file or mount point is never synced; a disk is full; free some space and syncing will resume": func(f *api.FolderStatus) {
@@ -76,10 +76,10 @@ func TestSummaryText(t *testing.T) {
 		`receiving 312 paths; 1.2 GiB left; about 40 s to go at 31 MiB/s; downloading from "b" and "c"`: func(f *api.FolderStatus) {
 			f.PendingFiles, f.PendingBytes, f.ReceiveRate, f.Sources = 312, 1<<30*6/5, 1<<30*3/100, []string{"b", "c"}
 		},
-		"receiving 1 path; processing 1 local change": func(f *api.FolderStatus) {
+		"receiving 1 path; processing 1 changed path": func(f *api.FolderStatus) {
 			f.PendingFiles, f.LocalChanges = 1, 1
 		},
-		"processing 12 local changes": func(f *api.FolderStatus) {
+		"processing 12 changed paths": func(f *api.FolderStatus) {
 			f.LocalChanges = 12
 		},
 		"applying revision 42": func(f *api.FolderStatus) {
@@ -112,7 +112,7 @@ func TestSummaryText(t *testing.T) {
 		`revision 42 has reached 1 of 2 machines; "c" is behind; 2 remote changes are not applied because this machine is send-only`: func(f *api.FolderStatus) {
 			f.Skipped, f.Nodes = 2, []api.FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
-		"processing 1 local change; 1 remote change is not applied because this machine is send-only": func(f *api.FolderStatus) {
+		"processing 1 changed path; 1 remote change is not applied because this machine is send-only": func(f *api.FolderStatus) {
 			f.LocalChanges, f.Skipped = 1, 1
 		},
 	} {

@@ -51,7 +51,7 @@ func TestNeverFalselySyncedWith(t *testing.T) {
 		want   string
 	}{
 		{func(f folder) { f.Tentative.Scanning = true }, "scanning"},
-		{func(f folder) { f.Tentative.Unsaved = 1 }, "processing 1 local change"},
+		{func(f folder) { f.Tentative.Unsaved = 1 }, "processing 1 changed path"},
 		{func(f folder) { f.PendingFiles = 2 }, "receiving 2 paths"},
 		{func(f folder) { f.Rescanning = true }, exchanging},
 		{func(f folder) { f.Tentative.Installing = true }, exchanging},
