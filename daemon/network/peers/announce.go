@@ -161,9 +161,10 @@ func (p *Peers) heartbeatDue(l *link, r *round) bool {
 	resend := l.resend
 	l.resend = false
 	age := time.Since(l.sent.created)
-	clockJump := p.now().Round(0).Sub(l.sent.Sent) - age
+	// A jump ends both the peer's estimate of the clock offset and ours, which may be older.
+	clockJumped := p.clockJumpedSince(l.sent.Sent, l.sent.created) || p.clockJumpedSince(l.clock.shown, l.clock.monotonic)
 	// A superseded node stops only if it keeps hearing so; see Lineage.
 	superseded := l.last.Lineage != nil && l.last.Lineage.Ended
 	outdated := l.sent.Seq <= r.seq && l.needs(state)
-	return resend || superseded || !p.alive(l) || outdated || age >= refreshInterval || clockJump.Abs() > clockTolerance
+	return resend || superseded || !p.alive(l) || outdated || age >= refreshInterval || clockJumped
 }

@@ -15,15 +15,38 @@ type Clock struct {
 	Within time.Duration
 }
 
-// Clock returns the latest estimate of node's clock offset, or false if there is none.
+// A clockEstimate is a Clock and the local time at which it was measured.
+type clockEstimate struct {
+	Clock
+	shown     time.Time // by Peers.now
+	monotonic time.Time // by time.Now
+}
+
+// Clock returns the latest estimate of node's clock offset. It returns false if there is none, or if
+// the local clock has been set or the machine suspended since.
 func (p *Peers) Clock(node id.Node) (Clock, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
-	if l == nil || l.clock == (Clock{}) {
+	if l == nil || !p.knowsClock(l) {
 		return Clock{}, false
 	}
-	return l.clock, true
+	return l.clock.Clock, true
+}
+
+// knowsClock reports whether l has an estimate that still holds. The caller must hold mu.
+func (p *Peers) knowsClock(l *link) bool {
+	return !l.clock.monotonic.IsZero() && !p.clockJumpedSince(l.clock.shown, l.clock.monotonic)
+}
+
+// clockJumpedSince reports whether the local clock has been set, or the machine suspended, since a
+// moment when Peers.now returned shown and time.Now returned monotonic. It returns false if shown is zero.
+func (p *Peers) clockJumpedSince(shown, monotonic time.Time) bool {
+	if shown.IsZero() {
+		return false
+	}
+	jump := p.now().Round(0).Sub(shown) - time.Since(monotonic)
+	return jump.Abs() > clockTolerance
 }
 
 const (
@@ -47,9 +70,7 @@ func (p *Peers) recordClock(node id.Node, sent, start, now time.Time) {
 	}
 	half := took / 2
 	c := Clock{Ahead: sent.Round(0).Sub(start.Add(half).Round(0)), Within: half}
-	if c == (Clock{}) {
-		c.Within = 1 // the zero Clock means unknown
-	}
+	estimate := clockEstimate{Clock: c, shown: now, monotonic: time.Now()}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
@@ -57,8 +78,8 @@ func (p *Peers) recordClock(node id.Node, sent, start, now time.Time) {
 	case l == nil:
 	case took < 0 || took > maxClockRTT:
 		l.resend = true
-	case !oneWay || l.clock == (Clock{}):
-		l.clock = c
+	case !oneWay || !p.knowsClock(l):
+		l.clock = estimate
 	case (c.Ahead - l.clock.Ahead).Abs() > l.clock.Within+clockTolerance:
 		l.resend = true // the heartbeat may only have been delayed, so measure a round trip
 	}

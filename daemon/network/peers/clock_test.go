@@ -25,8 +25,8 @@ func TestRecordClock(t *testing.T) {
 	t.Parallel()
 	other := id.Node{1}
 	l := newLink(other)
-	p := &Peers{links: map[id.Node]*link{other: l}}
 	at := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+	p := &Peers{links: map[id.Node]*link{other: l}, now: clockFrom(at.Add(2 * time.Second))}
 	for _, c := range []struct {
 		sent  time.Time
 		ahead time.Duration
@@ -42,10 +42,39 @@ func TestRecordClock(t *testing.T) {
 	if l.clock != was {
 		t.Errorf("after a sleep: %+v, want %+v", l.clock, was)
 	}
-	l.clock = Clock{}
+	l.clock = clockEstimate{}
 	p.recordClock(other, time.Time{}, at, at) // an older version
 	if _, ok := p.Clock(other); ok {
 		t.Error("got a clock offset without a timestamp")
+	}
+}
+
+// clockFrom returns a clock that shows start now, and keeps running.
+func clockFrom(start time.Time) func() time.Time {
+	began := time.Now()
+	return func() time.Time { return start.Add(time.Since(began)) }
+}
+
+// An estimate from before the local clock was set would confirm the new time, so that history could
+// be pruned early.
+func TestSettingTheClockEndsTheEstimate(t *testing.T) {
+	t.Parallel()
+	for _, jump := range []time.Duration{365 * 24 * time.Hour, -time.Hour} {
+		other := id.Node{1}
+		p := &Peers{links: map[id.Node]*link{other: newLink(other)}, now: time.Now}
+		at := p.now()
+		p.recordClock(other, at, at, at)
+
+		p.now = clockFrom(time.Now().Add(jump))
+		if got, ok := p.Clock(other); ok {
+			t.Errorf("after a jump of %s: got the old estimate %+v", jump, got)
+		}
+
+		p.recordClock(other, time.Now(), time.Time{}, p.now())
+		got, ok := p.Clock(other)
+		if !ok || got.Ahead.Round(time.Hour) != -jump {
+			t.Errorf("after a jump of %s and a heartbeat: got %+v, %v", jump, got, ok)
+		}
 	}
 }
 

@@ -41,7 +41,7 @@ type link struct {
 	resend  bool      // a heartbeat is due even if nothing has changed
 	stalled bool      // an exchange has timed out since the latest heartbeat
 	online  bool      // as last announced to the watchers
-	clock   Clock
+	clock   clockEstimate
 
 	fails        int       // consecutive outages
 	backoffUntil time.Time // pulls avoid the peer until this time
