@@ -173,12 +173,14 @@ func (g *gcModel) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 		before := len(a.displaced)
 		freed += runGC(t, ctx, n).Freed
 		a.remaining = packBytes(t, n)
-		if g.updateDisplaced(t); len(a.displaced) != before {
-			return fmt.Errorf("%s packed a displaced file", n.Name)
-		}
 		added := freed + a.remaining - initial
 		if unknown := abs(added - nearestSubsetSum(removedFiles(), added, 0)); len(displacedSizes(t, n)) > 0 && unknown > (added+a.remaining)/100+slackBytes {
 			return fmt.Errorf("%s is packing a displaced file", n.Name)
+		}
+		// This comes last, because the check above misses a file that was removed while it ran.
+		g.updateDisplaced(t)
+		if len(a.displaced) != before {
+			return fmt.Errorf("%s packed a displaced file", n.Name)
 		}
 		return nil
 	}))
