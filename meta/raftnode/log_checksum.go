@@ -78,10 +78,13 @@ func (s checksumLog) Get(key []byte) ([]byte, error) {
 		return b, err
 	}
 	value, sum := b[:len(b)-sumLen], b[len(b)-sumLen:]
-	if string(sum[:4]) != stableMagic {
+	want := stableSum(key, value)
+	hasMagic := string(sum[:4]) == stableMagic
+	hasCRC := string(sum[4:]) == string(want[4:])
+	if !hasMagic && !hasCRC {
 		return b, nil // written without a checksum
 	}
-	if string(sum) != string(stableSum(key, value)) {
+	if !hasMagic || !hasCRC {
 		return nil, fmt.Errorf("%w: %s does not match its checksum", ErrLogCorrupt, key)
 	}
 	return value, nil
@@ -106,10 +109,11 @@ func stableSum(key, value []byte) []byte {
 	return binary.LittleEndian.AppendUint32([]byte(stableMagic), sum)
 }
 
-// check verifies everything that Raft reads at startup: the term, the vote and the entries
-// after the snapshot index. Raft panics if it cannot read an entry.
-func (s checksumLog) check(snapshot uint64) error {
-	for _, key := range [][]byte{keyCurrentTerm, keyVoteTerm, keyVoteFor} {
+// check verifies everything that Raft reads at startup: the stable store and the entries after the
+// snapshot index. Raft panics if it cannot read an entry. stableKeys are the keys that the file
+// really has, because a value whose key is corrupt would otherwise pass for one that was never set.
+func (s checksumLog) check(stableKeys [][]byte, snapshot uint64) error {
+	for _, key := range stableKeys {
 		if _, err := s.Get(key); errors.Is(err, ErrLogCorrupt) {
 			return err
 		}

@@ -23,6 +23,9 @@ var ErrLogCorrupt = errors.New("raft log is corrupt")
 
 // The bbolt file format, as far as checkBolt needs it. bbolt trusts the file's structure and panics
 // on one of its own goroutines if it is corrupt, so the file is checked before it is opened.
+// Only the meta pages have checksums, and an entry's checksum cannot show that the entry is gone.
+// The check therefore accepts nothing but the exact layout that bbolt and raft-boltdb write. It
+// cannot notice a page number that has changed to that of another page with suitable keys.
 //
 //	page   id u64, flags u16, count u16, overflow u32, elements [count], data
 //	branch element  position u32, key length u32, page u64
@@ -31,7 +34,8 @@ var ErrLogCorrupt = errors.New("raft log is corrupt")
 //	meta   magic u32, version u32, page size u32, flags u32, root bucket [16], freelist u64,
 //	       pages u64, transaction u64, FNV-1a of the preceding fields u64
 //
-// Integers are in native byte order. A position is relative to the start of its element.
+// Integers are in native byte order. A position is relative to the start of its element. The data
+// follows the elements without gaps, in their order, and the rest of the page is zero.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
@@ -40,8 +44,19 @@ const (
 	boltElement = 16
 	boltBranch  = 1
 	boltLeaf    = 2
+	// boltBucketFlag marks a leaf element whose value is a bucket.
+	boltBucketFlag = 1
+	// boltBucketHeader is the length of a bucket's value without its inline page.
+	boltBucketHeader = 16
 	// maxBoltPage is the largest accepted page size in bytes.
 	maxBoltPage = 64 << 10
+)
+
+// The buckets of a raft-boltdb file.
+const (
+	rootBucket   = ""     // holds the other two
+	entryBucket  = "logs" // holds entries by their 8-byte index
+	stableBucket = "conf" // holds the stable store
 )
 
 var order = binary.NativeEndian
@@ -52,6 +67,8 @@ type boltFile struct {
 	pageSize uint64
 	pages    uint64 // number of pages in use, from the meta page
 	seen     map[uint64]bool
+	// stableKeys are the keys found in the stable store.
+	stableKeys [][]byte
 }
 
 // dropPageCache syncs the file and evicts it from the page cache, so that later reads return
@@ -73,25 +90,26 @@ func dropPageCache(path string) error {
 	return nil
 }
 
-// checkBolt returns ErrLogCorrupt if the structure of the bbolt file at path is invalid. A
-// missing or empty file is not an error.
-func checkBolt(path string, log *slog.Logger) error {
+// checkBolt returns ErrLogCorrupt if the structure of the bbolt file at path is invalid, and
+// otherwise the keys of its stable store. A missing or empty file is not an error.
+func checkBolt(path string, log *slog.Logger) (stableKeys [][]byte, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return nil, nil
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
 	st, err := f.Stat()
 	if err != nil || st.Size() == 0 {
-		return err
+		return nil, err
 	}
-	if err := walkBolt(retryReader{f, log}, st.Size()); err != nil {
-		return fmt.Errorf("%w: %w", ErrLogCorrupt, err)
+	stableKeys, err = walkBolt(retryReader{f, log}, st.Size())
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrLogCorrupt, err)
 	}
-	return nil
+	return stableKeys, nil
 }
 
 const (
@@ -119,13 +137,16 @@ func (r retryReader) ReadAt(p []byte, at int64) (n int, err error) {
 	}
 }
 
-func walkBolt(f io.ReaderAt, size int64) error {
+func walkBolt(f io.ReaderAt, size int64) (stableKeys [][]byte, err error) {
 	b := boltFile{f: f, seen: make(map[uint64]bool)}
 	root, err := b.meta(size)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return b.walk(root, 0, new(keyOrder))
+	if err := b.walk(root, 0, &boltBucket{name: rootBucket}); err != nil {
+		return nil, err
+	}
+	return b.stableKeys, nil
 }
 
 // meta reads both meta pages and returns the root page of the newer one. Both must be valid,
@@ -165,7 +186,7 @@ func (b *boltFile) meta(size int64) (root uint64, err error) {
 const maxBoltDepth = 32
 
 // walk checks a page and all its descendants.
-func (b *boltFile) walk(id uint64, depth int, keys *keyOrder) error {
+func (b *boltFile) walk(id uint64, depth int, in *boltBucket) error {
 	if id < 2 || id >= b.pages || b.seen[id] || depth > maxBoltDepth {
 		return fmt.Errorf("invalid reference to page %d", id)
 	}
@@ -189,78 +210,116 @@ func (b *boltFile) walk(id uint64, depth int, keys *keyOrder) error {
 			return fmt.Errorf("page %d: %w", id, err)
 		}
 	}
-	if err := b.elements(p, depth, keys); err != nil {
+	if _, err := b.elements(p, depth, in); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	return nil
 }
 
-var errElement = errors.New("element is out of bounds or out of order")
+var errElement = errors.New("element is misplaced, out of order or of the wrong kind")
 
-// keyOrder checks the keys of one bucket's branch and leaf pages in depth-first order.
-type keyOrder struct{ last []byte }
+// boltBucket holds the state of the walk over one bucket's pages, which is depth first.
+type boltBucket struct {
+	name    string
+	lastKey []byte
+}
 
 // next reports whether key is greater than the previous one. The first key of a page may also be
 // equal, because it is repeated in the parent.
-func (k *keyOrder) next(key []byte, first bool) bool {
-	c := bytes.Compare(key, k.last)
-	k.last = key
+func (k *boltBucket) next(key []byte, first bool) bool {
+	c := bytes.Compare(key, k.lastKey)
+	k.lastKey = key
 	if first {
 		return c >= 0
 	}
 	return c > 0
 }
 
-// elements checks the elements of page p and walks the pages that they refer to.
-func (b *boltFile) elements(p []byte, depth int, keys *keyOrder) error {
+// elements checks the elements of page p and walks the pages that they refer to. It returns the
+// number of bytes of p that are in use.
+func (b *boltFile) elements(p []byte, depth int, in *boltBucket) (used int, err error) {
 	if len(p) < boltHeader {
-		return errElement
+		return 0, errElement
 	}
 	kind, count := order.Uint16(p[8:]), int(order.Uint16(p[10:]))
+	used = boltHeader + count*boltElement
 	unknownKind := kind != boltBranch && kind != boltLeaf
 	emptyBranch := kind == boltBranch && count == 0
-	if unknownKind || emptyBranch || boltHeader+count*boltElement > len(p) {
-		return fmt.Errorf("invalid page type or element count (%d elements in %d bytes)", count, len(p))
+	if unknownKind || emptyBranch || used > len(p) {
+		return 0, fmt.Errorf("invalid page type or element count (%d elements in %d bytes)", count, len(p))
+	}
+	if count == 0 && len(bytes.TrimLeft(p[used:], "\x00")) > 0 {
+		return 0, errors.New("page has data but no elements")
 	}
 	for i := range count {
 		at := boltHeader + i*boltElement
 		e := p[at:]
-		pos, key, value := order.Uint32(e), order.Uint32(e[4:]), uint32(0)
+		pos, keyLen, valueLen := order.Uint32(e), order.Uint32(e[4:]), uint32(0)
 		if kind == boltLeaf {
-			pos, key, value = order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
+			pos, keyLen, valueLen = order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
 		}
-		end := uint64(pos) + uint64(key) + uint64(value)
-		if end > uint64(len(e)) || int(pos) < (count-i)*boltElement {
-			return errElement
+		end := uint64(pos) + uint64(keyLen) + uint64(valueLen)
+		if end > uint64(len(e)) || at+int(pos) != used {
+			return 0, errElement
 		}
-		if !keys.next(e[pos:pos+key], i == 0) {
-			return errElement
+		used = at + int(end)
+		key, value := e[pos:pos+keyLen], e[pos+keyLen:end]
+		if !in.next(key, i == 0) {
+			return 0, errElement
 		}
-		var err error
-		switch {
-		case kind == boltBranch:
-			err = b.walk(order.Uint64(e[8:]), depth+1, keys)
-		case order.Uint32(e) == 1:
-			err = b.bucket(e[pos+key:end], depth)
-		case order.Uint32(e) != 0:
-			err = errElement
+		if kind == boltBranch {
+			err = b.walk(order.Uint64(e[8:]), depth+1, in)
+		} else {
+			err = b.leafElement(order.Uint32(e), key, value, depth, in)
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
+	}
+	return used, nil
+}
+
+// leafElement checks that an element is of the kind that belongs in its bucket.
+func (b *boltFile) leafElement(flags uint32, key, value []byte, depth int, in *boltBucket) error {
+	switch in.name {
+	case rootBucket:
+		name := string(key)
+		known := name == entryBucket || name == stableBucket
+		if flags != boltBucketFlag || !known {
+			return errElement
+		}
+		return b.bucket(value, depth+1, &boltBucket{name: name})
+	case entryBucket:
+		if flags != 0 || len(key) != 8 {
+			return errElement
+		}
+	case stableBucket:
+		if flags != 0 {
+			return errElement
+		}
+		b.stableKeys = append(b.stableKeys, key)
 	}
 	return nil
 }
 
-func (b *boltFile) bucket(v []byte, depth int) error {
-	if len(v) < 16 {
+// bucket checks a bucket's value, which has either a root page or an inline page.
+func (b *boltFile) bucket(value []byte, depth int, in *boltBucket) error {
+	if len(value) < boltBucketHeader {
 		return errElement
 	}
-	if root := order.Uint64(v); root != 0 {
-		return b.walk(root, depth+1, new(keyOrder))
+	root, inline := order.Uint64(value), value[boltBucketHeader:]
+	if root != 0 {
+		if len(inline) > 0 {
+			return errElement
+		}
+		return b.walk(root, depth, in)
 	}
-	if depth > maxBoltDepth {
+	used, err := b.elements(inline, depth, in)
+	if err != nil {
+		return err
+	}
+	if used != len(inline) {
 		return errElement
 	}
-	return b.elements(v[16:], depth+1, new(keyOrder))
+	return nil
 }

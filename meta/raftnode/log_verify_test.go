@@ -21,6 +21,9 @@ import (
 
 var quiet = slog.New(slog.DiscardHandler)
 
+// keyVoteFor is the library's key for the vote in the stable store.
+var keyVoteFor = []byte("LastVoteCand")
+
 // writeTestLog creates a log with entries 31 to 120 of various sizes and returns the file's
 // contents.
 func writeTestLog(t *testing.T, path string) []byte {
@@ -147,7 +150,7 @@ func TestLogReadRetries(t *testing.T) {
 		fails   int
 		corrupt bool
 	}{{1, false}, {readTries, true}} {
-		err := walkBolt(retryReader{&failingReads{bytes.NewReader(data), c.fails}, quiet}, int64(len(data)))
+		_, err := walkBolt(retryReader{&failingReads{bytes.NewReader(data), c.fails}, quiet}, int64(len(data)))
 		if (err != nil) != c.corrupt {
 			t.Errorf("with %d failing reads: walkBolt() = %v", c.fails, err)
 		}
@@ -229,7 +232,7 @@ func FuzzWalkBolt(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	if err := walkBolt(bytes.NewReader(intact), int64(len(intact))); err != nil {
+	if _, err := walkBolt(bytes.NewReader(intact), int64(len(intact))); err != nil {
 		f.Fatal(err)
 	}
 	pageSize := int(order.Uint32(intact[boltHeader+8:]))
@@ -247,7 +250,7 @@ func FuzzWalkBolt(f *testing.F) {
 			_, _ = sum.Write(m[:boltMeta-8])
 			order.PutUint64(m[boltMeta-8:], sum.Sum64())
 		}
-		_ = walkBolt(bytes.NewReader(bad), int64(len(bad)))
+		_, _ = walkBolt(bytes.NewReader(bad), int64(len(bad)))
 	})
 }
 
@@ -261,7 +264,105 @@ func TestKeyOutsideParentRange(t *testing.T) {
 			last[order.Uint32(last)] = 0xff // the first byte of its key
 		}
 	}
-	if err := walkBolt(bytes.NewReader(data), int64(len(data))); err == nil {
+	if _, err := walkBolt(bytes.NewReader(data), int64(len(data))); err == nil {
 		t.Error("the corruption was not detected")
+	}
+}
+
+// lowerCounts returns a corruption that changes the element count of every page of one kind.
+func lowerCounts(kind uint16, to func(count uint16) uint16) func([]byte) {
+	return func(data []byte) {
+		for page := range slices.Chunk(data, os.Getpagesize()) {
+			if order.Uint16(page[8:]) == kind {
+				order.PutUint16(page[10:], to(order.Uint16(page[10:])))
+			}
+		}
+	}
+}
+
+// flipNear returns a corruption that flips the lowest bit of the byte at the given distance from
+// every occurrence of text. Free pages may hold copies.
+func flipNear(text string, distance int) func([]byte) {
+	return func(data []byte) {
+		intact := bytes.Clone(data)
+		for at := range intact {
+			if bytes.HasPrefix(intact[at:], []byte(text)) {
+				data[at+distance] ^= 1
+			}
+		}
+	}
+}
+
+// Some corruption leaves a well-formed file that merely holds less. A node that accepted it would
+// forget entries that it acknowledged, or vote twice.
+func TestCorruptionThatHidesData(t *testing.T) {
+	t.Parallel()
+	intact := writeTestLog(t, filepath.Join(t.TempDir(), "log"))
+	for name, corrupt := range map[string]func([]byte){
+		"last child of a branch": lowerCounts(boltBranch, func(count uint16) uint16 { return count - 1 }),
+		"all elements of leaves": lowerCounts(boltLeaf, func(uint16) uint16 { return 0 }),
+		"name of the log bucket": flipNear("logs", 3),
+		"kind of a bucket":       flipNear("conf", -2*boltElement),
+		"key of the term":        flipNear(string(keyCurrentTerm), 10),
+		"magic of the vote":      flipNear("somebody"+stableMagic, len("somebody")),
+	} {
+		t.Run(name, func(t *testing.T) {
+			bad := bytes.Clone(intact)
+			corrupt(bad)
+			path := filepath.Join(t.TempDir(), "log")
+			if err := os.WriteFile(path, bad, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			b, err := openBolt(path, 0, quiet)
+			if err == nil {
+				_ = b.Close()
+			}
+			if !errors.Is(err, ErrLogCorrupt) {
+				t.Errorf("openBolt() = %v, want ErrLogCorrupt", err)
+			}
+		})
+	}
+}
+
+// A log that is wrongly rejected costs the node its identity. These are the shapes that a log takes
+// as it grows and is truncated at either end.
+func TestIntactLogsAreAccepted(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "log")
+	b, err := openBolt(path, 0, quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	r := rand.New(rand.NewPCG(3, 4))
+	first, next := uint64(1), uint64(1)
+	for step := range testutil.Scale(60, 300) {
+		if _, err := checkBolt(path, quiet); err != nil {
+			t.Fatalf("step %d, with entries %d to %d: %v", step, first, next-1, err)
+		}
+		cut := first + r.Uint64N(next-first+1)
+		switch r.IntN(8) {
+		case 0:
+			err = b.DeleteRange(first, cut-1)
+			first = cut
+		case 1:
+			err = b.DeleteRange(cut, next)
+			next = cut
+		case 2:
+			err = b.DeleteRange(first, next)
+			first = next
+		case 3:
+			err = b.SetUint64(keyCurrentTerm, uint64(step))
+		default:
+			batch := make([]*raft.Log, 1+r.IntN(1<<r.IntN(10)))
+			for i := range batch {
+				batch[i] = &raft.Log{Index: next, Term: 1, Data: make([]byte, r.IntN(1<<r.IntN(15)))}
+				next++
+			}
+			err = b.StoreLogs(batch)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -308,14 +308,15 @@ func openBolt(path string, snapshot uint64, log *slog.Logger) (LogBackend, error
 	if err := dropPageCache(path); err != nil {
 		return nil, err
 	}
-	if err := checkBolt(path, log); err != nil {
+	stableKeys, err := checkBolt(path, log)
+	if err != nil {
 		return nil, err
 	}
 	s, err := openLog(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.(checksumLog).check(snapshot); err != nil {
+	if err := s.(checksumLog).check(stableKeys, snapshot); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil

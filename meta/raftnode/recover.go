@@ -230,7 +230,8 @@ const salvageBatch = 64
 func salvage(dir string, log *slog.Logger) error {
 	path := filepath.Join(dir, "log")
 	quarantined := path + "." + quarantinePrefix + time.Now().UTC().Format("20060102T150405.000Z")
-	intact := checkBolt(path, log) == nil
+	_, err := checkBolt(path, log)
+	intact := err == nil
 	if err := os.Rename(path, quarantined); err != nil {
 		return fmt.Errorf("quarantine the corrupt log: %w", err)
 	}

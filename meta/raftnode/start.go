@@ -19,12 +19,8 @@ var (
 	ErrLogGap = errors.New("raft log is missing entries that the metadata store needs")
 )
 
-// Keys that the library uses in the stable store.
-var (
-	keyCurrentTerm = []byte("CurrentTerm")
-	keyVoteTerm    = []byte("LastVoteTerm")
-	keyVoteFor     = []byte("LastVoteCand")
-)
+// keyCurrentTerm is the library's key for the term in the stable store.
+var keyCurrentTerm = []byte("CurrentTerm")
 
 // bootstrap writes the initial configuration, with this node as the only voter, unless any
 // state exists. It can be repeated after a crash that left a term but no log.
