@@ -69,7 +69,12 @@ type boltFile struct {
 	seen     map[uint64]bool
 	// stableKeys are the keys found in the stable store.
 	stableKeys [][]byte
+	// stray is set if a page has data that none of its elements accounts for.
+	stray bool
 }
+
+// errStrayData means that elements were lost or changed, but bbolt can safely read the rest.
+var errStrayData = errors.New("a page has data that does not match its elements")
 
 // dropPageCache syncs the file and evicts it from the page cache, so that later reads return
 // what is really on disk. After a failed fsync the kernel may keep serving data that was never
@@ -146,6 +151,9 @@ func walkBolt(f io.ReaderAt, size int64) (stableKeys [][]byte, err error) {
 	if err := b.walk(root, 0, &boltBucket{name: rootBucket}); err != nil {
 		return nil, err
 	}
+	if b.stray {
+		return nil, errStrayData
+	}
 	return b.stableKeys, nil
 }
 
@@ -216,7 +224,7 @@ func (b *boltFile) walk(id uint64, depth int, in *boltBucket) error {
 	return nil
 }
 
-var errElement = errors.New("element is misplaced, out of order or of the wrong kind")
+var errElement = errors.New("element is out of bounds, out of order or of the wrong kind")
 
 // boltBucket holds the state of the walk over one bucket's pages, which is depth first.
 type boltBucket struct {
@@ -249,7 +257,7 @@ func (b *boltFile) elements(p []byte, depth int, in *boltBucket) (used int, err 
 		return 0, fmt.Errorf("invalid page type or element count (%d elements in %d bytes)", count, len(p))
 	}
 	if count == 0 && len(bytes.TrimLeft(p[used:], "\x00")) > 0 {
-		return 0, errors.New("page has data but no elements")
+		b.stray = true
 	}
 	for i := range count {
 		at := boltHeader + i*boltElement
@@ -259,8 +267,11 @@ func (b *boltFile) elements(p []byte, depth int, in *boltBucket) (used int, err 
 			pos, keyLen, valueLen = order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
 		}
 		end := uint64(pos) + uint64(keyLen) + uint64(valueLen)
-		if end > uint64(len(e)) || at+int(pos) != used {
+		if end > uint64(len(e)) || int(pos) < (count-i)*boltElement {
 			return 0, errElement
+		}
+		if at+int(pos) != used {
+			b.stray = true
 		}
 		used = at + int(end)
 		key, value := e[pos:pos+keyLen], e[pos+keyLen:end]
@@ -319,7 +330,7 @@ func (b *boltFile) bucket(value []byte, depth int, in *boltBucket) error {
 		return err
 	}
 	if used != len(inline) {
-		return errElement
+		b.stray = true
 	}
 	return nil
 }

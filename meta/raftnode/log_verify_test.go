@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"hash/fnv"
 	"io"
@@ -161,13 +162,37 @@ func TestLogReadRetries(t *testing.T) {
 // file.
 func TestSalvage(t *testing.T) {
 	t.Parallel()
+	t.Run("corrupt payload", func(t *testing.T) {
+		testSalvage(t, flipNear(string(bytes.Repeat([]byte{80}, 80*80)), 9))
+	})
+	t.Run("shortened element", func(t *testing.T) { testSalvage(t, shortenEntry(80)) })
+}
+
+// shortenEntry returns a corruption that lowers the length in an entry's leaf element by one.
+func shortenEntry(index uint64) func([]byte) {
+	key := binary.BigEndian.AppendUint64(nil, index)
+	return func(data []byte) {
+		for at := 0; at < len(data); at += os.Getpagesize() {
+			page := data[at:]
+			if order.Uint16(page[8:]) != boltLeaf {
+				continue
+			}
+			for i := range int(order.Uint16(page[10:])) {
+				e := page[boltHeader+i*boltElement:]
+				if bytes.HasPrefix(e[order.Uint32(e[4:]):], key) {
+					order.PutUint32(e[12:], order.Uint32(e[12:])-1)
+				}
+			}
+		}
+	}
+}
+
+// testSalvage checks that entries 31 to 79 survive a corruption of entry 80.
+func testSalvage(t *testing.T, corrupt func([]byte)) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "log")
 	data := writeTestLog(t, path)
-	payload := bytes.Repeat([]byte{80}, 80*80) // entry 80; free pages may hold copies
-	for at := bytes.Index(data, payload); at >= 0; at = bytes.Index(data, payload) {
-		data[at+9] ^= 1
-	}
+	corrupt(data)
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -322,8 +322,8 @@ func openBolt(path string, snapshot uint64, log *slog.Logger) (LogBackend, error
 	return s, nil
 }
 
-// openLog opens a log that has passed checkBolt. The freelist is rebuilt on open instead of
-// being stored, because after a compaction it would cost as much to write as the entries.
+// openLog opens a log that checkBolt has found safe to read. The freelist is rebuilt on open
+// instead of being stored, because after a compaction it would cost as much to write as the entries.
 func openLog(path string) (LogBackend, error) {
 	b, err := raftboltdb.New(raftboltdb.Options{
 		Path: path,

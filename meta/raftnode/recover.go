@@ -231,11 +231,11 @@ func salvage(dir string, log *slog.Logger) error {
 	path := filepath.Join(dir, "log")
 	quarantined := path + "." + quarantinePrefix + time.Now().UTC().Format("20060102T150405.000Z")
 	_, err := checkBolt(path, log)
-	intact := err == nil
+	readable := err == nil || errors.Is(err, errStrayData)
 	if err := os.Rename(path, quarantined); err != nil {
 		return fmt.Errorf("quarantine the corrupt log: %w", err)
 	}
-	if !intact {
+	if !readable {
 		return nil // the file cannot be opened safely
 	}
 	from, err := openLog(quarantined)
