@@ -73,7 +73,10 @@ func (m *conflictScript) apply(w *chaosWriter, side, name string, a action) erro
 		if a == actSameEdit {
 			content = []byte(m.content(name, "same"))
 		}
-		if w.rnd.IntN(2) == 0 {
+		// On a busy machine a temporary file can be synced before it is renamed. By design, a file that
+		// has had another name is not merged with an identical new one.
+		inPlace := w.rnd.IntN(2) == 0
+		if inPlace || name == "new-same-same" {
 			return w.write(p, content)
 		}
 		return w.replace(p, content)
