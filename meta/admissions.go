@@ -17,11 +17,54 @@ type Admission struct {
 // sponsorPrefix is the start of a node ID.
 type sponsorPrefix [16]byte
 
-// InviteOnBehalf returns the hash for an invite that counts as sponsor's, whoever commits it. Its
-// second half comes from random. No secret has this hash, so there is no token for the invite.
-func InviteOnBehalf(sponsor id.Node, random id.Digest) id.Digest {
-	copy(random[:], sponsor[:len(sponsorPrefix{})])
-	return random
+// inviteOnBehalf returns the hash for the invite that records a copy of sponsor. Its second half comes
+// from unique. No secret has this hash, so there is no token for the invite.
+func inviteOnBehalf(sponsor id.Node, unique id.Digest) id.Digest {
+	copy(unique[:], sponsor[:len(sponsorPrefix{})])
+	return unique
+}
+
+// Uninvited is an admission that used no invite.
+type Uninvited struct {
+	// Key was admitted, and Node is the last ID that its machine had.
+	Key, Node id.Node
+	// CopyOf is the last ID of the machine that it joined as a copy of. It is zero if Key replaced another.
+	CopyOf id.Node
+}
+
+// Uninvited returns every admission of a copy, and the last replacement of each machine's key. It includes
+// machines that have been removed since.
+func (v *View) Uninvited() (out []Uninvited, err error) {
+	invites, err := v.Invites()
+	if err != nil {
+		return nil, err
+	}
+	latest, err := v.latestIDs(invites)
+	if err != nil {
+		return nil, err
+	}
+	sponsors := byPrefix(latest)
+	for _, inv := range invites {
+		original, onBehalf := sponsors[sponsorPrefix(inv.Hash[:])]
+		if onBehalf && !inv.UsedBy.IsZero() {
+			out = append(out, Uninvited{Key: inv.UsedBy, Node: latest[inv.UsedBy], CopyOf: latest[original]})
+		}
+	}
+	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
+		n, err := getFixed[id.Node](key[1:])
+		out = append(out, Uninvited{Key: n, Node: n})
+		return err
+	})
+	return out, err
+}
+
+// byPrefix indexes the keys of latest by their start.
+func byPrefix(latest map[id.Node]id.Node) map[sponsorPrefix]id.Node {
+	sponsors := make(map[sponsorPrefix]id.Node)
+	for n := range latest {
+		sponsors[sponsorPrefix(n[:])] = n
+	}
+	return sponsors
 }
 
 // Admissions returns the last admission of each current or former member that used an invite,
@@ -35,10 +78,7 @@ func (v *View) Admissions() ([]Admission, error) {
 	if err != nil {
 		return nil, err
 	}
-	sponsors := make(map[sponsorPrefix]id.Node)
-	for n := range latest {
-		sponsors[sponsorPrefix(n[:])] = n
-	}
+	sponsors := byPrefix(latest)
 	slices.SortStableFunc(invites, func(a, b Invite) int { return b.Added.Compare(a.Added) })
 	var out []Admission
 	seen := make(map[id.Node]bool)

@@ -23,7 +23,7 @@ func TestAdmittedThrough(t *testing.T) {
 	b2, middle, last, last2, clone := id.Node{0xb2}, id.Node{0x11}, id.Node{0x12}, id.Node{0x13}, id.Node{0x14}
 	w.invite(nodeB, middle, id.Digest{0x21})
 	w.invite(middle, last, id.Digest{0x22})
-	w.invite(nodeA, clone, InviteOnBehalf(nodeB, id.Digest{31: 1}))
+	w.invite(nodeA, clone, inviteOnBehalf(nodeB, id.Digest{31: 1}))
 	w.must(w.replace(nodeA, nodeB, b2))
 	w.must(w.replace(nodeA, last, last2))
 	w.must(w.do(b2, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: middle}}))
@@ -63,8 +63,27 @@ func TestRemoveOthers(t *testing.T) {
 	w.commit(nodeA, put("g", Base{}, file("two")))
 	w.wantTree("f: one", "g: two")
 	for _, old := range []id.Node{nodeB, nodeC} {
-		w.equal("replacing a key", w.replace(nodeA, old, id.Node{7}).Reason, ReasonNotMember)
+		w.equal("replacing a key", w.replace(nodeA, old, id.Node{7}).Reason, ReasonSignerGone)
 	}
 	admit := NodeCmd{Op: NodeAdmit, Invite: id.Digest{0x21}, Record: NodeRecord{ID: id.Node{7}, Name: "x"}}
 	w.equal("using an invite", w.do(nodeA, admit).Reason, ReasonUnknownInvite)
+}
+
+// The proposer's state may lag, so the state machine must keep former keys out by itself.
+func TestAdmitCopy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	admit := func(n, original id.Node) Outcome {
+		return w.do(nodeA, NodeCmd{Op: NodeAdmitCopy, Old: original, Record: NodeRecord{ID: n, Name: "clone"}})
+	}
+	remove := func(n id.Node) { w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: n}})) }
+	clone := id.Node{0xd}
+	w.equal("a copy", admit(clone, nodeB).Kind, Accepted)
+	w.equal("a repeat", admit(clone, nodeB).Kind, Unchanged)
+	remove(clone)
+	w.equal("a removed copy", admit(clone, nodeB).Reason, ReasonKeyTaken)
+	remove(nodeC)
+	w.equal("a removed member", admit(nodeC, nodeB).Reason, ReasonKeyTaken)
+	w.equal("a removed member's copy", admit(id.Node{0xe}, nodeC).Reason, ReasonSignerGone)
+	w.equal("a stranger's copy", admit(id.Node{0xe}, id.Node{0xe}).Reason, ReasonSignerGone)
 }

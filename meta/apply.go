@@ -175,8 +175,11 @@ func (e logEntry) command(body []byte) (Command, error) {
 // Values of Outcome.Reason that callers test for. Nodes exchange and compare these strings, so
 // they must not change.
 const (
-	// ReasonNotMember means that the node does not belong to the cluster.
+	// ReasonNotMember means that the proposer does not belong to the cluster. It concludes from this that it
+	// was removed, so no command may be refused with it because of another node.
 	ReasonNotMember = "the node is not a member"
+	// ReasonSignerGone means that NodeCmd.Old is not entitled to a copy or a replacement.
+	ReasonSignerGone = "the key that signed the request is not a member's"
 	// ReasonProposedSince means that the node to be removed has reached NodeCmd.Limit.
 	ReasonProposedSince = "the node has proposed more meanwhile"
 	// ReasonFenced means that the node has started a newer session.

@@ -155,6 +155,8 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 	switch c.Op {
 	case NodeAdmit:
 		return t.admit(e, c, old, member)
+	case NodeAdmitCopy:
+		return t.admitCopy(e, c, old, member)
 	case NodeUpdate:
 		return t.updateNode(r, old, member)
 	case NodeSetRole:
@@ -269,6 +271,28 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 	case member:
 		return refused("the node is already a member"), nil
 	}
+	return t.addMember(e, c, inv)
+}
+
+// admitCopy admits a new key on the word of the member c.Old.
+func (t *txn) admitCopy(e logEntry, c NodeCmd, current NodeRecord, member bool) (Outcome, error) {
+	if member {
+		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, nil
+	}
+	if _, entitled, err := (reader{t}).node(c.Old); err != nil || !entitled {
+		return refused(ReasonSignerGone), err
+	}
+	if known, err := t.knowsKey(c.Record.ID); err != nil || known {
+		return refused(ReasonKeyTaken), err
+	}
+	// Used invites are the record of who was ever admitted, and by whom. So a copy gets one too.
+	now := e.timestamp()
+	hash := inviteOnBehalf(c.Old, id.Sum(c.Record.ID[:]))
+	return t.addMember(e, c, Invite{Hash: hash, Added: now, AddedBy: c.Old, Expires: now})
+}
+
+// addMember admits c.Record, and stores inv as used by it.
+func (t *txn) addMember(e logEntry, c NodeCmd, inv Invite) (out Outcome, err error) {
 	r := c.Record
 	r.Role = inv.Role
 	r.Added = e.timestamp()
@@ -281,10 +305,15 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
 		return Outcome{}, err
 	}
+	if c.Op == NodeAdmitCopy {
+		if err := t.announce(e, Action{Kind: ActionNodeCopy, Node: c.Old, New: r.Name}); err != nil {
+			return Outcome{}, err
+		}
+	}
 	inv.UsedBy = r.ID
 	t.set(inviteKey(inv.Hash), packRow(inv.row()))
 	t.putNode(r)
-	out := acceptedOutcome
+	out = acceptedOutcome
 	out.Detail = []byte(r.Name)
 	return out, nil
 }
@@ -391,7 +420,7 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if !ok {
-		return refused(ReasonNotMember), nil
+		return refused(ReasonSignerGone), nil
 	}
 	r := c.Record
 	r.Name = old.Name

@@ -181,6 +181,8 @@ const (
 	NodeReplace NodeOp = 4
 	// NodeSetRole sets a member's role, even to RoleAuto.
 	NodeSetRole NodeOp = 5
+	// NodeAdmitCopy admits Record without an invite, as a copy of the member Old.
+	NodeAdmitCopy NodeOp = 6
 )
 
 // NodeCmd admits, updates, removes or replaces a member.
@@ -190,14 +192,17 @@ const (
 //
 // NodeReplace gives an existing machine a new key. The new record inherits the old one's name,
 // role and lanes, so queued proposals keep their sequence numbers.
-// The proposer must verify that the old key authorized the replacement.
+// The proposer must verify that the old key authorized the replacement, and that the new key is unknown.
 //
-// NodeAdmit and NodeReplace are idempotent.
+// NodeAdmitCopy refuses a key that the cluster has ever known. The proposer must verify that Old
+// authorized it.
+//
+// NodeAdmit, NodeAdmitCopy and NodeReplace are idempotent.
 type NodeCmd struct {
 	Op     NodeOp
 	Record NodeRecord
 	Invite id.Digest
-	Old    id.Node // NodeReplace only
+	Old    id.Node // NodeReplace and NodeAdmitCopy only
 	// Limit, if non-zero, makes NodeRemove conditional. The removal is refused with
 	// ReasonProposedSince if View.Proposals for the node has reached Limit.
 	Limit id.Sequence

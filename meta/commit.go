@@ -24,7 +24,7 @@ import (
 //
 // The exception is an added row that no rule reads and no hash covers, such as recordRemoval's. Nodes
 // may then differ in whether they have it, so its readers must cope with its absence.
-const RulesVersion = 17
+const RulesVersion = 18
 
 // refusalError refuses a command. Any other error stops the state machine.
 type refusalError string

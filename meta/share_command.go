@@ -237,22 +237,7 @@ func (t *txn) acceptShare(e logEntry, c ShareCmd) (Outcome, error) {
 	return s.outcome(Accepted), nil
 }
 
-// knowsKey reports whether n is or was a member or a guest.
-func (t *txn) knowsKey(n id.Node) (bool, error) {
-	v := &View{d: reader{t}}
-	if guest, err := v.IsGuest(n); err != nil || guest {
-		return guest, err
-	}
-	if started, err := v.HasStarted(n); err != nil || started {
-		return started, err
-	}
-	names, err := v.MemberNames()
-	if err != nil {
-		return false, err
-	}
-	former, err := v.FormerNodes()
-	return names[n] != "" || former[n], err
-}
+func (t *txn) knowsKey(n id.Node) (bool, error) { return (&View{d: reader{t}}).KnowsKey(n) }
 
 func (t *txn) changeShare(e logEntry, c ShareCmd) (Outcome, error) {
 	old, ok, err := reader{t}.share(c.ID)

@@ -298,7 +298,7 @@ type NodeRecord struct {
 	Address string // host:port that peers dial
 	Role    Role
 	// AdmittedBy is the member that admitted this node, and Signature is that member's
-	// signature over the node and cluster IDs.
+	// signature over the node and cluster IDs. A copy has none. They are only a record, and grant nothing.
 	AdmittedBy id.Node
 	Signature  []byte
 	Added      time.Time

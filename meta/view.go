@@ -330,6 +330,23 @@ func (v *View) FormerNodes() (map[id.Node]bool, error) {
 	return former, err
 }
 
+// KnowsKey reports whether n is or was a member or a guest. Rules use it, so it must not read the rows of
+// removals, which some nodes lack.
+func (v *View) KnowsKey(n id.Node) (bool, error) {
+	if guest, err := v.IsGuest(n); err != nil || guest {
+		return guest, err
+	}
+	if started, err := v.HasStarted(n); err != nil || started {
+		return started, err
+	}
+	names, err := v.MemberNames()
+	if err != nil {
+		return false, err
+	}
+	former, err := v.FormerNodes()
+	return names[n] != "" || former[n], err
+}
+
 // Invite returns the invite whose secret has hash h, even if it is used or revoked.
 func (v *View) Invite(h id.Digest) (Invite, bool, error) { return v.d.invite(h) }
 

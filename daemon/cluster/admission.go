@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -75,7 +76,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	}
 	self := a.opts.Members.Self()
 	t := join.Token{
-		Cluster: a.opts.Cluster, Secret: secret, Role: role, Index: a.opts.Machine.AppliedIndex(),
+		Cluster: a.opts.Cluster, Secret: secret, Role: role,
 		Inviter: self, Addresses: BestAddresses(a.opts.Addresses, self, inviterAddresses),
 		Others: tokenMembers(a.opts.Addresses, a.opts.Members.Nodes(), a.opts.Peers.Online),
 	}
@@ -85,38 +86,111 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 	return api.Invite{ID: inviteID(secret.Hash()), Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
 }
 
-// Precheck validates a join request against local state, without committing anything.
+// Precheck checks a caller's credential against local state, without committing anything. That state may
+// lag, so the state machine checks again.
 func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
-	if !r.Old.IsZero() {
-		return a.checkReplace(node, r.Old)
-	}
-	if !r.CopyOf.IsZero() {
-		return a.checkCopy(r.CopyOf)
-	}
-	secret := r.Secret.Hash()
 	v := a.opts.Machine.View()
 	defer v.Close()
 	_, member, err := v.Node(node)
-	if err != nil {
-		return err
-	}
-	if member {
-		return nil
-	}
-	inv, ok, err := v.Invite(secret)
 	switch {
 	case err != nil:
 		return err
+	case member && !r.Old.IsZero():
+		return checkRepeatedReplacement(v, node, r.Old)
+	case member: // It confirms its admission, or has missed the response.
+		return nil
 	case r.Confirm:
 		return join.ErrRemoved
+	case !r.Old.IsZero():
+		return checkReplacement(v, node, r.Old)
+	case !r.CopyOf.IsZero():
+		return checkCopy(v, node, r.CopyOf)
+	}
+	return checkInvite(v, r.Secret, a.opts.Quorum.LeaderTime())
+}
+
+// checkInvite returns the reason why a secret cannot be used at the time now.
+func checkInvite(v *meta.View, secret join.Secret, now time.Time) error {
+	inv, known, err := v.Invite(secret.Hash())
+	switch {
+	case err != nil:
+		return err
+	case !known:
+		return join.ErrUnknownToken
 	case !inv.UsedBy.IsZero():
 		return join.ErrUsedToken
-	case !ok || inv.Revoked:
-		return join.ErrUnknownToken
-	case inviteExpired(inv, a.opts.Quorum.LeaderTime()):
+	case inv.Revoked:
+		return join.ErrRevokedToken
+	case inviteExpired(inv, now):
 		return join.ErrExpiredToken
 	}
 	return nil
+}
+
+// checkCopy returns an error unless original is a member and next is a new key.
+func checkCopy(v *meta.View, next, original id.Node) error {
+	_, member, err := v.Node(original)
+	if err != nil {
+		return err
+	}
+	if !member {
+		return join.ErrRemoved
+	}
+	return checkNewKey(v, next)
+}
+
+// checkReplacement returns an error unless old is entitled to rejoin and next is a new key.
+func checkReplacement(v *meta.View, next, old id.Node) error {
+	_, member, err := v.Node(old)
+	if err != nil {
+		return err
+	}
+	lost, err := isLost(v, old)
+	if err != nil {
+		return err
+	}
+	if !member && !lost {
+		return join.ErrRemoved
+	}
+	return checkNewKey(v, next)
+}
+
+// checkRepeatedReplacement returns an error unless the member has already taken the place of old.
+func checkRepeatedReplacement(v *meta.View, member, old id.Node) error {
+	same, err := v.SameNode(member, old)
+	if err != nil {
+		return err
+	}
+	if !same || member == old {
+		return join.ErrFormerKey
+	}
+	return nil
+}
+
+// checkNewKey refuses a key that the cluster has known. Its owner may have kept a proof from before its removal.
+func checkNewKey(v *meta.View, key id.Node) error {
+	known, err := v.KnowsKey(key)
+	if err != nil {
+		return err
+	}
+	if known {
+		return join.ErrFormerKey
+	}
+	return nil
+}
+
+// isLost reports whether a recovery has dropped node, which can still replace its key.
+func isLost(v *meta.View, node id.Node) (bool, error) {
+	lost, err := v.LostNodes()
+	return slices.ContainsFunc(lost, func(r meta.NodeRecord) bool { return r.ID == node }), err
+}
+
+// KnowsInvite implements join.StatusReporter.
+func (a *Admission) KnowsInvite(secret join.Secret) (bool, error) {
+	v := a.opts.Machine.View()
+	defer v.Close()
+	_, known, err := v.Invite(secret.Hash())
+	return known, err
 }
 
 // inviteExpired reports whether an invite has expired. It also expires if the clock has been
@@ -159,15 +233,13 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 	if err := a.removeUnfinished(ctx, func(j unfinishedJoin) bool { return j.Name == rec.Name && j.ID != from }); err != nil {
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
 	}
-	invite := r.Secret.Hash()
+	cmd := meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash()}
 	if !r.CopyOf.IsZero() {
 		rec.AdmittedBy = r.CopyOf
-		rec.Signature = r.Signature[:]
-		if invite, err = a.inviteCopy(ctx, r.CopyOf); err != nil {
-			return join.Response{}, err
-		}
+		rec.Signature = nil
+		cmd = meta.NodeCmd{Op: meta.NodeAdmitCopy, Record: rec, Old: r.CopyOf}
 	}
-	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: invite})
+	out, err := a.opts.Proposer.Do(ctx, cmd)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)
 	}
@@ -201,7 +273,8 @@ func (a *Admission) respond(to id.Node, r join.AdmitRequest) (join.Response, err
 	}
 	resp := join.Response{
 		Cluster: a.opts.Cluster, Name: a.opts.Members.Name(to), Nodes: a.opts.Members.Records(),
-		Index: a.opts.Machine.AppliedIndex(), Addresses: make(map[id.Node][]string),
+		Index: a.opts.Machine.AppliedIndex(), Recoveries: a.opts.Members.position().recoveries,
+		Addresses: make(map[id.Node][]string),
 	}
 	for _, n := range resp.Nodes {
 		resp.Addresses[n.ID] = a.opts.Addresses.Lookup(n.ID)
@@ -209,40 +282,41 @@ func (a *Admission) respond(to id.Node, r join.AdmitRequest) (join.Response, err
 	return resp, nil
 }
 
-// Standing reports whether a node is a member, was dropped by a recovery or was replaced.
+// Standing reports whether a node is a member, was dropped by a recovery or was replaced. Anyone can ask,
+// so it says nothing to a key that was never a member's, and a former member learns only how that ended.
 func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
-	c, err := v.Cluster()
-	if err != nil {
-		return st, err
-	}
-	st.Recoveries = c.Recoveries
-	st.Online = a.opts.Peers.Online(from)
 	_, st.Member, err = v.Node(from)
 	if err != nil {
 		return st, err
 	}
-	if st.Member {
+	if !st.Member {
+		st, err = a.formerStanding(v, from)
+	}
+	if err != nil || st == (join.MemberStatus{}) {
+		return st, err
+	}
+	if st.Member || st.Lost {
+		st.Online = a.opts.Peers.Online(from)
 		st.Applied = a.opts.Machine.AppliedIndex()
 		st.NoLeader = a.opts.Quorum.Leader().IsZero()
-		return st, nil
 	}
+	c, err := v.Cluster()
+	st.Recoveries = c.Recoveries
+	return st, err
+}
+
+// formerStanding says how the membership of a node has ended, if it had one.
+func (a *Admission) formerStanding(v *meta.View, from id.Node) (st join.MemberStatus, err error) {
 	former, err := v.FormerNodes()
 	if err != nil {
 		return st, err
 	}
 	st.Former = former[from]
-	lost, err := v.LostNodes()
+	st.Lost, err = isLost(v, from)
 	if err != nil {
 		return st, err
-	}
-	for _, r := range lost {
-		if r.ID == from {
-			st.Lost = true
-			st.Applied = a.opts.Machine.AppliedIndex()
-			st.NoLeader = a.opts.Quorum.Leader().IsZero()
-		}
 	}
 	removal, wasRemoved, err := v.Removal(from)
 	if err != nil {
@@ -259,27 +333,6 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 		err = errors.Join(err, serr)
 	}
 	return st, err
-}
-
-// checkReplace returns join.ErrRemoved unless the old key is entitled to rejoin.
-func (a *Admission) checkReplace(next, old id.Node) error {
-	st, err := a.Standing(old)
-	if err != nil {
-		return err
-	}
-	if st.Member || st.Lost {
-		return nil
-	}
-	v := a.opts.Machine.View()
-	defer v.Close()
-	repeated, err := v.SameNode(next, old)
-	if err != nil {
-		return err
-	}
-	if repeated {
-		return nil
-	}
-	return join.ErrRemoved
 }
 
 // replace admits a rejoining member under its new key. If that member was the only voter,
@@ -307,7 +360,7 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)
 	case err != nil:
 		return join.Response{}, err
-	case out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember:
+	case out.Kind == meta.Refused && out.Reason == meta.ReasonSignerGone:
 		return join.Response{}, join.ErrRemoved
 	case out.Kind == meta.Refused:
 		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)

@@ -16,7 +16,7 @@ import (
 // inviteID returns the name by which users refer to an invite. It reveals nothing about the secret.
 func inviteID(hash id.Digest) string {
 	text := hash.String()
-	return text[len(text)-8:] // the start may be a node's; see meta.InviteOnBehalf
+	return text[len(text)-8:] // for a copy, the start is that of its original's ID
 }
 
 // allInvites returns the invites in any state, oldest first.

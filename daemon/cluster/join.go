@@ -101,7 +101,8 @@ func JoinError(dir string, err error) error {
 		return reason.Errorf(reason.JoinIncompatible, "join: %w", err)
 	case errors.Is(err, join.ErrUnreachable):
 		return reason.Errorf(reason.JoinUnreachable, "join: %w", err)
-	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken), errors.Is(err, join.ErrUnknownToken):
+	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken),
+		errors.Is(err, join.ErrUnknownToken), errors.Is(err, join.ErrRevokedToken):
 		return reason.Errorf(reason.TokenNotValid, "join: %w", err)
 	case errors.Is(err, join.ErrInviterRemoved):
 		return reason.Errorf(reason.InviterRemoved, "join: %w", err)

@@ -32,6 +32,8 @@ type Members struct {
 	// index is the log index that nodes reflects, or 0 for the inviter's list. After a crash
 	// the state machine may be behind it, and is ignored until it catches up.
 	index uint64
+	// recoveries counts the cluster's recoveries up to index.
+	recoveries uint64
 	// introduced holds the provisional members, none of which is in nodes. See Introduce.
 	introduced map[id.Node]introduction
 }
@@ -54,8 +56,9 @@ const maxIntroduced = 64
 
 // SavedMembers is the format of the membership cached in the local store.
 type SavedMembers struct {
-	Index uint64            `json:"index"`
-	Nodes []meta.NodeRecord `json:"nodes"`
+	Index      uint64            `json:"index"`
+	Recoveries uint64            `json:"recoveries,omitempty"`
+	Nodes      []meta.NodeRecord `json:"nodes"`
 }
 
 // NewMembers returns the membership cached in l, or initial if there is none.
@@ -76,6 +79,7 @@ func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeR
 		return nil, fmt.Errorf("load membership: %w", err)
 	}
 	ms.index = k.Index
+	ms.recoveries = k.Recoveries
 	for _, n := range k.Nodes {
 		ms.nodes[n.ID] = n
 	}
@@ -189,6 +193,10 @@ func (m *Members) Refresh() error {
 	if len(records) == 0 {
 		return nil
 	}
+	info, err := v.Cluster()
+	if err != nil {
+		return err
+	}
 	names, err := v.NodeNames()
 	if err != nil {
 		return err
@@ -213,7 +221,7 @@ func (m *Members) Refresh() error {
 		m.mu.Unlock()
 		return nil
 	}
-	same := m.index != 0 && maps.EqualFunc(m.nodes, next, sameRecord)
+	same := m.index != 0 && m.recoveries == info.Recoveries && maps.EqualFunc(m.nodes, next, sameRecord)
 	var removed []id.Node
 	for n := range m.nodes {
 		if _, ok := next[n]; !ok {
@@ -223,6 +231,7 @@ func (m *Members) Refresh() error {
 	m.nodes = next
 	m.names = names
 	m.index = index
+	m.recoveries = info.Recoveries
 	lapsed := m.dropIntroduced(m.hasLapsed)
 	m.mu.Unlock()
 	for _, n := range append(lapsed, removed...) {
@@ -232,7 +241,7 @@ func (m *Members) Refresh() error {
 		return nil
 	}
 	m.OnChange()
-	data, err := json.Marshal(SavedMembers{Index: index, Nodes: records})
+	data, err := json.Marshal(SavedMembers{Index: index, Recoveries: info.Recoveries, Nodes: records})
 	if err != nil {
 		return fmt.Errorf("encode membership: %w", err)
 	}

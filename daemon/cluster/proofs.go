@@ -46,7 +46,7 @@ type Proofs struct {
 func NewProofs(opts ProofsOptions) *Proofs {
 	p := &Proofs{opts: opts, issued: make(map[id.Node]statement)}
 	if err := p.load(); err != nil {
-		opts.Log.Warn("ignoring the saved proof of membership; other members will renew it", "error", err)
+		opts.Log.Info("ignoring the saved proof of membership; other members will renew it", "error", err)
 	}
 	return p
 }
@@ -78,15 +78,15 @@ func (p *Proofs) Own() []byte {
 
 // Issue implements transport.Proofs. It vouches only for members that the log has admitted.
 func (p *Proofs) Issue(member id.Node) []byte {
-	index, confirmed := p.opts.Members.confirmedAt(member)
+	at, confirmed := p.opts.Members.confirmedAt(member)
 	if !confirmed {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, signed := p.issued[member]
-	if !signed {
-		s = signStatement(p.opts.Identity, p.opts.Cluster, member, index)
+	if !signed || s.Recoveries != at.recoveries {
+		s = signStatement(p.opts.Identity, p.opts.Cluster, member, at)
 		p.issued[member] = s
 	}
 	proof := append([]statement{s}, p.own...)
@@ -104,7 +104,11 @@ func (p *Proofs) Collect(issued []byte) bool {
 	defer p.mu.Unlock()
 	// If there are too many, those of former members go first.
 	var current, former []statement
+	recoveries := p.opts.Members.position().recoveries
 	for _, s := range slices.Concat(p.own, received) {
+		if s.Recoveries < recoveries {
+			continue // It is void, and must not take the place of a new one by the same signer.
+		}
 		if p.opts.Members.IsMember(s.Signer) {
 			current = append(current, s)
 		} else {
@@ -144,11 +148,18 @@ func (p *Proofs) Accept(stranger id.Node, proof []byte) error {
 	return nil
 }
 
-// confirmedAt reports whether the log has admitted n, and returns an index at which n is a member.
-func (m *Members) confirmedAt(n id.Node) (index uint64, confirmed bool) {
+// confirmedAt reports whether the log has admitted n, and returns a position at which n is a member.
+func (m *Members) confirmedAt(n id.Node) (at logPosition, confirmed bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.index, m.index != 0 && m.isConfirmed(n)
+	return logPosition{m.recoveries, m.index}, m.index != 0 && m.isConfirmed(n)
+}
+
+// position returns the position in the log that the members reflect.
+func (m *Members) position() logPosition {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return logPosition{m.recoveries, m.index}
 }
 
 // introduceProven makes n a provisional member if verified statements lead to it from a member, and
@@ -161,7 +172,10 @@ func (m *Members) introduceProven(n id.Node, statements []statement) (signer id.
 	if m.index == 0 || !m.isConfirmed(m.self) || m.isConfirmed(n) {
 		return id.Node{}, errNoChain
 	}
-	statements = slices.DeleteFunc(statements, func(s statement) bool { return s.Index <= m.index || s.Signer == m.self })
+	statements = slices.DeleteFunc(statements, func(s statement) bool {
+		outdated := s.Recoveries < m.recoveries || s.Index <= m.index
+		return outdated || s.Signer == m.self
+	})
 	if shortestChain(n, statements, m.isConfirmed) == nil {
 		return id.Node{}, errNoChain // before strangers can make this node read its store
 	}

@@ -95,7 +95,7 @@ func (p *prover) accepts(key *transport.Identity, proof ...statement) bool {
 }
 
 func says(signer, subject *transport.Identity, index uint64) statement {
-	return signStatement(signer, proofCluster, subject.ID(), index)
+	return signStatement(signer, proofCluster, subject.ID(), logPosition{index: index})
 }
 
 func TestProofsThatAreRefused(t *testing.T) {
@@ -112,7 +112,7 @@ func TestProofsThatAreRefused(t *testing.T) {
 	}{
 		"no statements":       {newcomer, nil},
 		"about another key":   {newcomer, []statement{says(peer, unknown, later)}},
-		"for another cluster": {newcomer, []statement{signStatement(peer, id.Cluster{8}, newcomer.ID(), later)}},
+		"for another cluster": {newcomer, []statement{signStatement(peer, id.Cluster{8}, newcomer.ID(), logPosition{index: later})}},
 		"altered":             {newcomer, []statement{altered}},
 		"overtaken":           {newcomer, []statement{says(peer, newcomer, p.index())}},
 		"overtaken link":      {newcomer, []statement{says(unknown, newcomer, later), says(peer, unknown, p.index())}},
@@ -139,6 +139,22 @@ func TestProofsThatAreRefused(t *testing.T) {
 	p.hasLeader = false
 	if !p.accepts(newcomer, valid) {
 		t.Error("a valid proof was refused")
+	}
+}
+
+// A machine that was restored from a backup and recovered has a shorter log, and may never have heard of the
+// thief that it shuts out. Its own statements from before then must not let the thief in.
+func TestRecoveryVoidsStatements(t *testing.T) {
+	restored, thief, newcomer := newKey(t), newKey(t), newKey(t)
+	p := newProver(t).found()
+	apply(t, p.members.machine, p.index()+1, meta.Envelope{Node: p.key.ID()}, meta.RecoverCmd{Recoveries: 1})
+	p.admit(restored)
+	later := p.index() + 100
+	if p.accepts(thief, says(restored, thief, later)) {
+		t.Error("a statement from before the recovery was accepted")
+	}
+	if !p.accepts(newcomer, signStatement(restored, proofCluster, newcomer.ID(), logPosition{1, later})) {
+		t.Error("a statement from after the recovery was refused")
 	}
 }
 

@@ -11,33 +11,38 @@ import (
 )
 
 const (
-	statementDomain = "lockstep membership statement 1\x00"
 	// statementSize is the size of an encoded statement in bytes.
-	statementSize = 2*len(id.Node{}) + 8 + ed25519.SignatureSize
+	statementSize = 2*len(id.Node{}) + 2*8 + ed25519.SignatureSize
 	maxStatements = transport.MaxProof / statementSize
 )
 
+// logPosition is an index in the log. A recovery can shorten the log, so indexes are comparable only if the
+// number of recoveries is the same.
+type logPosition struct{ recoveries, index uint64 }
+
 // statement is Signer's word that Subject was a member when the log had reached Index.
 //
-// The index is what keeps a removed member out. Its removal comes later in the log, so a node that
-// has applied the removal is past the index of every honest statement about it. The signature in a
-// meta.NodeRecord would not do: it has no index, and exists even if the admission was then refused.
+// The position is what keeps a former member out. Its removal comes later in the log, so a node that
+// has applied the removal is past the index of every honest statement about it. A recovery drops all
+// members but one, so it voids every earlier statement.
 type statement struct {
-	Signer    id.Node
-	Subject   id.Node
-	Index     uint64
-	Signature [ed25519.SignatureSize]byte
+	Signer     id.Node
+	Subject    id.Node
+	Recoveries uint64
+	Index      uint64
+	Signature  [ed25519.SignatureSize]byte
 }
 
-func signStatement(signer *transport.Identity, cluster id.Cluster, subject id.Node, index uint64) statement {
-	s := statement{Signer: signer.ID(), Subject: subject, Index: index}
-	copy(s.Signature[:], signer.Sign(s.message(cluster)))
+func signStatement(signer *transport.Identity, cluster id.Cluster, subject id.Node, at logPosition) statement {
+	s := statement{Signer: signer.ID(), Subject: subject, Recoveries: at.recoveries, Index: at.index}
+	copy(s.Signature[:], signer.Sign(transport.DomainStatement, cluster, s.message()))
 	return s
 }
 
 // message returns the bytes to sign.
-func (s statement) message(cluster id.Cluster) []byte {
-	return binary.BigEndian.AppendUint64(slices.Concat([]byte(statementDomain), cluster[:], s.Subject[:]), s.Index)
+func (s statement) message() []byte {
+	b := binary.BigEndian.AppendUint64(s.Subject[:], s.Recoveries)
+	return binary.BigEndian.AppendUint64(b, s.Index)
 }
 
 // encodeProof concatenates the statements, with their fields in big-endian order.
@@ -56,7 +61,7 @@ func decodeProof(cluster id.Cluster, data []byte) ([]statement, error) {
 		return nil, fmt.Errorf("decode proof of membership: %w", err)
 	}
 	for _, s := range proof {
-		if !transport.Verify(s.Signer, s.message(cluster), s.Signature[:]) {
+		if !transport.Verify(s.Signer, transport.DomainStatement, cluster, s.message(), s.Signature[:]) {
 			return nil, fmt.Errorf("decode proof of membership: invalid signature of %s", s.Signer.Short())
 		}
 	}

@@ -241,7 +241,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	)
 
 	joinServer := join.NewServer(join.ServerOptions{
-		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
+		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Log: n.log,
 		Compare: n.standings.Answer,
 	})
 	trimmer := &memory.Trimmer{

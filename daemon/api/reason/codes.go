@@ -396,7 +396,6 @@ const (
 	CopyOriginalRunning Code = "copy_original_running" // Nodes
 	CopyNotMember       Code = "copy_not_member"
 	CopyNotAdmitted     Code = "copy_not_admitted"
-	CopyNeedsUpgrade    Code = "copy_needs_upgrade"
 )
 
 // Notices about damage to this node's data. ChunksMissing may be the cause of
@@ -494,6 +493,8 @@ const (
 	RemovedEverywhere  Code = "removed_everywhere"  // Folder
 	MachineRemoved     Code = "machine_removed"     // Detail (its name)
 	MachineLeft        Code = "machine_left"        // Detail (its name)
+	CopyJoined         Code = "copy_joined"         // Nodes (the original), Detail (the copy's name)
+	KeyReplaced        Code = "key_replaced"        // Detail (the machine's name)
 	RemovedAuthor      Code = "removed_author"      // Folder, Count (of revisions), Revision (the newest)
 	FormerIdentity     Code = "former_identity"     // as RemovedAuthor
 	FolderShared       Code = "folder_shared"       // Folder, Detail (the guest's name)

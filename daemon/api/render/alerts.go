@@ -68,6 +68,14 @@ var alertMessages = table{
 		text: "{author} removed the machine {detail:quoted} {when}",
 		hint: "if that was not intended, add it again with `lockstep invite`",
 	},
+	reason.CopyJoined: {
+		text: "the machine {detail:quoted} joined without an invite, as a copy of {author}, {when}",
+		hint: "if you did not clone {author}, someone else has its key: remove both machines, starting with `lockstep node rm {detail:plain} --force`",
+	},
+	reason.KeyReplaced: {
+		text: "the machine {detail:quoted} rejoined with a new key {when}",
+		hint: "that needs no invite, and is normal after a restore or a recovery; if that machine or a backup of it was stolen, run `lockstep node rm {detail:plain} --force`",
+	},
 	reason.FolderShared: {
 		text: "{author} shared the folder {folder} with {detail:quoted} {when}",
 		hint: "if that was not intended, run `lockstep share rm {folder} {detail:plain}`",

@@ -193,10 +193,6 @@ var clusterMessages = table{
 		text: "this machine's key is no longer a member of the cluster",
 		hint: "run `lockstep invite` on another machine, and `lockstep join TOKEN` here; your files are kept",
 	},
-	reason.CopyNeedsUpgrade: {
-		text: "the other machines run a version of Lockstep that cannot admit a copy",
-		hint: "upgrade them and run the command again; your files are untouched",
-	},
 	reason.CopyNotAdmitted: {
 		text: "the other machines cannot be reached, or too few of them are online to admit this one",
 		hint: "switch them on and run the command again; your files are untouched",

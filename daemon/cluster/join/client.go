@@ -23,14 +23,21 @@ const (
 	busyWait  = 300 * time.Millisecond
 )
 
-// ErrUnreachable means that no member responded at any address.
-var ErrUnreachable = errors.New("cannot reach any member of the cluster")
+var (
+	// ErrUnreachable means that no member responded at any address.
+	ErrUnreachable = errors.New("cannot reach any member of the cluster")
+	// ErrBehind means that a member other than the inviter does not know the invite. The token may still be
+	// valid. No member sends this, because it would have to compare its log with a stranger's claim.
+	ErrBehind = errors.New("the member that answered has not received this invite yet")
+)
 
 // Member identifies a member to send a request to.
 type Member struct {
 	ID        id.Node
 	Addresses []string
 }
+
+func (m Member) is(other Member) bool { return m.ID == other.ID }
 
 // Request asks the token's members to admit identity with the given name and advertised
 // host:port. If name is empty, the cluster chooses one. If identity is already a member, Request
@@ -43,7 +50,7 @@ func Request(ctx context.Context, identity *transport.Identity, token Token, nam
 	if err := token.Check(); err != nil {
 		return Response{}, err
 	}
-	w := wireRequest{Cluster: token.Cluster, Secret: [32]byte(token.Secret), Name: name, Advertise: advertise, Index: token.Index}
+	w := wireRequest{Cluster: token.Cluster, Secret: [32]byte(token.Secret), Name: name, Advertise: advertise}
 	resp, err := roundTrip(ctx, identity, w, token.Members()...)
 	if err != nil {
 		return Response{}, err
@@ -72,7 +79,10 @@ func (e noEffectError) Unwrap() error { return e.error }
 
 // IsFinal reports whether err is a refusal that every member would repeat.
 func IsFinal(err error) bool {
-	final := []error{ErrUnknownToken, ErrUsedToken, ErrExpiredToken, ErrBadRequest, ErrRemoved, ErrOriginalRunning}
+	final := []error{
+		ErrUnknownToken, ErrRevokedToken, ErrUsedToken, ErrExpiredToken,
+		ErrBadRequest, ErrRemoved, ErrFormerKey, ErrOriginalRunning,
+	}
 	return slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) })
 }
 
@@ -92,11 +102,12 @@ func (r *refusal) Error() string {
 func (r *refusal) Unwrap() error { return r.err }
 
 // roundTrip sends w to the first member that accepts a connection. It turns to the others if that
-// member cannot decide the request.
+// member cannot decide the request. If w has a secret, members must begin with the inviter.
 func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest, members ...Member) (wireResponse, error) {
 	if _, err := w.decode(); err != nil {
 		return wireResponse{}, err
 	}
+	mayLag := slices.Clone(members[min(1, len(members)):])
 	var refused, failed error
 	uncertain := false // a member may have acted on the request
 	for try := 1; len(members) > 0; {
@@ -107,8 +118,12 @@ func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest,
 		}
 		resp, err := exchange(ctx, c, m.Addresses[0], w)
 		if err == nil || errors.Is(err, ErrUndecided) {
+			resp.cluster = w.Cluster
 			resp.from = m
 			return resp, err
+		}
+		if errors.Is(err, ErrUnknownToken) && slices.ContainsFunc(mayLag, m.is) {
+			err = &refusal{err: ErrBehind}
 		}
 		if _, ok := errors.AsType[*refusal](err); ok {
 			refused = err
@@ -126,7 +141,7 @@ func roundTrip(ctx context.Context, identity *transport.Identity, w wireRequest,
 			try++
 			continue
 		}
-		members = slices.DeleteFunc(slices.Clone(members), func(o Member) bool { return o.ID == m.ID })
+		members = slices.DeleteFunc(slices.Clone(members), m.is)
 	}
 	rules, otherRules := errors.AsType[*transport.RulesError](failed)
 	cutOff := errors.Is(refused, ErrBehind) || errors.Is(refused, ErrUnavailable)
@@ -201,14 +216,14 @@ func exchange(ctx context.Context, c *transport.Conn, addr string, w wireRequest
 	if resp.Code != codeOK {
 		return wireResponse{}, &refusal{err: errorOf(resp.Code), message: printable(resp.Message)}
 	}
-	if resp.Cluster != w.Cluster {
-		return wireResponse{}, &refusal{err: ErrWrongCluster}
-	}
 	return resp, nil
 }
 
 func (resp wireResponse) response() (r Response, err error) {
-	r = Response{Cluster: resp.Cluster, Name: resp.Name, Index: resp.Index, Addresses: resp.Addresses, From: resp.from}
+	r = Response{
+		Cluster: resp.cluster, Name: resp.Name, Addresses: resp.Addresses, From: resp.from,
+		Index: resp.Index, Recoveries: resp.Recoveries,
+	}
 	if r.Nodes, err = decodeNodes(resp.Nodes); err != nil {
 		return Response{}, fmt.Errorf("response from machine %s: %w", resp.from.ID.Short(), err)
 	}

@@ -16,5 +16,5 @@ func Compare(ctx context.Context, identity *transport.Identity, cluster id.Clust
 // compare answers Compare.
 func (s *Server) compare(node id.Node, theirs MemberStatus) (wireResponse, error) {
 	st, err := s.opts.Compare(node, theirs)
-	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Status: &st}, err
+	return wireResponse{Code: codeOK, Status: &st}, err
 }

@@ -2,9 +2,7 @@ package join
 
 import (
 	"context"
-	"crypto/ed25519"
 	"encoding/hex"
-	"fmt"
 	"slices"
 	"time"
 
@@ -15,27 +13,17 @@ import (
 )
 
 // RequestAsCopy asks one of the members to admit next as a new node. It needs no invite, because
-// original, the key of a member, signs the admission. The other arguments and the errors are as
+// original, the key of a member, signs the request. The other arguments and the errors are as
 // for Request.
 func RequestAsCopy(ctx context.Context, original, next *transport.Identity, cluster id.Cluster, members []Member, name, advertise string) (Response, error) {
-	w := wireRequest{
-		Cluster: cluster, Name: name, Advertise: advertise,
-		CopyOf: original.ID(), Proof: hex.EncodeToString(SignAdmission(original, cluster, next.ID())),
-	}
+	subject := next.ID()
+	proof := hex.EncodeToString(original.Sign(transport.DomainCopy, cluster, subject[:]))
+	w := wireRequest{Cluster: cluster, Name: name, Advertise: advertise, CopyOf: original.ID(), Proof: proof}
 	resp, err := roundTrip(ctx, next, w, members...)
 	if err != nil {
 		return Response{}, err
 	}
 	return resp.response()
-}
-
-// checkAdmission verifies that w.CopyOf signed the admission of node, and returns the signature.
-func (w wireRequest) checkAdmission(node id.Node) (none [ed25519.SignatureSize]byte, _ error) {
-	sig, err := hex.DecodeString(w.Proof)
-	if err != nil || !transport.Verify(w.CopyOf, admissionMessage(w.Cluster, node), sig) {
-		return none, fmt.Errorf("%w: the original's key did not sign this admission", ErrBadRequest)
-	}
-	return [ed25519.SignatureSize]byte(sig), nil
 }
 
 // Commit identifies a revision together with all history before it.

@@ -16,7 +16,7 @@
 //	 1  role: 0 auto, 1 voter, 2 learner
 //	 1  number of addresses, 1 to 8
 //	    per address: 2-byte big-endian length (at most 261), then host:port
-//	 8  log index of the invite, big-endian; omitted if zero and no member follows
+//	 8  reserved, and ignored; may be omitted if no member follows
 //	    up to 2 more members: node ID, then addresses as above
 //	 4  checksum
 //
@@ -29,33 +29,31 @@
 // length followed by JSON, in which unknown fields are ignored and IDs, secrets and
 // proofs are hex. The caller is identified by its TLS key. The requests are:
 //
-//	join          cluster, secret, name, advertise, index
+//	join          cluster, secret, name, advertise
 //	compare       cluster, ask (true), standing
 //	confirm       cluster, confirm (true)
 //	replace key   cluster, old, proof, advertise
 //	join as copy  cluster, copy_of, proof, name, advertise
-//	query status  cluster, ask (true), index, and optionally commit or versions
+//	query status  cluster, ask (true), and optionally secret, commit or versions
 //
-// Every response has the fields code and cluster. The code is "ok" or one of
-// unknown_token, used_token, expired_token, wrong_cluster, unavailable, undecided,
-// busy, behind, bad_request, removed, inviter_removed, original_running and failed, which
-// correspond to this package's errors. Unknown codes count as failed. The other fields are:
+// Every response has the field code, which is "ok" or one of unknown_token, revoked_token,
+// used_token, expired_token, wrong_cluster, unavailable, undecided, busy, bad_request, removed,
+// former_key, inviter_removed, original_running and failed. They correspond to this package's
+// errors, and unknown codes count as failed. A refusal says nothing else about the cluster.
+// The other fields are:
 //
 //	message   detail for bad_request, up to 512 bytes of printable ASCII
 //	name      the assigned node name
 //	nodes     the members: id, name, address, role, admitted_by,
 //	          signature (base64) and added (RFC 3339)
 //	addresses the members' current addresses, by node ID
-//	index     the Raft log index that the response reflects
+//	index     the Raft log index that the response reflects, with the number
+//	          of recoveries up to it in recoveries
 //	standing  the result of a status query; see MemberStatus
 //
-// A member's signature is made by the node that admitted it, and a proof by the old
-// key. They are Ed25519 signatures of, respectively:
-//
-//	"lockstep 2026 node admission v1\x00" | cluster ID | node ID
-//	"lockstep 2026 node replacement v1\x00" | cluster ID | old ID | new ID
-//
-// The proof of a copy is its signature as a member, made with the key of its original.
+// A proof is a signature by a member's key. That of a replacement is of the old ID and the new
+// ID, in [transport.DomainReplacement]. That of a copy is of the new ID, in [transport.DomainCopy].
+// Neither is stored. The signature in a member's record proves nothing; see [SignAdmission].
 //
 // # Limits
 //

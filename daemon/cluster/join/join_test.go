@@ -70,8 +70,7 @@ func startWithLog(t testing.TB, a Admitter, log *slog.Logger) inviter {
 	self := identity(t)
 	tr := transport.New(transport.Options{Identity: self, Listener: l, Members: noMembers{}})
 	cluster := id.Cluster{1}
-	var applied atomic.Uint64 // advances with each request
-	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a, Log: log, Applied: func() uint64 { return applied.Add(1) }})
+	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a, Log: log})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = tr.Run(ctx) })
@@ -112,9 +111,6 @@ func TestJoin(t *testing.T) {
 	if got.Cluster != inv.token.Cluster || got.Name != "new-2" || !reflect.DeepEqual(got.Nodes, nodes) {
 		t.Errorf("got %+v, want %+v", got, nodes)
 	}
-	if !VerifyAdmission(got.Cluster, got.Nodes[1]) || VerifyAdmission(id.NewCluster(), got.Nodes[1]) || VerifyAdmission(got.Cluster, got.Nodes[0]) {
-		t.Error("the admission signature must verify for the admitted node and its cluster only")
-	}
 	c := <-calls
 	want := AdmitRequest{Secret: inv.token.Secret, Name: "new", Advertise: "proxy.example:1"}
 	if c.from != me.ID() || c.r != want {
@@ -126,6 +122,7 @@ func TestJoinRefusals(t *testing.T) {
 	t.Parallel()
 	cases := []error{
 		ErrUnknownToken, ErrUsedToken, ErrExpiredToken, ErrWrongCluster, ErrUnavailable, ErrUndecided, ErrBadRequest, ErrRemoved, ErrInviterRemoved, ErrFailed,
+		ErrRevokedToken, ErrFormerKey,
 	}
 	for _, want := range cases {
 		t.Run(want.Error(), func(t *testing.T) {
@@ -213,11 +210,15 @@ func TestJoinThroughAnotherMember(t *testing.T) {
 	defer silent.Close()
 	isolated := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) { return Response{}, ErrUnavailable }))
 	inviterID := id.Node{9}
+	var caughtUp atomic.Bool
 	server := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) {
+		if !caughtUp.Swap(true) {
+			return Response{}, ErrUnknownToken
+		}
 		return Response{Nodes: []meta.NodeRecord{{ID: inviterID, Name: "a"}}, Addresses: map[id.Node][]string{inviterID: {"a:1", "a:2"}}}, nil
 	}))
 	token := Token{
-		Cluster: server.token.Cluster, Inviter: inviterID, Addresses: []string{silent.Addr().String()}, Index: 2,
+		Cluster: server.token.Cluster, Inviter: inviterID, Addresses: []string{silent.Addr().String()},
 		Others: append(isolated.token.Members(), server.token.Members()...),
 	}
 	me, book := identity(t), addrbook.New()
@@ -392,7 +393,7 @@ func TestReplace(t *testing.T) {
 	if err != nil || r.Name != "b" || r.Index != 7 {
 		t.Errorf("%+v, %v", r, err)
 	}
-	w := wireRequest{Cluster: inv.token.Cluster, Old: old.ID(), Proof: hex.EncodeToString(next.Sign(replacementMessage(inv.token.Cluster, old.ID(), next.ID()))), Advertise: "h:1"}
+	w := wireRequest{Cluster: inv.token.Cluster, Old: old.ID(), Proof: hex.EncodeToString(next.Sign(transport.DomainReplacement, inv.token.Cluster, replacementMessage(old.ID(), next.ID()))), Advertise: "h:1"}
 	if _, err := roundTrip(t.Context(), next, w, m); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("signed by the new key: %v", err)
 	}

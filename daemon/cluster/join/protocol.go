@@ -30,9 +30,10 @@ const (
 // Reasons for refusing a request. An Admitter returns them, possibly wrapped. Each has a wire
 // code, so the client's error matches the same value.
 var (
-	// ErrUnknownToken means that the invite never existed, was revoked, or was deleted after it
-	// expired.
+	// ErrUnknownToken means that the invite never existed, or was lost in a recovery.
 	ErrUnknownToken = errors.New("the cluster does not know this token")
+	// ErrRevokedToken means that the invite was revoked, or that its inviter was removed.
+	ErrRevokedToken = errors.New("this token has been revoked")
 	// ErrUsedToken means that another node has joined with the token.
 	ErrUsedToken = errors.New("this token has already been used")
 	// ErrExpiredToken means that the invite has expired.
@@ -47,13 +48,13 @@ var (
 	ErrUndecided = errors.New("the cluster did not commit the admission in time")
 	// ErrBusy means that there are too many requests. The token is still valid.
 	ErrBusy = errors.New("too many join requests at once; try again")
-	// ErrBehind means that the member has not applied the log up to the invite. The token is
-	// still valid.
-	ErrBehind = errors.New("the member that answered has not received this invite yet")
 	// ErrBadRequest means that a message is malformed or has an invalid name or address.
 	ErrBadRequest = errors.New("bad join request")
 	// ErrRemoved means that the identity belongs to a removed member and cannot be reused.
 	ErrRemoved = errors.New("this machine was removed from the cluster")
+	// ErrFormerKey means that a copy or a replacement has a key that the cluster has known before. Such a key
+	// needs an invite. The same request can succeed with a new key.
+	ErrFormerKey = errors.New("this key has been used in the cluster before")
 	// ErrInviterRemoved means that the inviter is no longer a member.
 	ErrInviterRemoved = errors.New("the machine that created this token was removed from its cluster")
 	// ErrOriginalRunning means that the member to be replaced is still running on another machine.
@@ -68,15 +69,16 @@ var codes = []struct {
 	err  error
 }{
 	{"unknown_token", ErrUnknownToken},
+	{"revoked_token", ErrRevokedToken},
 	{"used_token", ErrUsedToken},
 	{"expired_token", ErrExpiredToken},
 	{"wrong_cluster", ErrWrongCluster},
 	{"unavailable", ErrUnavailable},
 	{"undecided", ErrUndecided},
 	{"busy", ErrBusy},
-	{"behind", ErrBehind},
 	{"bad_request", ErrBadRequest},
 	{"removed", ErrRemoved},
+	{"former_key", ErrFormerKey},
 	{"inviter_removed", ErrInviterRemoved},
 	{"original_running", ErrOriginalRunning},
 	{"failed", ErrFailed},
@@ -114,10 +116,8 @@ type AdmitRequest struct {
 	// Old is the member that the caller replaces, or zero for an ordinary join. A replacement
 	// has no Secret.
 	Old id.Node
-	// CopyOf is the member whose key has made Signature, the admission of the caller, or zero. Such a
-	// request has no Secret either.
-	CopyOf    id.Node
-	Signature [ed25519.SignatureSize]byte
+	// CopyOf is the member that the caller is a copy of, or zero. Such a request has neither Secret nor Old.
+	CopyOf id.Node
 	// Confirm is true if the caller confirms an earlier admission. It then sends nothing else.
 	Confirm bool
 }
@@ -129,8 +129,9 @@ type Response struct {
 	Name string
 	// Nodes lists all members, including the new node and the inviter.
 	Nodes []meta.NodeRecord
-	// Index is the Raft log index that the response reflects. Older versions leave it zero.
-	Index uint64
+	// Index is the Raft log index that the response reflects, and Recoveries counts the recoveries up to it.
+	Index      uint64
+	Recoveries uint64
 	// Addresses holds the members' addresses as the responding member knows them.
 	Addresses map[id.Node][]string
 	// From is the responding member, with the address that worked. The client sets it.
@@ -172,24 +173,26 @@ type wireRequest struct {
 	Commit   Commit    `json:"commit,omitzero"`
 	Versions *Versions `json:"versions,omitempty"`
 
-	Confirm bool   `json:"confirm,omitempty"`
-	Index   uint64 `json:"index,omitempty"` // the member must have applied this log index
+	Confirm bool `json:"confirm,omitempty"`
 
 	Standing MemberStatus `json:"standing,omitzero"` // see Compare
 }
 
 type wireResponse struct {
-	Code    string     `json:"code"`
-	Message string     `json:"message,omitempty"` // human-readable error detail
-	Cluster id.Cluster `json:"cluster"`
-	Name    string     `json:"name,omitempty"`
-	Nodes   []wireNode `json:"nodes,omitempty"`
-	Index   uint64     `json:"index,omitempty"`
+	Code    string `json:"code"`
+	Message string `json:"message,omitempty"` // human-readable error detail
+
+	Name       string     `json:"name,omitempty"`
+	Nodes      []wireNode `json:"nodes,omitempty"`
+	Index      uint64     `json:"index,omitempty"`
+	Recoveries uint64     `json:"recoveries,omitempty"`
 
 	Status    *MemberStatus        `json:"standing,omitempty"`
 	Addresses map[id.Node][]string `json:"addresses,omitempty"`
 
-	from Member // set by roundTrip
+	// roundTrip sets these.
+	cluster id.Cluster
+	from    Member
 }
 
 func writeFrame(w io.Writer, v any, limit int) error {
@@ -230,6 +233,9 @@ func readFrame(r io.Reader, v any, limit int) error {
 func (w wireRequest) decode() (AdmitRequest, error) {
 	if w.Ask || w.Confirm {
 		return AdmitRequest{Confirm: w.Confirm}, nil
+	}
+	if !w.Old.IsZero() && !w.CopyOf.IsZero() {
+		return AdmitRequest{}, fmt.Errorf("%w: a copy cannot also be a replacement", ErrBadRequest)
 	}
 	if w.Name != "" {
 		if err := id.CheckName(w.Name); err != nil {
@@ -285,22 +291,8 @@ func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
 	return out, nil
 }
 
-// admissionDomain separates admission signatures from all others.
-const admissionDomain = "lockstep 2026 node admission v1\x00"
-
-func admissionMessage(cluster id.Cluster, node id.Node) []byte {
-	b := append([]byte(admissionDomain), cluster[:]...)
-	return append(b, node[:]...)
-}
-
-// SignAdmission returns the Signature for a node record. It attests that by admitted node to
-// cluster.
+// SignAdmission returns the Signature for a node record. It notes that by admitted node to cluster, and
+// entitles nobody to anything.
 func SignAdmission(by *transport.Identity, cluster id.Cluster, node id.Node) []byte {
-	return by.Sign(admissionMessage(cluster, node))
-}
-
-// VerifyAdmission reports whether r was signed by r.AdmittedBy. It does not check that the
-// signer was a member.
-func VerifyAdmission(cluster id.Cluster, r meta.NodeRecord) bool {
-	return transport.Verify(r.AdmittedBy, admissionMessage(cluster, r.ID), r.Signature)
+	return by.Sign(transport.DomainAdmission, cluster, node[:])
 }

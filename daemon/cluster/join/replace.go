@@ -4,20 +4,16 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// replacementDomain separates key replacement signatures from all others.
-const replacementDomain = "lockstep 2026 node replacement v1\x00"
+func replacementMessage(old, next id.Node) []byte { return slices.Concat(old[:], next[:]) }
 
-func replacementMessage(cluster id.Cluster, old, next id.Node) []byte {
-	b := append([]byte(replacementDomain), cluster[:]...)
-	return append(append(b, old[:]...), next[:]...)
-}
-
-// MemberStatus is one member's view of the calling node and of the cluster.
+// MemberStatus is one member's view of the calling node and of the cluster. It is zero for a key that the
+// cluster has never known.
 type MemberStatus struct {
 	Member bool `json:"member,omitempty"`
 	// Former is true if the caller was once a member.
@@ -57,7 +53,7 @@ func QueryStatus(ctx context.Context, identity *transport.Identity, cluster id.C
 // QueryStatus asks the token's members for the membership status of identity. The answer is no
 // older than the token, which remains unused.
 func (t Token) QueryStatus(ctx context.Context, identity *transport.Identity) (MemberStatus, error) {
-	return queryStatus(ctx, identity, wireRequest{Cluster: t.Cluster, Ask: true, Index: t.Index}, t.Members()...)
+	return queryStatus(ctx, identity, wireRequest{Cluster: t.Cluster, Ask: true, Secret: id.Digest(t.Secret)}, t.Members()...)
 }
 
 func queryStatus(ctx context.Context, identity *transport.Identity, w wireRequest, members ...Member) (MemberStatus, error) {
@@ -77,7 +73,7 @@ func queryStatus(ctx context.Context, identity *transport.Identity, w wireReques
 // A refusal matches one of this package's errors. After ErrUndecided or a network error the
 // outcome is unknown. It is safe to retry with the same identities.
 func Replace(ctx context.Context, old, next *transport.Identity, cluster id.Cluster, m Member, advertise string) (Response, error) {
-	proof := hex.EncodeToString(old.Sign(replacementMessage(cluster, old.ID(), next.ID())))
+	proof := hex.EncodeToString(old.Sign(transport.DomainReplacement, cluster, replacementMessage(old.ID(), next.ID())))
 	w := wireRequest{Cluster: cluster, Old: old.ID(), Proof: proof, Advertise: advertise}
 	resp, err := roundTrip(ctx, next, w, m)
 	if err != nil {
@@ -86,11 +82,19 @@ func Replace(ctx context.Context, old, next *transport.Identity, cluster id.Clus
 	return resp.response()
 }
 
-// checkProof verifies that w.Old signed its replacement by node.
+// checkProof verifies that w.Old signed its replacement by node, or that w.CopyOf signed for node as its copy.
+// Other requests need no proof.
 func (w wireRequest) checkProof(node id.Node) error {
-	sig, err := hex.DecodeString(w.Proof)
-	if err != nil || !transport.Verify(w.Old, replacementMessage(w.Cluster, w.Old, node), sig) {
-		return fmt.Errorf("%w: the old key did not sign this replacement", ErrBadRequest)
+	signature, _ := hex.DecodeString(w.Proof) // What is left of a malformed one does not verify.
+	switch {
+	case !w.Old.IsZero():
+		if !transport.Verify(w.Old, transport.DomainReplacement, w.Cluster, replacementMessage(w.Old, node), signature) {
+			return fmt.Errorf("%w: the old key did not sign this replacement", ErrBadRequest)
+		}
+	case !w.CopyOf.IsZero():
+		if !transport.Verify(w.CopyOf, transport.DomainCopy, w.Cluster, node[:], signature) {
+			return fmt.Errorf("%w: the original's key did not sign for this copy", ErrBadRequest)
+		}
 	}
 	return nil
 }
@@ -99,6 +103,8 @@ func (w wireRequest) checkProof(node id.Node) error {
 // writing to the log.
 type StatusReporter interface {
 	Standing(from id.Node) (MemberStatus, error)
+	// KnowsInvite reports whether the invite has been applied, whatever has become of it since.
+	KnowsInvite(Secret) (bool, error)
 	LacksCommit(Commit) (bool, error)
 	KnownVersions(Versions) (int, error)
 }
@@ -107,6 +113,16 @@ func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error)
 	a, ok := s.opts.Admit.(StatusReporter)
 	if !ok {
 		return wireResponse{}, ErrBadRequest
+	}
+	// A member that knows the caller's invite is no further behind than the token.
+	if !w.Secret.IsZero() {
+		known, err := a.KnowsInvite(Secret(w.Secret))
+		if err != nil {
+			return wireResponse{}, err
+		}
+		if !known {
+			return wireResponse{}, ErrUnknownToken
+		}
 	}
 	st, err := a.Standing(node)
 	if err != nil {
@@ -119,5 +135,5 @@ func (s *Server) memberStatus(node id.Node, w wireRequest) (wireResponse, error)
 	case w.Commit.Revision > 0:
 		st.LacksCommit, err = a.LacksCommit(w.Commit)
 	}
-	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Status: &st}, err
+	return wireResponse{Code: codeOK, Status: &st}, err
 }

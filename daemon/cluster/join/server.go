@@ -46,9 +46,9 @@ type Admitter interface {
 	Admit(ctx context.Context, from id.Node, r AdmitRequest) (Response, error)
 }
 
-// Prechecker is an optional interface of an Admitter that cheaply validates a request without
-// writing to the log. Requests it rejects do not count against the rate limit, so callers
-// without a token cannot lock out invited nodes.
+// Prechecker is an optional interface of an Admitter that checks the caller's credential without
+// writing to the log. Requests it rejects never reach Admit and do not count against the rate
+// limit, so strangers can neither cause a proposal nor lock out invited nodes.
 type Prechecker interface {
 	Precheck(node id.Node, r AdmitRequest) error
 }
@@ -60,8 +60,6 @@ type ServerOptions struct {
 	Cluster  id.Cluster
 	Admit    Admitter
 	Log      *slog.Logger // nil disables logging
-	// Applied, if set, returns the last applied log index. A newer token gets ErrBehind.
-	Applied func() uint64
 	// Compare, if set, is told how a caller regards this node, and returns how this node regards it.
 	Compare func(from id.Node, theirs MemberStatus) (MemberStatus, error)
 }
@@ -131,7 +129,7 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 		resp, err = s.decide(ctx, node, w)
 	}
 	if err != nil {
-		resp = wireResponse{Code: codeOf(err), Cluster: s.opts.Cluster}
+		resp = wireResponse{Code: codeOf(err)}
 		if errors.Is(err, ErrBadRequest) {
 			resp.Message = printable(err.Error())
 		}
@@ -175,21 +173,11 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireR
 	if w.Standing != (MemberStatus{}) && s.opts.Compare != nil {
 		return s.compare(node, w.Standing)
 	}
-	if s.opts.Applied != nil && s.opts.Applied() < w.Index {
-		return wireResponse{}, ErrBehind
-	}
 	if w.Ask {
 		return s.memberStatus(node, w)
 	}
-	if !w.Old.IsZero() {
-		if err := w.checkProof(node); err != nil {
-			return wireResponse{}, err
-		}
-	}
-	if !r.CopyOf.IsZero() {
-		if r.Signature, err = w.checkAdmission(node); err != nil {
-			return wireResponse{}, err
-		}
+	if err := w.checkProof(node); err != nil {
+		return wireResponse{}, err
 	}
 	if p, ok := s.opts.Admit.(Prechecker); ok {
 		if err := p.Precheck(node, r); err != nil {
@@ -214,5 +202,8 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireR
 		}
 		return wireResponse{}, err
 	}
-	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Name: a.Name, Nodes: encodeNodes(a.Nodes), Index: a.Index, Addresses: a.Addresses}, nil
+	return wireResponse{
+		Code: codeOK, Name: a.Name, Nodes: encodeNodes(a.Nodes), Addresses: a.Addresses,
+		Index: a.Index, Recoveries: a.Recoveries,
+	}, nil
 }

@@ -27,8 +27,9 @@ const (
 	MaxOthers = 2
 
 	checksumLen = 4
+	reservedLen = 8
 	// maxToken is an upper bound on the length of an encoded token.
-	maxToken = len(TokenPrefix) + (16+32+1+8+(1+MaxOthers)*(32+1+MaxAddresses*(2+addrbook.MaxLength))+checksumLen)*4/3 + 4
+	maxToken = len(TokenPrefix) + (16+32+1+reservedLen+(1+MaxOthers)*(32+1+MaxAddresses*(2+addrbook.MaxLength))+checksumLen)*4/3 + 4
 )
 
 // checksumDomain separates the checksum from every other hash.
@@ -72,8 +73,6 @@ type Token struct {
 	Role meta.Role
 	// Addresses lists the inviter's advertised host:port addresses.
 	Addresses []string
-	// Index is a Raft log index at which the invite exists, or zero if it is unknown.
-	Index uint64
 	// Others lists further members to ask, because the inviter may be offline or behind NAT.
 	Others []Member
 }
@@ -116,8 +115,8 @@ func (t Token) String() string {
 	}
 	b := slices.Concat(t.Cluster[:], t.Inviter[:], t.Secret[:], []byte{byte(t.Role)})
 	b = appendAddresses(b, t.Addresses)
-	if t.Index != 0 || len(t.Others) > 0 {
-		b = binary.BigEndian.AppendUint64(b, t.Index)
+	if len(t.Others) > 0 {
+		b = append(b, make([]byte, reservedLen)...)
 	}
 	for _, m := range t.Others {
 		b = appendAddresses(append(b, m.ID[:]...), m.Addresses)
@@ -196,13 +195,10 @@ func decodeToken(b []byte) (t Token, err error) {
 	if len(b) == 0 {
 		return t, err
 	}
-	t.Index = binary.BigEndian.Uint64(take(8))
+	take(reservedLen)
 	for err == nil && len(b) > 0 {
 		node := id.Node(take(len(id.Node{})))
 		t.Others = append(t.Others, Member{ID: node, Addresses: takeAddresses()})
-	}
-	if err == nil && t.Index == 0 && len(t.Others) == 0 {
-		err = fmt.Errorf("%w: unexpected trailing data", ErrBadToken)
 	}
 	return t, err
 }

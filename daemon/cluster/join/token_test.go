@@ -53,7 +53,6 @@ func TestTokenRoundTrip(t *testing.T) {
 					rapid.IntRange(1, 65535).Draw(t, "port"))
 			}), 1, MaxAddresses).Draw(t, "addresses"),
 		}
-		tok.Index = rapid.Uint64().Draw(t, "index")
 		for i := range rapid.IntRange(0, MaxOthers).Draw(t, "others") {
 			tok.Others = append(tok.Others, Member{ID: id.Node{1, byte(i)}, Addresses: tok.Addresses})
 		}

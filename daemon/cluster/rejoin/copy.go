@@ -226,6 +226,12 @@ func (n *stoppedNode) leaveHalt(ctx context.Context, why string, admit admitFunc
 		return none, err
 	}
 	r, err := awaitAdmission(ctx, next, admit)
+	if errors.Is(err, join.ErrFormerKey) {
+		if next, err = renewPendingKey(n.home); err != nil {
+			return none, err
+		}
+		r, err = awaitAdmission(ctx, next, admit)
+	}
 	if err != nil {
 		return none, n.explainRefusal(err)
 	}
@@ -270,8 +276,6 @@ func (n *stoppedNode) explainRefusal(err error) error {
 		why = &reason.Reason{Code: reason.CopyOriginalRunning, Nodes: []string{n.cfg.Name}}
 	case errors.Is(err, join.ErrRemoved):
 		why = &reason.Reason{Code: reason.CopyNotMember}
-	case errors.Is(err, join.ErrUnknownToken): // it took the request for one with an invite
-		why = &reason.Reason{Code: reason.CopyNeedsUpgrade}
 	case errors.Is(err, join.ErrBadRequest), errors.Is(err, transport.ErrIncompatible):
 		return cluster.JoinError(string(n.home), err)
 	}

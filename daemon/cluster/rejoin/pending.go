@@ -55,6 +55,25 @@ func Begin(h home.Dir, reason string) (*transport.Identity, error) {
 	return ident, atomicfile.SyncDir(string(h))
 }
 
+// renewPendingKey replaces the key that Begin returns. The cluster refuses one that it has admitted in an
+// interrupted attempt and has removed since.
+func renewPendingKey(h home.Dir) (*transport.Identity, error) {
+	// The rejoin is pending only while its key exists, so the new one is renamed over it.
+	dir := h.Path(home.NextIdentityDir)
+	staging := filepath.Join(dir, "renewed")
+	if err := os.RemoveAll(staging); err != nil {
+		return nil, fmt.Errorf("renew pending key: %w", err)
+	}
+	ident, err := createIdentity(staging)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Rename(filepath.Join(staging, transport.KeyFile), filepath.Join(dir, transport.KeyFile)); err != nil {
+		return nil, fmt.Errorf("renew pending key: %w", err)
+	}
+	return ident, atomicfile.SyncDir(dir)
+}
+
 // contactsFile lists the members that a pending rejoin asks, if it uses an invite.
 func contactsFile(h home.Dir) string {
 	return filepath.Join(h.Path(home.NextIdentityDir), "contacts.json")

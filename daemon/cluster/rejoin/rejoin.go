@@ -53,6 +53,10 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		switch {
 		case errors.Is(err, join.ErrOriginalRunning):
 			return n.recordCopy(&cluster.FatalError{Remedy: cluster.Halt, Reason: reasonCopy}) // see Pending
+		case errors.Is(err, join.ErrFormerKey):
+			if next, err = renewPendingKey(n.home); err != nil {
+				return err
+			}
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):
@@ -187,7 +191,7 @@ func (n *stoppedNode) adoptLocal(r join.Response, detail string) (err error) {
 		return quarantine.Wrap(quarantine.PartLocal, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Nodes: r.Nodes})
+	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Recoveries: r.Recoveries, Nodes: r.Nodes})
 	if err != nil {
 		return err
 	}

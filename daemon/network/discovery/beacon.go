@@ -22,8 +22,7 @@ import (
 )
 
 const (
-	keyDomain       = "lockstep discovery key 1\x00"
-	signatureDomain = "lockstep discovery beacon 1\x00"
+	keyDomain = "lockstep discovery key 1\x00"
 
 	// maxSightings limits the discovered addresses per member.
 	maxSightings = 4
@@ -53,7 +52,7 @@ type claim struct {
 
 // message returns the bytes to sign.
 func (c claim) message() []byte {
-	b, _ := binary.Append([]byte(signatureDomain), binary.BigEndian, c) // cannot fail for a fixed-size type
+	b, _ := binary.Append(nil, binary.BigEndian, c) // cannot fail for a fixed-size type
 	return b
 }
 
@@ -103,6 +102,7 @@ func withSighting(list []sighting, s sighting) ([]sighting, bool) {
 // It is safe for concurrent use.
 type directory struct {
 	identity *transport.Identity
+	cluster  id.Cluster
 	members  func() []id.Node
 	book     *addrbook.Book
 	aead     cipher.AEAD
@@ -128,7 +128,7 @@ func newDirectory(o Options) (*directory, error) {
 		meet = o.Transport.Meet
 	}
 	return &directory{
-		meet: meet, identity: o.Identity, members: o.Members, book: o.Book, aead: aead,
+		meet: meet, identity: o.Identity, cluster: o.Cluster, members: o.Members, book: o.Book, aead: aead,
 		limiter: rate.NewLimiter(maxVerifications, maxVerifications), sightings: make(map[id.Node][]sighting),
 	}, nil
 }
@@ -137,7 +137,7 @@ func newDirectory(o Options) (*directory, error) {
 func (d *directory) issue(address netip.AddrPort, now time.Time) string {
 	self := d.identity.ID()
 	b := beacon{Claim: claim{Node: [8]byte(self[:]), Sent: now.UnixNano(), IP: address.Addr().As16(), Port: address.Port()}}
-	copy(b.Signature[:], d.identity.Sign(b.Claim.message()))
+	copy(b.Signature[:], d.identity.Sign(transport.DomainBeacon, d.cluster, b.Claim.message()))
 	return encodeBeacon(d.aead, b)
 }
 
@@ -164,7 +164,10 @@ func (d *directory) accept(text string, now time.Time) (netip.Addr, bool) {
 	defer d.mu.Unlock()
 	list, fresh := withSighting(d.sightings[node], sighting{netip.AddrPortFrom(ip, b.Claim.Port), b.Claim.Sent, now})
 	// The rate limit comes after the cheap checks, so that junk and duplicates cannot use it up.
-	if !fresh || !d.limiter.AllowN(now, 1) || !transport.Verify(node, b.Claim.message(), b.Signature[:]) {
+	if !fresh || !d.limiter.AllowN(now, 1) {
+		return netip.Addr{}, false
+	}
+	if !transport.Verify(node, transport.DomainBeacon, d.cluster, b.Claim.message(), b.Signature[:]) {
 		return netip.Addr{}, false
 	}
 	d.store(node, list)

@@ -155,12 +155,14 @@ func TestForgedBeacons(t *testing.T) {
 	altered.Claim.Port++
 	altered.Claim.Sent++
 	resigned := altered
-	copy(resigned.Signature[:], removed.identity.Sign(resigned.Claim.message()))
+	copy(resigned.Signature[:], removed.identity.Sign(transport.DomainBeacon, id.Cluster{1}, resigned.Claim.message()))
+	transplanted, _ := decodeBeacon(elsewhere.aead, elsewhere.issue(address(9), now))
 	for name, text := range map[string]string{
 		"empty":           "",
 		"truncated":       genuine[:len(genuine)-8],
 		"short plaintext": beaconEncoding.EncodeToString(removed.aead.Seal(nil, nil, []byte{1}, nil)),
 		"other cluster":   elsewhere.issue(address(9), now),
+		"transplanted":    encodeBeacon(removed.aead, transplanted),
 		"not a member":    removed.issue(address(9), now),
 		"own":             b.issue(address(9), now),
 		"altered":         encodeBeacon(removed.aead, altered),

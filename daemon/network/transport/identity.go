@@ -95,18 +95,8 @@ func (i *Identity) selfSign() (tls.Certificate, error) {
 // ID returns the node's ID: its public key.
 func (i *Identity) ID() id.Node { return i.node }
 
-// Key returns the private key. The caller must not modify it.
+// Key returns the private key, for meta.CommitCmd.Signed. The caller must not modify it.
 func (i *Identity) Key() ed25519.PrivateKey { return i.key }
-
-// Sign returns the Ed25519 signature of msg. Callers must prefix msg with a domain string so
-// that the signature cannot be reused for another purpose.
-func (i *Identity) Sign(msg []byte) []byte { return ed25519.Sign(i.key, msg) }
-
-// Verify reports whether sig is node's signature of msg. It always rejects the zero ID, which
-// happens to be a weak point on the curve.
-func Verify(node id.Node, msg, sig []byte) bool {
-	return !node.IsZero() && len(sig) == ed25519.SignatureSize && ed25519.Verify(node[:], msg, sig)
-}
 
 // SaveIdentity durably writes i's private key to dir, creating dir with mode 0700 if needed. It
 // returns ErrIdentityExists if dir already contains a key.

@@ -49,7 +49,8 @@ func TestSaveAndLoadIdentity(t *testing.T) {
 func TestSignatures(t *testing.T) {
 	t.Parallel()
 	i, msg := newTestIdentity(t), []byte("lockstep test")
-	sig := i.Sign(msg)
+	cluster := id.Cluster{1}
+	sig := i.Sign(DomainCopy, cluster, msg)
 	other := newTestIdentity(t).ID()
 	cases := []struct {
 		name string
@@ -61,13 +62,23 @@ func TestSignatures(t *testing.T) {
 		{"good", i.ID(), msg, sig, true},
 		{"other node", other, msg, sig, false},
 		{"other message", i.ID(), []byte("x"), sig, false},
+		{"other cluster", i.ID(), msg, i.Sign(DomainCopy, id.Cluster{2}, msg), false},
 		{"short", i.ID(), msg, sig[:63], false},
 		{"none", i.ID(), msg, nil, false},
 		{"no node", id.Node{}, msg, sig, false},
 	}
 	for _, c := range cases {
-		if got := Verify(c.node, c.msg, c.sig); got != c.want {
+		if got := Verify(c.node, DomainCopy, cluster, c.msg, c.sig); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+
+	domains := []Domain{DomainAdmission, DomainCopy, DomainReplacement, DomainStatement, DomainBeacon}
+	for made, madeIn := range domains {
+		for used, usedIn := range domains {
+			if got := Verify(i.ID(), usedIn, cluster, msg, i.Sign(madeIn, cluster, msg)); got != (made == used) {
+				t.Errorf("a signature in %q, used in %q: %v", madeIn, usedIn, got)
+			}
 		}
 	}
 }

@@ -75,7 +75,7 @@ func (o owner) grantFor(secret protocol.Secret) (protocol.Grant, error) {
 		s.presence.touch(share.ID)
 		return s.grantOf(v, share)
 	}
-	taken, err := v.IsGuest(o.key)
+	taken, err := v.KnowsKey(o.key)
 	if err != nil {
 		return protocol.Grant{}, err
 	}

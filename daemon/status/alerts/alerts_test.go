@@ -160,6 +160,9 @@ func TestActions(t *testing.T) {
 		b.Sequence = 1
 		w.Apply(b, meta.KeeperCmd{Op: meta.KeeperOffer, Folder: w.Folder, Keeper: meta.Keeper{ID: nodeB, Offer: meta.OfferFull}})
 	}
+	admitCopy := func(w *world) {
+		w.command(meta.NodeCmd{Op: meta.NodeAdmitCopy, Old: nodeC, Record: meta.NodeRecord{ID: id.Node{0xd}, Name: "clone"}})
+	}
 	nothing := func(*world) {}
 	for _, tt := range []struct {
 		name         string
@@ -193,6 +196,16 @@ func TestActions(t *testing.T) {
 		{"remove machine", nothing, func(w *world) {
 			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: nodeC}})
 		}, `removed the machine "c"`, false},
+		{"invited machine", nothing, func(w *world) { w.admit(id.Node{0xd}, "d") }, "", false},
+		{"copy", nothing, admitCopy, `"clone" joined without an invite, as a copy of "c"`, false},
+		{"copy that is gone again", nothing, func(w *world) {
+			admitCopy(w)
+			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+		}, `"clone" joined without an invite`, false},
+		{"earlier copy", admitCopy, nothing, "", false},
+		{"new key", nothing, func(w *world) {
+			w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: nodeC, Record: meta.NodeRecord{ID: id.Node{0xd}}})
+		}, `"c" rejoined with a new key`, false},
 		{"unfinished join", func(w *world) { w.admit(id.Node{0xd}, "d") }, func(w *world) {
 			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: id.Node{0xd}}})
 		}, "", false},

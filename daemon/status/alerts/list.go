@@ -58,7 +58,7 @@ func (a alert) repeats(earlier alert) bool {
 		return false
 	}
 	switch a.Cause.Code {
-	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared,
+	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.CopyJoined, reason.FolderShared,
 		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles:
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
 	}

@@ -33,7 +33,7 @@ func TestSavesUnderReplacedKey(t *testing.T) {
 	w.admit(laptop, "laptop")
 	w.open()
 	w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: laptop, Record: meta.NodeRecord{ID: id.Node{0xd}}})
-	w.expect()
+	w.expect("rejoined with a new key")
 	w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove("d/0") })))
-	w.expect(`a save was added to docs under an earlier identity of "laptop", as revision 2`)
+	w.expect("rejoined with a new key", `a save was added to docs under an earlier identity of "laptop", as revision 2`)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
@@ -128,6 +129,23 @@ func TestLostRaftState(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The key of an interrupted rejoin may have been admitted and removed meanwhile. The cluster refuses it for good.
+func TestRejoinWithFormerPendingKey(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 90*time.Second)
+	c := startCluster(t, ctx, 3)
+	a, b, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	must(t, gone.Stop(ctx))
+	lockstep(t, ctx, a, 0, "node", "rm", gone.Name, "--force", "--yes")
+	must(t, b.Stop(ctx))
+	must(t, os.Rename(home.Dir(gone.Home).IdentityDir(), home.Dir(b.Home).Path(home.NextIdentityDir)))
+	must(t, b.Start(ctx))
+	waitNotice(t, ctx, b, "rejoined as a new member")
+	writeFile(t, b, "f", []byte("back"))
+	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 }
 
 // After `recover` on one node, the other two return and form their own quorum. Once they reach

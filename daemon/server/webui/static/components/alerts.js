@@ -14,7 +14,15 @@ const dismiss = (alerts) => call("alerts/dismiss", { ids: alerts.map(({ id }) =>
 
 const isRewrite = (alert) => ["files_rewritten", "guest_deleted_files", "mount_deleted_files"].includes(alert.cause.code);
 
-const NEWS = ["machine_left", "former_identity", "folder_shared", "login_added", "link_added", "access_added"];
+const NEWS = [
+  "machine_left",
+  "key_replaced",
+  "former_identity",
+  "folder_shared",
+  "login_added",
+  "link_added",
+  "access_added",
+];
 const isNews = (alert) => NEWS.includes(alert.cause.code) && !alert.urgent;
 
 function Alert({ alert, status }) {
