@@ -17,10 +17,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"golang.org/x/net/netutil"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 const (
@@ -64,9 +64,13 @@ func Serve(ctx context.Context, l net.Listener, node *api.Client, log *slog.Logg
 		}
 		fmt.Fprintln(w, healthy)
 	})
-	server := &http.Server{Handler: mux, ErrorLog: errorLog, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout, MaxHeaderBytes: 16 << 10}
+	connections := connlimit.New(maxConnections)
+	server := &http.Server{
+		Handler: mux, ErrorLog: errorLog, ConnContext: connections.Accept, ConnState: connections.Track,
+		ReadTimeout: clientTimeout, WriteTimeout: clientTimeout, MaxHeaderBytes: 16 << 10,
+	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	if err := server.Serve(netutil.LimitListener(l, maxConnections)); !errors.Is(err, http.ErrServerClosed) {
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve metrics: %w", err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/render"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
@@ -112,12 +113,17 @@ func newAPI(mux *http.ServeMux, auth *authenticator) huma.API {
 	schemas.RegisterTypeAlias(reflect.TypeFor[apiError](), reflect.TypeFor[api.Error]())
 	schemas.RegisterTypeAlias(reflect.TypeFor[api.RawPath](), reflect.TypeFor[rawPathSchema]())
 	web.UseMiddleware(func(ctx huma.Context, next func(huma.Context)) {
-		if ctx.Operation().Metadata["public"] == nil && !auth.allows(ctx.Header("Authorization")) {
+		if ctx.Operation().Metadata["public"] != nil {
+			next(ctx)
+			return
+		}
+		if !auth.allows(ctx.Header("Authorization")) {
 			_, w := humago.Unwrap(ctx)
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			newError(http.StatusUnauthorized, "the token is missing or not valid", render.HintSignIn).write(w)
 			return
 		}
+		connlimit.Keep(ctx.Context(), connlimit.Holder{Credential: "token"})
 		next(ctx)
 	})
 	return web

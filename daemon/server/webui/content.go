@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/thumbnail"
 )
 
@@ -86,6 +87,7 @@ func (h handlers) content(ctx context.Context, r *contentRequest) (*huma.StreamR
 	if data, ok := h.auth.verify(r.Ticket); !ok || json.Unmarshal(data, &g) != nil {
 		return nil, newError(http.StatusForbidden, "the link has expired or is not valid", "start the download again")
 	}
+	connlimit.Keep(ctx, connlimit.Holder{Credential: r.Ticket})
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		_, w := humago.Unwrap(c)
 		h.download(ctx, w, g)

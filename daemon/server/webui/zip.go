@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/internal/archive"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 type zipLinkRequest struct {
@@ -88,6 +89,7 @@ func (h handlers) zip(ctx context.Context, r *contentRequest) (*huma.StreamRespo
 	if !authentic || !known {
 		return nil, newError(http.StatusForbidden, "the link has expired or is not valid", "start the download again")
 	}
+	connlimit.Keep(ctx, connlimit.Holder{Credential: r.Ticket})
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		_, w := humago.Unwrap(c)
 		h.downloadZip(ctx, w, selected)

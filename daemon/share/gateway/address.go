@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 func (o Options) hasCertificate() bool { return o.CertFile != "" || o.KeyFile != "" }
@@ -71,32 +72,17 @@ func (o Options) isProxy(peer netip.Addr) bool {
 	return o.PublicURL != "" && !o.hasCertificate() && peer.IsLoopback()
 }
 
-// client is what limits apply to: an IPv4 address, or the IPv6 network that one subscriber gets.
-type client = netip.Prefix
-
-func clientAt(address netip.Addr) client {
-	const subscriberBits = 64
-	prefix, _ := address.Prefix(min(address.BitLen(), subscriberBits)) // the length is in range
-	return prefix
-}
-
-// peerAt returns the IP address in HOST:PORT, or zero.
-func peerAt(remote string) netip.Addr {
-	address, _ := netip.ParseAddrPort(remote)
-	return address.Addr().Unmap()
-}
-
 // clientOf returns who sent r. Of X-Forwarded-For, only the last address is the proxy's own word.
-func (o Options) clientOf(r *http.Request) client {
-	peer := peerAt(r.RemoteAddr)
+func (o Options) clientOf(r *http.Request) connlimit.Client {
+	peer := connlimit.PeerAt(r.RemoteAddr)
 	if !o.isProxy(peer) {
-		return clientAt(peer)
+		return connlimit.ClientAt(peer)
 	}
 	chain := strings.Join(r.Header.Values("X-Forwarded-For"), ",")
 	last := chain[strings.LastIndexByte(chain, ',')+1:]
 	forwarded, err := netip.ParseAddr(strings.TrimSpace(last))
 	if err != nil {
-		return clientAt(peer)
+		return connlimit.ClientAt(peer)
 	}
-	return clientAt(forwarded.Unmap())
+	return connlimit.ClientAt(forwarded.Unmap())
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 // guessLimiter blocks the wrong secrets of clients that try many. Its zero value is ready for concurrent use.
 type guessLimiter struct {
 	mu       sync.Mutex
-	byClient map[client]guesses
+	byClient map[connlimit.Client]guesses
 	reported time.Time
 }
 
@@ -31,7 +33,7 @@ type guesses struct {
 	until time.Time
 }
 
-func (l *guessLimiter) isBlocked(from client, now time.Time) bool {
+func (l *guessLimiter) isBlocked(from connlimit.Client, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.byClient[from]
@@ -39,12 +41,12 @@ func (l *guessLimiter) isBlocked(from client, now time.Time) bool {
 }
 
 // count records a wrong secret. It returns true if that blocks the client, but only once per guessPeriod.
-func (l *guessLimiter) count(from client, now time.Time) (report bool) {
+func (l *guessLimiter) count(from connlimit.Client, now time.Time) (report bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Someone with this many addresses gains little from being forgotten.
 	if l.byClient == nil || len(l.byClient) >= maxGuessers {
-		l.byClient = make(map[client]guesses)
+		l.byClient = make(map[connlimit.Client]guesses)
 	}
 	g := l.byClient[from]
 	if !now.Before(g.until) {

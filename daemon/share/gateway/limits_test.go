@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 var proxy = netip.MustParsePrefix("10.0.0.1/32")
@@ -79,7 +80,8 @@ func (c connFrom) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.peer)
 
 func TestOnlyTheProxyConnectsInTheClear(t *testing.T) {
 	t.Parallel()
-	open := newConnections(Options{PublicURL: "https://a.example/", Proxy: proxy})
+	opts := Options{PublicURL: "https://a.example/", Proxy: proxy}
+	open := &Server{opts: opts, connections: connlimit.New(maxConnections)}
 	for peer, want := range map[string]bool{"10.0.0.1:1": true, "127.0.0.1:1": true, "10.0.0.2:1": false, "198.51.100.1:1": false} {
 		conn, _ := net.Pipe()
 		ctx := open.accept(t.Context(), connFrom{conn, netip.MustParseAddrPort(peer)})

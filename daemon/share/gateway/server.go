@@ -22,12 +22,15 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/dav"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/link"
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 )
 
 const (
 	headerTimeout  = 10 * time.Second // also limits the TLS handshake
 	idleTimeout    = time.Minute
 	maxHeaderBytes = 64 << 10
+	// maxConnections keeps clients from using up the file descriptors that syncing needs.
+	maxConnections = 256
 
 	linkPrefix    = "/link/"
 	sandboxPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox"
@@ -58,7 +61,7 @@ type Server struct {
 	certificate *certificate // nil for plain HTTP
 	url         string
 	failure     atomic.Pointer[reason.Reason]
-	connections *connections
+	connections *connlimit.Limiter
 	turns       turns
 	guesses     guessLimiter
 	dav         *dav.Handler
@@ -76,7 +79,7 @@ func Open(o Options) *Server {
 		s.fail(failure)
 		return s
 	}
-	s.connections = newConnections(o)
+	s.connections = connlimit.New(maxConnections)
 	s.dav = dav.NewHandler(s.url, o.Log)
 	s.links = link.NewHandler(o.Shares, o.Log)
 	o.Log.Info("serving WebDAV and links", "address", s.listener.Addr().String(), "url", s.url)
@@ -154,7 +157,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	}
 	server := &http.Server{
-		Handler: http.HandlerFunc(s.serve), ConnContext: s.connections.accept, ConnState: s.connections.track,
+		Handler: http.HandlerFunc(s.serve), ConnContext: s.accept, ConnState: s.connections.Track,
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug), // strangers can cause these
@@ -165,8 +168,17 @@ func (s *Server) Run(ctx context.Context) error {
 		s.fail(&reason.Reason{Code: reason.WebDAVCannotListen, Detail: err.Error()})
 	}
 	_ = server.Close() // it can only report that the listener is closed
-	s.connections.wait()
+	s.connections.Wait()
 	return nil
+}
+
+// accept is for http.Server.ConnContext.
+func (s *Server) accept(ctx context.Context, conn net.Conn) context.Context {
+	ctx = s.connections.Accept(ctx, conn)
+	if !s.opts.admits(connlimit.PeerAt(conn.RemoteAddr().String())) {
+		connlimit.Drop(ctx)
+	}
+	return ctx
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
@@ -208,7 +220,7 @@ func (s *Server) logPanic() {
 
 // serveLogin counts only wrong passwords as guesses. Many clients first ask without one, and a phone
 // may keep trying a revoked login.
-func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from client) {
+func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request, from connlimit.Client) {
 	user, password, ok := r.BasicAuth()
 	if !ok {
 		challenge(w, "Sign in with the user name and password of a WebDAV login.")
@@ -232,7 +244,7 @@ func challenge(w http.ResponseWriter, text string) {
 	http.Error(w, text, http.StatusUnauthorized)
 }
 
-func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from client) {
+func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from connlimit.Client) {
 	secret, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, linkPrefix), "/")
 	answer := func() { s.links.ServeHTTP(w, r) }
 	visited, err := s.opts.Shares.Link(secret)
@@ -246,13 +258,14 @@ func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from client) 
 	}
 }
 
-// serveInTurn answers a request with a valid secret. While that waits, its connection is still spare.
-func (s *Server) serveInTurn(w http.ResponseWriter, r *http.Request, admitted *access.Access, from client, answer func()) {
-	served := s.turns.run(r.Context(), queuesFor(r, admitted.Share(), from), func() {
-		s.connections.keep(r)
-		answer()
-	})
-	if !served {
+// serveInTurn answers a request with a valid secret.
+func (s *Server) serveInTurn(
+	w http.ResponseWriter, r *http.Request, admitted *access.Access, from connlimit.Client, answer func(),
+) {
+	share := admitted.Share()
+	holder := connlimit.Holder{Credential: string(share.ID[:]), From: from, HasEnded: admitted.HasEnded}
+	connlimit.Keep(r.Context(), holder)
+	if !s.turns.run(r.Context(), queuesFor(r, share, from), answer) {
 		refuseForNow(w, "There are too many transfers at once. Try again in a few minutes.")
 	}
 }
@@ -264,7 +277,7 @@ func refuseForNow(w http.ResponseWriter, text string) {
 
 // answerGuess answers a wrong secret, unless the client has tried too many. Valid secrets are never blocked:
 // they are too long to guess, and any web page can make a browser send wrong ones.
-func (s *Server) answerGuess(w http.ResponseWriter, from client, answer func()) {
+func (s *Server) answerGuess(w http.ResponseWriter, from connlimit.Client, answer func()) {
 	now := time.Now()
 	if s.guesses.isBlocked(from, now) {
 		refuseForNow(w, "This password or link is wrong, like too many others from your address.")

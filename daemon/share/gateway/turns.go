@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -17,28 +18,26 @@ const turnTimeout = time.Minute
 type activity int
 
 const (
-	clientRequests activity = iota // of one client, for all shares
-	linkRequests                   // of one link
-	linkZips                       // of one link
-	senderUploads                  // of one client to one link
+	visitorRequests activity = iota // of one client for one link
+	linkZips                        // of one link
+	senderUploads                   // of one client to one link
 )
 
-// maxRunning leaves a part of each wider limit to others.
-var maxRunning = map[activity]int{clientRequests: maxClientConnections, linkRequests: 64, linkZips: 2, senderUploads: 3}
+// maxRunning has no limit that spans shares, because the holder of one could use it up for the others.
+var maxRunning = map[activity]int{visitorRequests: 48, linkZips: 2, senderUploads: 3}
 
 // queueKey names the requests that count against one limit. The fields that its activity does not need are zero.
 type queueKey struct {
 	activity activity
 	share    meta.ShareID
-	from     client
+	from     connlimit.Client
 }
 
 // queuesFor returns the limits for a request with a valid secret. The narrowest is first, so that a request
 // does not take up a wide one while it waits. Package dav limits the requests of a login.
-func queuesFor(r *http.Request, share meta.Share, from client) []queueKey {
-	ofClient := queueKey{activity: clientRequests, from: from}
+func queuesFor(r *http.Request, share meta.Share, from connlimit.Client) []queueKey {
 	if share.Kind != meta.ShareLink {
-		return []queueKey{ofClient}
+		return nil
 	}
 	var keys []queueKey
 	if r.Method == http.MethodPost {
@@ -47,7 +46,7 @@ func queuesFor(r *http.Request, share meta.Share, from client) []queueKey {
 	if r.URL.Query().Has("zip") {
 		keys = append(keys, queueKey{activity: linkZips, share: share.ID})
 	}
-	return append(keys, ofClient, queueKey{activity: linkRequests, share: share.ID})
+	return append(keys, queueKey{activity: visitorRequests, share: share.ID, from: from})
 }
 
 // turns makes requests wait for each other. Its zero value is ready for concurrent use.

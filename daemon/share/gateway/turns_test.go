@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -13,12 +14,14 @@ func TestSlowRequestsLeaveTurnsForOthers(t *testing.T) {
 	t.Parallel()
 	keys := func(method, target string, link, host byte) []queueKey {
 		share := meta.Share{ID: meta.ShareID{link}, Kind: meta.ShareLink}
-		return queuesFor(httptest.NewRequest(method, target, nil), share, clientAt(netip.AddrFrom4([4]byte{192, 0, 2, host})))
+		from := connlimit.ClientAt(netip.AddrFrom4([4]byte{192, 0, 2, host}))
+		return queuesFor(httptest.NewRequest(method, target, nil), share, from)
 	}
 	for name, tt := range map[string]struct{ slow, held, free []queueKey }{
-		"downloads": {keys("GET", "/", 1, 1), keys("GET", "/", 2, 1), keys("GET", "/", 1, 2)},
-		"zips":      {keys("GET", "/?zip", 1, 1), keys("GET", "/?zip", 1, 2), keys("GET", "/?zip", 2, 1)},
-		"uploads":   {keys("POST", "/", 1, 1), keys("POST", "/", 1, 1), keys("POST", "/", 1, 2)},
+		"downloads":  {keys("GET", "/", 1, 1), keys("GET", "/", 1, 1), keys("GET", "/", 1, 2)},
+		"neighbours": {keys("GET", "/", 1, 1), keys("GET", "/", 1, 1), keys("GET", "/", 2, 1)},
+		"zips":       {keys("GET", "/?zip", 1, 1), keys("GET", "/?zip", 1, 2), keys("GET", "/?zip", 2, 1)},
+		"uploads":    {keys("POST", "/", 1, 1), keys("POST", "/", 1, 1), keys("POST", "/", 1, 2)},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var all turns

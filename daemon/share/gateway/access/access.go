@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -29,6 +30,12 @@ type Access struct {
 
 // Share returns the record as it was at admission.
 func (a *Access) Share() meta.Share { return a.share }
+
+// HasEnded reports whether the share has expired, or was revoked or suspended, since its admission.
+func (a *Access) HasEnded() bool {
+	g := guard{shares: a.shares, share: a.share}
+	return errors.Is(g.check(), ErrEnded)
+}
 
 // Title returns the name of the root, or of the folder if that is the root. It is empty if the root is gone.
 func (a *Access) Title() string { return a.title }
