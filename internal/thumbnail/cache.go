@@ -14,6 +14,8 @@ const (
 	// timeout limits the time to fetch and decode one image.
 	timeout       = time.Minute
 	maxCacheBytes = 16 << 20
+	// maxRunning limits the images in memory. Each owner has at most one, so none can hold up another.
+	maxRunning = 2
 	// resultOverhead estimates the bytes that a result takes besides its JPEG.
 	resultOverhead = 512
 )
@@ -23,6 +25,9 @@ var ErrNone = errors.New("there is no thumbnail")
 
 // Image is a file that may get a thumbnail.
 type Image struct {
+	// Owner says for whom the thumbnail is made. Owners share no results, because the speed of an answer
+	// would show that another has the same image.
+	Owner string
 	// Content identifies the file's bytes, and Size is their number.
 	Content string
 	Size    int64
@@ -30,15 +35,18 @@ type Image struct {
 	Read func(context.Context) ([]byte, error)
 }
 
-// Cache makes one thumbnail at a time, and remembers recent results, including failures. They are
+// Cache makes one thumbnail at a time for each owner, and remembers recent results, including failures. They are
 // never written to disk, where they would outlive a purge. It is safe for concurrent use.
 type Cache struct {
-	turn chan struct{} // full while an image is being read or decoded
+	running chan struct{} // has an element for each image that is being read or decoded
 
 	mu        sync.Mutex
-	byContent map[string]result
+	turns     map[string]chan struct{} // by owner; full while one of its images is running or is next
+	byContent map[resultKey]result
 	bytes     int
 }
+
+type resultKey struct{ owner, content string }
 
 type result struct {
 	jpeg []byte
@@ -49,7 +57,9 @@ func (r result) cost() int { return len(r.jpeg) + resultOverhead }
 
 // NewCache returns an empty Cache.
 func NewCache() *Cache {
-	return &Cache{turn: make(chan struct{}, 1), byContent: map[string]result{}}
+	return &Cache{
+		running: make(chan struct{}, maxRunning), turns: map[string]chan struct{}{}, byContent: map[resultKey]result{},
+	}
 }
 
 // Get returns the thumbnail of an image, as Make does. The caller must not modify it.
@@ -57,16 +67,20 @@ func (c *Cache) Get(ctx context.Context, image Image) ([]byte, error) {
 	if image.Size > MaxImageBytes {
 		return nil, fmt.Errorf("%w: %w", ErrNone, ErrTooLarge)
 	}
-	if known, ok := c.lookUp(image.Content); ok {
+	key := resultKey{image.Owner, image.Content}
+	if known, ok := c.lookUp(key); ok {
 		return known.jpeg, known.err
 	}
-	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	// With one image of each owner in the second queue, owners take turns however many images they have.
+	for _, queue := range []chan struct{}{c.turnOf(image.Owner), c.running} {
+		select {
+		case queue <- struct{}{}:
+			defer func() { <-queue }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
-	if known, ok := c.lookUp(image.Content); ok { // An earlier turn was for the same image.
+	if known, ok := c.lookUp(key); ok { // An earlier turn was for the same image.
 		return known.jpeg, known.err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -80,12 +94,21 @@ func (c *Cache) Get(ctx context.Context, image Image) ([]byte, error) {
 		err = fmt.Errorf("%w: %w", ErrNone, err)
 	}
 	if err == nil || ctx.Err() == nil {
-		c.remember(image.Content, result{jpeg, err})
+		c.remember(key, result{jpeg, err})
 	}
 	return jpeg, err
 }
 
-func (c *Cache) lookUp(content string) (result, bool) {
+func (c *Cache) turnOf(owner string) chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.turns[owner] == nil {
+		c.turns[owner] = make(chan struct{}, 1)
+	}
+	return c.turns[owner]
+}
+
+func (c *Cache) lookUp(content resultKey) (result, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	known, ok := c.byContent[content]
@@ -93,7 +116,7 @@ func (c *Cache) lookUp(content string) (result, bool) {
 }
 
 // remember adds a new result, and forgets arbitrary others to make room.
-func (c *Cache) remember(content string, made result) {
+func (c *Cache) remember(content resultKey, made result) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.bytes += made.cost()

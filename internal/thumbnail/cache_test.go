@@ -3,7 +3,10 @@ package thumbnail
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // Asking again for an image that cannot be decoded costs nothing, but a failed read is tried again.
@@ -26,4 +29,24 @@ func TestCacheRemembersFailures(t *testing.T) {
 	if reads != 2 {
 		t.Errorf("the image was read %d times", reads)
 	}
+}
+
+func TestSlowImagesHoldUpOnlyTheirOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache := NewCache()
+		stall := func(ctx context.Context) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		for i := range 10 {
+			go cache.Get(t.Context(), Image{Owner: "slow", Content: fmt.Sprint(i), Read: stall})
+		}
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		read := func(context.Context) ([]byte, error) { return photo(t, 1), nil }
+		if _, err := cache.Get(ctx, Image{Owner: "other", Content: "0", Read: read}); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -10,6 +10,10 @@ const (
 	markerBaseline = 0xc0
 	markerExtended = 0xc1
 	markerHuffman  = 0xc4
+	markerReset0   = 0xd0
+	markerReset7   = 0xd7
+	markerEnd      = 0xd9
+	markerScan     = 0xda
 	markerQuantize = 0xdb
 	markerRestart  = 0xdd
 	markerApp0     = 0xe0
@@ -51,6 +55,36 @@ func scanJPEG(data []byte) (header jpegHeader) {
 		rest = rest[end:]
 	}
 	return header
+}
+
+// countScans returns the number of scans that a decoder can reach. Like package image/jpeg, it skips
+// segments by their length, and whatever is between them.
+func countScans(data []byte) (scans int) {
+	rest := bytes.TrimPrefix(data, []byte{0xff, 0xd8})
+	for {
+		_, rest, _ = bytes.Cut(rest, []byte{0xff})
+		if len(rest) < 3 || rest[0] == markerEnd {
+			return scans
+		}
+		marker := rest[0]
+		isReset := marker >= markerReset0 && marker <= markerReset7
+		if marker == 0 || marker == 0xff || isReset { // These start no segment.
+			continue
+		}
+		if marker == markerScan {
+			scans++
+		}
+		end := 1 + int(binary.BigEndian.Uint16(rest[1:]))
+		rest = rest[min(end, len(rest)):]
+	}
+}
+
+// maxScans limits the passes over all pixels, each of which can take only a few bytes of the file.
+func (h jpegHeader) maxScans() int {
+	if h.baseline {
+		return 4 // one for each component
+	}
+	return 32 // libjpeg writes 10, or 18 for CMYK
 }
 
 // orientationOf returns the orientation in the first directory of EXIF data, or 0.

@@ -1,4 +1,4 @@
-// Package thumbnail makes small previews of untrusted images, in bounded memory.
+// Package thumbnail makes small previews of untrusted images, in bounded memory and time.
 package thumbnail
 
 import (
@@ -27,12 +27,12 @@ const (
 	maxSide = 30_000
 )
 
-// ErrTooLarge means that decoding an image could take too much memory.
+// ErrTooLarge means that decoding an image could take too much memory or time.
 var ErrTooLarge = errors.New("the image is too large")
 
 // Make returns an upright JPEG preview of a JPEG, PNG, GIF, WebP or BMP image. It refuses an image
-// whose header shows that decoding could take more than 256 MiB, and stops soon after ctx is done.
-// The caller must limit the number of concurrent calls.
+// whose header shows that decoding could take more than 256 MiB, and a JPEG with too many scans.
+// It stops soon after ctx is done. The caller must limit the number of concurrent calls.
 func Make(ctx context.Context, data []byte) ([]byte, error) {
 	config, format, err := image.DecodeConfig(bytes.NewReader(data))
 	if err != nil {
@@ -47,6 +47,10 @@ func Make(ctx context.Context, data []byte) ([]byte, error) {
 	header := scanJPEG(data)
 	pixels := int64(config.Width) * int64(config.Height)
 	if pixels*bytesPerPixel(format, config.ColorModel, header.baseline) > maxMemory {
+		return nil, ErrTooLarge
+	}
+	// The other decoders make a fixed number of passes, and read only the first frame of an animation.
+	if format == "jpeg" && countScans(data) > header.maxScans() {
 		return nil, ErrTooLarge
 	}
 	full, _, err := image.Decode(interruptible{ctx, bytes.NewReader(data)})

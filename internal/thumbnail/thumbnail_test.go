@@ -11,6 +11,7 @@ import (
 	"image/jpeg"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -82,4 +83,31 @@ func FuzzMake(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _ = Make(t.Context(), data) // must not panic
 	})
+}
+
+// Each scan makes the decoder visit every pixel, even if it has only a few bytes.
+func TestManyScansAreRefused(t *testing.T) {
+	segment := func(marker byte, data string) string {
+		return string([]byte{0xff, marker, 0, byte(len(data) + 2)}) + data
+	}
+	header := "\xff\xd8" + segment(markerQuantize, "\x00"+strings.Repeat("\x01", 64)) +
+		segment(0xc2, "\x08\x00\x40\x00\x40\x01\x01\x11\x00") +
+		segment(markerHuffman, "\x10\x01"+strings.Repeat("\x00", 15)+"\xe0")
+	scan := segment(0xda, "\x01\x01\x00\x01\x3f\x10") + "\x00\x00"
+	const end = "\xff\xd9"
+	for name, tt := range map[string]struct {
+		body string
+		want error
+	}{
+		"few":             {strings.Repeat(scan, 18), nil},
+		"in a comment":    {scan + segment(markerComment, strings.Repeat("\xff\xda", 100)), nil},
+		"after the end":   {scan + end + strings.Repeat(scan, 100), nil},
+		"many":            {strings.Repeat(scan, 100), ErrTooLarge},
+		"after false end": {segment(markerComment, end) + strings.Repeat(scan, 100), ErrTooLarge},
+		"among junk":      {strings.Repeat(scan+"\x00\x00\x00junk\xff\x00\xff\xd0\xff", 100), ErrTooLarge},
+	} {
+		if _, err := Make(t.Context(), []byte(header+tt.body+end)); !errors.Is(err, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tt.want)
+		}
+	}
 }

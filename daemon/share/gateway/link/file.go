@@ -156,8 +156,8 @@ func (v *visit) sendThumbnail(ctx context.Context) error {
 		_, err := io.ReadFull(content, data)
 		return data, err
 	}
-	// With a hash as the key, the speed of the answer would show that another link has the same image.
-	image, err := v.thumbnails.Get(ctx, thumbnail.Image{Content: v.secret + entry.Version, Size: entry.Size, Read: read})
+	original := thumbnail.Image{Owner: v.secret, Content: entry.Version, Size: entry.Size, Read: read}
+	image, err := v.thumbnails.Get(ctx, original)
 	contentType := "image/jpeg"
 	if errors.Is(err, thumbnail.ErrNone) {
 		contentType = "image/svg+xml"
