@@ -11,8 +11,14 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
 
-// GuestChangeOverhead is the usage in bytes that each change of a save costs, apart from its content.
-const GuestChangeOverhead = 1024
+const (
+	// GuestChangeOverhead is the usage in bytes that each change of a save costs, apart from its content. It pays
+	// for the change's record, and for the disk block that a directory or the last bytes of a file take.
+	// Proposers put it into GuestCommitCmd.Charge. No rule reads it, so it can change without a new RulesVersion.
+	GuestChangeOverhead = leastChangeOverhead + 4096
+	// leastChangeOverhead is the part that the state machine insists on. Existing logs have saves that paid no more.
+	leastChangeOverhead = 1024
+)
 
 // GuestCommitCmd commits a guest's save. A member proposes it in its own cluster lane. The revision's
 // author is the guest, its carrier is the member, and its Sequence is 0. A repeat through any member is
@@ -95,7 +101,7 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 	}
 	header := Commit{Folder: s.Folder, Origin: OriginEdit, Carrier: e.env.Node, ID: s.ID.scope(saveDomain, cmd.Save)}
 	_, known, err := t.Get(commitIDKey(s.Folder, header.ID))
-	overhead := int64(max(len(cmd.Changes), 1)) * GuestChangeOverhead
+	overhead := int64(max(len(cmd.Changes), 1)) * leastChangeOverhead
 	charge := max(cmd.Charge, overhead)
 	switch {
 	case err != nil:

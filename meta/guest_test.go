@@ -102,7 +102,7 @@ func TestGuestRights(t *testing.T) {
 	}
 	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite}))
 	w.equal("reader", try(0), ReasonReadOnly)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite | SetQuota, Write: true, Quota: GuestChangeOverhead + 1}))
+	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite | SetQuota, Write: true, Quota: leastChangeOverhead + 1}))
 	w.equal("huge", try(math.MaxInt64), ReasonOverQuota)
 	w.equal("negative", try(-1), "not refused")
 	w.equal("full", try(0), ReasonOverQuota)

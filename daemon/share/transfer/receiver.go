@@ -29,6 +29,8 @@ const (
 	resumeTime  = 24 * time.Hour
 	// maxUncharged is how many bytes the failed saves of one share may leave in the store before it is cleaned up.
 	maxUncharged = 1 << 30
+	// maxUploadHeader is how many bytes of framing each file of a save may have, besides those that grow with its size.
+	maxUploadHeader = 1 << 10
 )
 
 // ReceiverOptions holds the dependencies of a Receiver. All but Reserve are required.
@@ -287,7 +289,7 @@ func verify(ctx context.Context, o *objects, p *plan, s *saveSpool, content io.R
 	if content == nil {
 		return 0, refuse(protocol.Invalid)
 	}
-	headers := p.size/64 + int64(len(p.uploads))*meta.GuestChangeOverhead
+	headers := p.size/64 + int64(len(p.uploads))*maxUploadHeader
 	files := newRebuilder(s.extend(content, p.size+headers), o)
 	for _, u := range p.uploads {
 		prepaid := u.growth

@@ -108,8 +108,8 @@ func TestBrowserLinkPage(t *testing.T) {
 	b.see("This link has ended")
 	b.auditLink("link-ended")
 
-	b.do(chromedp.Navigate(owner.link("inbox", "--upload-only", "--quota", "20KiB").URL))
-	b.chooseFiles(map[string]string{"a.txt": "first", "large.txt": strings.Repeat("x", 30_000), "z.txt": "last"})
+	b.do(chromedp.Navigate(owner.link("inbox", "--upload-only", "--quota", "100KiB").URL))
+	b.chooseFiles(map[string]string{"a.txt": "first", "large.txt": strings.Repeat("x", 150_000), "z.txt": "last"})
 	b.click("Send")
 	b.until("two files that arrived, and one that did not", `() => [...document.querySelectorAll(".sent small")].map((e) => e.className).join() === "good,bad,good"`)
 	b.auditLink("link-inbox")

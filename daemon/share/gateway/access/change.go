@@ -8,6 +8,7 @@ import (
 	"io"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -216,7 +217,9 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	if to.save, err = a.shares.opts.Receiver.Begin(begin, to.share); err != nil {
 		return api.DriveEntry{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	body := &upload{data: data, guard: guard{shares: a.shares, share: to.share}}
+	body := &upload{data: data, guard: guard{shares: a.shares, share: to.share}, arriving: &a.memory.arriving}
+	defer body.release()
+	to.body = body
 	saved, err := a.shares.opts.Writer.ChangeWith(ctx, c, body, to)
 	if err == nil {
 		return saved, nil
@@ -233,13 +236,34 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 	return api.DriveEntry{}, fromRefusal(err)
 }
 
-// upload is the data of a save. It fails once the share may no longer write.
+// upload is the data of a save. It fails once the share may no longer write, or has no room for it.
 type upload struct {
 	data    io.Reader // may be nil
 	guard   guard
 	size    int64 // read so far
 	ended   bool
 	refusal error
+	// arriving is shared by all uploads of the share. reserved is this one's part of it.
+	arriving *atomic.Int64
+	reserved int64
+}
+
+// reserve counts bytes against the quota while they wait to be committed. Otherwise each of several
+// uploads could put a whole quota on the disk.
+func (u *upload) reserve(bytes int64) error {
+	u.reserved += bytes
+	arriving := u.arriving.Add(bytes)
+	share := u.guard.share
+	if share.Quota != 0 && arriving > share.Quota-share.Used {
+		u.release() // The others may fit without this one.
+		return ErrOverQuota
+	}
+	return nil
+}
+
+func (u *upload) release() {
+	u.arriving.Add(-u.reserved)
+	u.reserved = 0
 }
 
 func (u *upload) Read(p []byte) (int, error) {
@@ -255,6 +279,9 @@ func (u *upload) Read(p []byte) (int, error) {
 	}
 	n, err := u.data.Read(p)
 	u.size += int64(n)
+	if u.refusal = u.reserve(int64(n)); u.refusal != nil {
+		return 0, u.refusal
+	}
 	u.ended = err == io.EOF
 	return n, err
 }
@@ -265,6 +292,7 @@ type committer struct {
 	access   *Access
 	share    meta.Share // as at the start
 	save     *transfer.StoredSave
+	body     *upload
 	proposed int // the number of changes
 }
 
@@ -324,6 +352,7 @@ func (s *sight) checkPlanned(change entry.Change) error {
 // Commit implements drive.Committer.
 func (c *committer) Commit(ctx context.Context, changes []entry.Change) (func(context.Context) error, error) {
 	c.proposed = len(changes)
+	c.body.release() // The commit charges it, and it must not count twice.
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	wait, err := c.save.Propose(ctx, changes, chargeFor(changes))

@@ -10,6 +10,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -66,6 +67,8 @@ type memory struct {
 	// saves is apart from changes, because a save keeps its turn while its data arrives.
 	saves, changes *semaphore.Weighted
 	uploads        uploads
+	// arriving counts the bytes that saves have received, and that Share.Used does not include yet.
+	arriving atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	touched time.Time
