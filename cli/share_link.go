@@ -28,7 +28,8 @@ Inside a directory, names that start with a dot, such as .git and .env, stay
 hidden. To send such a file, make a link to the file itself.
 
 With --upload-only, the page shows nothing, and adds the files that it receives
-to the directory PATH. It never replaces a file.
+to the directory PATH. It never replaces a file, and accepts 10 GiB in all
+unless you give --quota.
 
 "lockstep share ls" lists links, and "lockstep share rm" revokes one.`,
 		Example: `  lockstep share link ~/photos/wedding
@@ -50,7 +51,8 @@ to the directory PATH. It never replaces a file.
 	f := cmd.Flags()
 	f.StringVar(&limits.expires, "expires", "", "end the link at `TIME`: 2d, 2027-06-30 or never (default 7d)")
 	f.BoolVar(&r.UploadOnly, "upload-only", false, "receive files into the directory, and show nothing")
-	f.StringVar(&limits.quota, "quota", "", "with --upload-only, accept `SIZE` in all: 500MiB, 5GiB or none")
+	f.StringVar(&limits.quota, "quota", "",
+		"with --upload-only, accept `SIZE` in all: 500MiB, 5GiB or none (default 10GiB)")
 	f.StringVar(&r.Name, "name", "", "call the link `NAME` in lists and in history")
 	return cmd
 }
@@ -66,6 +68,7 @@ func runShareLink(ctx context.Context, a *app, r api.ShareLinkRequest, limits sh
 	if r.Expires, err = limits.expiry(a.env.now()); err != nil {
 		return err
 	}
+	r.NoQuota = limits.quota == "none"
 	if r.Quota, err = limits.bytes(); err != nil {
 		return err
 	}

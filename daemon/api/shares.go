@@ -119,6 +119,9 @@ type ShareAddRequest struct {
 // DefaultLinkLifetime is how long a link works, unless its creator chooses otherwise.
 const DefaultLinkLifetime = 7 * 24 * time.Hour
 
+// DefaultLinkQuota is how many bytes an upload-only link accepts, unless its request says otherwise.
+const DefaultLinkQuota = 10 << 30
+
 // ShareLinkRequest asks for a link to a file, a directory or a whole folder.
 type ShareLinkRequest struct {
 	Target Target `json:"target"`
@@ -129,9 +132,11 @@ type ShareLinkRequest struct {
 	// Expires and NeverExpires exclude each other. The default is DefaultLinkLifetime from now.
 	Expires      time.Time `json:"expires,omitzero"`
 	NeverExpires bool      `json:"never_expires,omitempty"`
-	// UploadOnly makes a link that receives files into a directory and shows nothing. Quota limits it, in bytes.
-	UploadOnly bool  `json:"upload_only,omitempty"`
-	Quota      int64 `json:"quota,omitempty"`
+	// UploadOnly makes a link that receives files into a directory and shows nothing.
+	UploadOnly bool `json:"upload_only,omitempty"`
+	// Quota limits such a link, in bytes. It and NoQuota exclude each other. The default is DefaultLinkQuota.
+	Quota   int64 `json:"quota,omitempty"`
+	NoQuota bool  `json:"no_quota,omitempty"`
 }
 
 // ShareLink is a new link. Its URL cannot be shown again.

@@ -3438,6 +3438,8 @@ components:
           type: string
         never_expires:
           type: boolean
+        no_quota:
+          type: boolean
         quota:
           format: int64
           type: integer

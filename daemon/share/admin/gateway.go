@@ -84,6 +84,9 @@ func (s *Service) Link(ctx context.Context, r api.ShareLinkRequest) (api.ShareLi
 	if cmd.Expires.IsZero() && !r.NeverExpires {
 		cmd.Expires = s.opts.Quorum.LeaderTime().Add(api.DefaultLinkLifetime).Truncate(time.Second)
 	}
+	if r.UploadOnly && r.Quota == 0 && !r.NoQuota {
+		cmd.Quota = api.DefaultLinkQuota
+	}
 	link, secret, err := s.addWithSecret(ctx, action, folder.Name, cmd)
 	if err != nil {
 		return none, err
@@ -95,6 +98,8 @@ func checkLinkRequest(action string, r api.ShareLinkRequest) error {
 	switch {
 	case r.NeverExpires && !r.Expires.IsZero():
 		return reason.Errorf(reason.InvalidRequest, "%s: a link cannot both expire and never expire", action)
+	case r.NoQuota && r.Quota != 0:
+		return reason.Errorf(reason.InvalidRequest, "%s: a link cannot both have a quota and have none", action)
 	case r.UploadOnly && r.Rev != (api.Rev{}):
 		return reason.Errorf(reason.InvalidRequest, "%s: a revision cannot receive files; leave out @%s", action, r.Rev)
 	case r.Quota != 0 && !r.UploadOnly:

@@ -10,16 +10,18 @@ import { Command } from "./command.js";
 import { readOrWrite, requestOf, TermsFields, termsOf } from "./terms.js";
 
 const WEEK_MS = 7 * 24 * 3600 * 1000;
+const DEFAULT_QUOTA = 10 * 2 ** 30;
 
 /** LinkDialog makes a link to a path. If rev is a number, the link stays at that revision. */
 export function LinkDialog({ folder, path, rev, isDirectory, changed }) {
   const [name, setName] = useState("");
-  const [terms, setTerms] = useState(termsOf({ expires: new Date(Date.now() + WEEK_MS).toISOString() }));
+  const [terms, setTerms] = useState(termsOf({ quota: DEFAULT_QUOTA, expires: new Date(Date.now() + WEEK_MS).toISOString() }));
   const [link, setLink] = useState(null);
   async function create() {
     const { upload_only, quota, expires } = requestOf(terms);
     const place = { target: target(folder, path), rev: rev && revision(rev) };
-    setLink(await call("share/link", { ...place, name: name.trim().toLowerCase(), upload_only, quota, expires, never_expires: !expires }));
+    const limits = { quota, no_quota: !quota, expires, never_expires: !expires };
+    setLink(await call("share/link", { ...place, name: name.trim().toLowerCase(), upload_only, ...limits }));
     changed?.();
     return false;
   }
