@@ -1,0 +1,109 @@
+package node
+
+import (
+	"bufio"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net"
+	"net/http"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway"
+	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+)
+
+// serveGateway opens a listener for the fixture's logins and links, and returns its address.
+func (f *accessFixture) serveGateway() string {
+	free, err := net.Listen("tcp", testutil.PrivateLoopback())
+	f.must(err)
+	f.must(free.Close())
+	server := gateway.Open(gateway.Options{Listen: free.Addr().String(), Shares: f.shares, Log: f.n.log})
+	ctx, cancel := context.WithCancel(f.ctx)
+	done := make(chan error)
+	go func() { done <- server.Run(ctx) }()
+	f.t.Cleanup(func() {
+		cancel()
+		<-done
+	})
+	return free.Addr().String()
+}
+
+// isKept reports whether the log says that this member stores the whole folder.
+func (f *accessFixture) isKept() bool {
+	v := f.n.machine.View()
+	defer v.Close()
+	folder, _, err := v.FolderByName("docs")
+	f.must(err)
+	head, err := v.Head(folder.ID)
+	f.must(err)
+	keepers, err := v.Keepers(folder.ID)
+	f.must(err)
+	return len(keepers) == 1 && keepers[0].Active && keepers[0].Watermark == head.Revision
+}
+
+func TestStrangersAtTheGatewayAddNothingToTheLog(t *testing.T) {
+	f := newAccessFixture(t)
+	address := f.serveGateway()
+	password := func(name string) string {
+		login, err := f.admin.Add(f.ctx, api.ShareAddRequest{Folder: "docs", Name: name, WebDAV: true, Write: true})
+		f.must(err)
+		return login.Password
+	}
+	secret := func(name string) string {
+		link, err := f.admin.Link(f.ctx, api.ShareLinkRequest{Target: api.Target{Folder: "docs"}, Name: name, UploadOnly: true})
+		f.must(err)
+		return path.Base(link.URL)
+	}
+	basic := func(user, password string) string {
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+	}
+	phone := password("phone")
+	credentials := []string{
+		"", "Basic \xff", basic("phone", ""), basic("other", phone), basic("old", password("old")),
+		basic("inbox", secret("inbox")),
+	}
+	targets := []string{
+		"/", "*", "/dav/", "/dav/secret", "/dav/../link/%00", "/link/", "/link/" + phone + "/",
+		"/link/" + secret("old-inbox") + "/", "/link/wrong/?zip",
+	}
+	for _, name := range []string{"old", "old-inbox"} {
+		_, err := f.admin.Remove(f.ctx, api.ShareRemoveRequest{Folder: "docs", Name: name})
+		f.must(err)
+	}
+	const methods = "OPTIONS GET HEAD POST PUT MKCOL DELETE COPY MOVE PROPFIND PROPPATCH LOCK UNLOCK CONNECT PRI"
+	const form = "--b\r\nContent-Disposition: form-data; name=f; filename=new\r\n\r\nx\r\n--b--\r\n"
+	send := func(method, target, credential string) int {
+		conn, err := net.Dial("tcp", address)
+		f.must(err)
+		defer conn.Close()
+		fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: a\r\nAuthorization: %s\r\nDestination: /dav/copy\r\n"+
+			"Content-Type: multipart/form-data; boundary=b\r\nContent-Length: %d\r\n\r\n%s",
+			method, target, credential, len(form), form)
+		response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
+		f.must(err)
+		defer response.Body.Close()
+		return response.StatusCode
+	}
+
+	waitUntil(t, "the node has no entries of its own to add", f.isKept)
+	before := f.n.raft.LogEnd()
+	for method := range strings.FieldsSeq(methods) {
+		for _, target := range targets {
+			for _, credential := range credentials {
+				if status := send(method, target, credential); status < 400 && method != "OPTIONS" {
+					t.Errorf("%s %s with %q: got %d", method, target, credential, status)
+				}
+			}
+		}
+	}
+	if after := f.n.raft.LogEnd(); after != before {
+		t.Errorf("the log has grown from %v to %v", before, after)
+	}
+	if status := send("PUT", "/dav/new", basic("phone", phone)); status != 201 || f.n.raft.LogEnd() == before {
+		t.Errorf("a valid request got %d, or left no trace in the log", status)
+	}
+}
