@@ -21,7 +21,6 @@ const (
 	ActionFolderDestroy ActionKind = "folder-destroy" // Folder
 	ActionNodeRemove    ActionKind = "node-remove"    // Node
 	ActionNodeReplace   ActionKind = "node-replace"   // Node is the old ID of a member that rejoins
-	ActionNodeCopy      ActionKind = "node-copy"      // Node is the original; New is the name of its copy
 	ActionKeeperResign  ActionKind = "keeper-resign"  // Folder; Node is an active keeper that others have replaced
 	ActionKeeperDrop    ActionKind = "keeper-drop"    // Folder; Node is an active keeper whose record is deleted
 	ActionRecover       ActionKind = "recover"        // none; it ends the role of every keeper
@@ -56,7 +55,7 @@ type Action struct {
 	Share ShareKind `json:"share,omitempty"`
 	// Pruned lists what a prune drops, in ascending order. It is empty if it only finishes an earlier prune.
 	Pruned []RevisionRange `json:"-"`
-	// Old and New are usually the values of a folder option. They are empty if it is not set.
+	// Old and New are the values of a folder option. They are empty if it is not set.
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`
 }

@@ -30,10 +30,12 @@ type Uninvited struct {
 	Key, Node id.Node
 	// CopyOf is the last ID of the machine that it joined as a copy of. It is zero if Key replaced another.
 	CopyOf id.Node
+	// Time is zero if the state no longer has it.
+	Time time.Time
 }
 
-// Uninvited returns every admission of a copy, and the last replacement of each machine's key. It includes
-// machines that have been removed since.
+// Uninvited returns the admissions of copies and the replacements of keys, including those of machines that
+// have been removed since. A hostile member can falsify them.
 func (v *View) Uninvited() (out []Uninvited, err error) {
 	invites, err := v.Invites()
 	if err != nil {
@@ -44,16 +46,34 @@ func (v *View) Uninvited() (out []Uninvited, err error) {
 		return nil, err
 	}
 	sponsors := byPrefix(latest)
+	hasInvite := make(map[id.Node]bool)
 	for _, inv := range invites {
+		hasInvite[inv.UsedBy] = true
 		original, onBehalf := sponsors[sponsorPrefix(inv.Hash[:])]
 		if onBehalf && !inv.UsedBy.IsZero() {
-			out = append(out, Uninvited{Key: inv.UsedBy, Node: latest[inv.UsedBy], CopyOf: latest[original]})
+			out = append(out, Uninvited{Key: inv.UsedBy, Node: latest[inv.UsedBy], CopyOf: latest[original], Time: inv.Added})
 		}
 	}
 	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
 		n, err := getFixed[id.Node](key[1:])
-		out = append(out, Uninvited{Key: n, Node: n})
-		return err
+		if err != nil {
+			return err
+		}
+		former, err := v.d.formerIDs(n)
+		if err != nil {
+			return err
+		}
+		// The keys are ordered from the newest, and each but the oldest has replaced the next.
+		for _, k := range append([]id.Node{n}, former...)[:len(former)] {
+			record, _, err := v.Node(k)
+			if err != nil {
+				return err
+			}
+			if !hasInvite[k] {
+				out = append(out, Uninvited{Key: k, Node: n, Time: record.Added})
+			}
+		}
+		return nil
 	})
 	return out, err
 }

@@ -271,7 +271,31 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 	case member:
 		return refused("the node is already a member"), nil
 	}
-	return t.addMember(e, c, inv)
+	if !c.Old.IsZero() {
+		return t.readmit(e, c, inv)
+	}
+	return t.addMember(e, c.Record, inv)
+}
+
+// readmit admits the new key of a removed machine, which continues the lanes of its key c.Old. That key is
+// not a member even for a moment, because a thief may have it too.
+func (t *txn) readmit(e logEntry, c NodeCmd, inv Invite) (Outcome, error) {
+	_, member, err := reader{t}.node(c.Old)
+	if err != nil {
+		return Outcome{}, err
+	}
+	_, lost, err := t.lostNode(c.Old)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if member || lost || c.Old == c.Record.ID {
+		return refused("the old key has not been removed"), nil
+	}
+	out, err := t.addMember(e, c.Record, inv)
+	if err != nil || out.Kind == Refused {
+		return out, err
+	}
+	return out, t.transferIdentity(c.Old, c.Record.ID)
 }
 
 // admitCopy admits a new key on the word of the member c.Old.
@@ -288,12 +312,11 @@ func (t *txn) admitCopy(e logEntry, c NodeCmd, current NodeRecord, member bool) 
 	// Used invites are the record of who was ever admitted, and by whom. So a copy gets one too.
 	now := e.timestamp()
 	hash := inviteOnBehalf(c.Old, id.Sum(c.Record.ID[:]))
-	return t.addMember(e, c, Invite{Hash: hash, Added: now, AddedBy: c.Old, Expires: now})
+	return t.addMember(e, c.Record, Invite{Hash: hash, Added: now, AddedBy: c.Old, Expires: now})
 }
 
-// addMember admits c.Record, and stores inv as used by it.
-func (t *txn) addMember(e logEntry, c NodeCmd, inv Invite) (out Outcome, err error) {
-	r := c.Record
+// addMember admits r, and stores inv as used by it.
+func (t *txn) addMember(e logEntry, r NodeRecord, inv Invite) (out Outcome, err error) {
 	r.Role = inv.Role
 	r.Added = e.timestamp()
 	if reason := r.check(); reason != "" {
@@ -304,11 +327,6 @@ func (t *txn) addMember(e logEntry, c NodeCmd, inv Invite) (out Outcome, err err
 	}
 	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
 		return Outcome{}, err
-	}
-	if c.Op == NodeAdmitCopy {
-		if err := t.announce(e, Action{Kind: ActionNodeCopy, Node: c.Old, New: r.Name}); err != nil {
-			return Outcome{}, err
-		}
 	}
 	inv.UsedBy = r.ID
 	t.set(inviteKey(inv.Hash), packRow(inv.row()))

@@ -188,7 +188,10 @@ const (
 // NodeCmd admits, updates, removes or replaces a member.
 //
 // NodeAdmit consumes Invite, which must be the hash of an unused invite that has not expired at
-// the log entry's timestamp. NodeUpdate copies the non-zero values of Name, Address and Role.
+// the log entry's timestamp. If Old is set, it is the removed key of the same machine, whose lanes the
+// new one inherits; the proposer must verify that it signed for that.
+//
+// NodeUpdate copies the non-zero values of Name, Address and Role.
 //
 // NodeReplace gives an existing machine a new key. The new record inherits the old one's name,
 // role and lanes, so queued proposals keep their sequence numbers.
@@ -202,7 +205,7 @@ type NodeCmd struct {
 	Op     NodeOp
 	Record NodeRecord
 	Invite id.Digest
-	Old    id.Node // NodeReplace and NodeAdmitCopy only
+	Old    id.Node // not for NodeUpdate, NodeSetRole and NodeRemove
 	// Limit, if non-zero, makes NodeRemove conditional. The removal is refused with
 	// ReasonProposedSince if View.Proposals for the node has reached Limit.
 	Limit id.Sequence

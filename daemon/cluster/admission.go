@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +88,7 @@ func (a *Admission) Invite(ctx context.Context, r api.InviteRequest) (api.Invite
 }
 
 // Precheck checks a caller's credential against local state, without committing anything. That state may
-// lag, so the state machine checks again.
+// lag, so the credential is checked again when the admission is committed.
 func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 	v := a.opts.Machine.View()
 	defer v.Close()
@@ -101,12 +102,18 @@ func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 		return nil
 	case r.Confirm:
 		return join.ErrRemoved
-	case !r.Old.IsZero():
+	case r.IsReplacement():
 		return checkReplacement(v, node, r.Old)
 	case !r.CopyOf.IsZero():
 		return checkCopy(v, node, r.CopyOf)
 	}
-	return checkInvite(v, r.Secret, a.opts.Quorum.LeaderTime())
+	if err := checkInvite(v, r.Secret, a.opts.Quorum.LeaderTime()); err != nil {
+		return err
+	}
+	if !r.Old.IsZero() {
+		return checkNewKey(v, node)
+	}
+	return nil
 }
 
 // checkInvite returns the reason why a secret cannot be used at the time now.
@@ -202,16 +209,10 @@ func inviteExpired(inv meta.Invite, now time.Time) bool {
 // Admit adds a member. A single log entry admits the node and consumes the invite. The node
 // takes the place of an unfinished join with the same name.
 func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest) (join.Response, error) {
-	if !r.Old.IsZero() {
+	if r.IsReplacement() {
 		return a.replace(ctx, from, r)
 	}
-	rec := meta.NodeRecord{
-		ID: from, Name: r.Name, Address: r.Advertise,
-		AdmittedBy: a.opts.Members.Self(), Signature: a.sign(from),
-	}
-	if rec.Name == "" {
-		rec.Name = "node"
-	}
+	cmd := a.admitCommand(from, r)
 	wait, cancel := context.WithTimeout(ctx, CommitTimeout)
 	defer cancel()
 	if err := a.opts.Quorum.WaitLeader(wait); err != nil {
@@ -230,14 +231,8 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 		}
 		return a.respond(from, r)
 	}
-	if err := a.removeUnfinished(ctx, func(j unfinishedJoin) bool { return j.Name == rec.Name && j.ID != from }); err != nil {
+	if err := a.removeUnfinished(ctx, func(j unfinishedJoin) bool { return j.Name == cmd.Record.Name && j.ID != from }); err != nil {
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
-	}
-	cmd := meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash()}
-	if !r.CopyOf.IsZero() {
-		rec.AdmittedBy = r.CopyOf
-		rec.Signature = nil
-		cmd = meta.NodeCmd{Op: meta.NodeAdmitCopy, Record: rec, Old: r.CopyOf}
 	}
 	out, err := a.opts.Proposer.Do(ctx, cmd)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -258,6 +253,18 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 	return a.respond(from, r)
 }
 
+// admitCommand returns the command that admits a node with an invite, or as a copy.
+func (a *Admission) admitCommand(from id.Node, r join.AdmitRequest) meta.NodeCmd {
+	rec := meta.NodeRecord{ID: from, Name: cmp.Or(r.Name, "node"), Address: r.Advertise}
+	if !r.CopyOf.IsZero() {
+		rec.AdmittedBy = r.CopyOf
+		return meta.NodeCmd{Op: meta.NodeAdmitCopy, Record: rec, Old: r.CopyOf}
+	}
+	rec.AdmittedBy = a.opts.Members.Self()
+	rec.Signature = a.sign(from)
+	return meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash(), Old: r.Old}
+}
+
 // respond describes the cluster to a member.
 func (a *Admission) respond(to id.Node, r join.AdmitRequest) (join.Response, error) {
 	if err := a.opts.Members.Refresh(); err != nil {
@@ -271,10 +278,10 @@ func (a *Admission) respond(to id.Node, r join.AdmitRequest) (join.Response, err
 			a.opts.Log.Warn("cannot save a member's address", "node", to, "error", err)
 		}
 	}
+	at := a.opts.Members.position()
 	resp := join.Response{
 		Cluster: a.opts.Cluster, Name: a.opts.Members.Name(to), Nodes: a.opts.Members.Records(),
-		Index: a.opts.Machine.AppliedIndex(), Recoveries: a.opts.Members.position().recoveries,
-		Addresses: make(map[id.Node][]string),
+		Index: at.index, Recoveries: at.recoveries, Addresses: make(map[id.Node][]string),
 	}
 	for _, n := range resp.Nodes {
 		resp.Addresses[n.ID] = a.opts.Addresses.Lookup(n.ID)
@@ -351,6 +358,13 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 			a.opts.Fail(&FatalError{Remedy: Recover, Reason: fmt.Sprintf("the only voter, %s, lost its state", a.opts.Members.Name(r.Old))})
 		}
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
+	}
+	// The state machine does not check that the key is new, so Precheck must have seen the current state.
+	if err := a.opts.Quorum.Barrier(wait); err != nil {
+		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
+	}
+	if err := a.Precheck(from, r); err != nil {
+		return join.Response{}, err
 	}
 	out, err := a.opts.Proposer.Do(wait, meta.NodeCmd{Op: meta.NodeReplace, Old: r.Old, Record: meta.NodeRecord{
 		ID: from, Address: r.Advertise, AdmittedBy: a.opts.Members.Self(), Signature: a.sign(from),

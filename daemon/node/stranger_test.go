@@ -308,3 +308,24 @@ func TestRefusedReplacementIsNotTheProposersRemoval(t *testing.T) {
 	}
 	d.expectNoEffect("the refusal", func() {})
 }
+
+// An honest machine returns with an invite, but a thief may have a backup with its old key.
+func TestReturningDoesNotReviveTheOldKey(t *testing.T) {
+	t.Parallel()
+	d := newDoorstep(t)
+	old, next, thief := d.newKey(), d.newKey(), d.newKey()
+	d.admit(old, "laptop")
+	d.remove(old)
+	token := d.invite()
+	for range 2 { // The first response may be lost.
+		d.must(join.Return(d.ctx, old, next, token, "laptop", "127.0.0.1:1"))
+	}
+	d.expectNoEffect("the old key", func() { d.tryProofs(thief, old.ID(), d.signatures(old, thief.ID())...) })
+	r, err := join.Replace(d.ctx, old, next, token.Cluster, d.contacts()[0], "127.0.0.1:1")
+	if err != nil || r.Name != "laptop" || d.isMember(old) {
+		t.Errorf("finishing the rejoin: %+v, %v", r, err)
+	}
+	if err := join.Return(d.ctx, old, thief, token, "thief", "127.0.0.1:1"); !errors.Is(err, join.ErrUsedToken) {
+		t.Errorf("the same token again: %v", err)
+	}
+}

@@ -33,6 +33,7 @@
 //	compare       cluster, ask (true), standing
 //	confirm       cluster, confirm (true)
 //	replace key   cluster, old, proof, advertise
+//	return        the fields of both join and replace key
 //	join as copy  cluster, copy_of, proof, name, advertise
 //	query status  cluster, ask (true), and optionally secret, commit or versions
 //

@@ -114,13 +114,16 @@ type AdmitRequest struct {
 	// Advertise is the host:port at which peers should dial the node.
 	Advertise string
 	// Old is the member that the caller replaces, or zero for an ordinary join. A replacement
-	// has no Secret.
+	// has a Secret only if Old has been removed.
 	Old id.Node
 	// CopyOf is the member that the caller is a copy of, or zero. Such a request has neither Secret nor Old.
 	CopyOf id.Node
 	// Confirm is true if the caller confirms an earlier admission. It then sends nothing else.
 	Confirm bool
 }
+
+// IsReplacement reports whether the caller asks for the place of Old without an invite.
+func (r AdmitRequest) IsReplacement() bool { return !r.Old.IsZero() && r.Secret == Secret{} }
 
 // Response contains what a new member needs in order to start.
 type Response struct {

@@ -73,13 +73,26 @@ func queryStatus(ctx context.Context, identity *transport.Identity, w wireReques
 // A refusal matches one of this package's errors. After ErrUndecided or a network error the
 // outcome is unknown. It is safe to retry with the same identities.
 func Replace(ctx context.Context, old, next *transport.Identity, cluster id.Cluster, m Member, advertise string) (Response, error) {
-	proof := hex.EncodeToString(old.Sign(transport.DomainReplacement, cluster, replacementMessage(old.ID(), next.ID())))
-	w := wireRequest{Cluster: cluster, Old: old.ID(), Proof: proof, Advertise: advertise}
-	resp, err := roundTrip(ctx, next, w, m)
+	resp, err := roundTrip(ctx, next, replacement(old, next, cluster, advertise), m)
 	if err != nil {
 		return Response{}, err
 	}
 	return resp.response()
+}
+
+// Return is like Request for next, which also takes over the queued proposals and the revisions of the
+// removed key old. Afterwards, Replace succeeds for the two keys without changing anything.
+func Return(ctx context.Context, old, next *transport.Identity, token Token, name, advertise string) error {
+	w := replacement(old, next, token.Cluster, advertise)
+	w.Secret = id.Digest(token.Secret)
+	w.Name = name
+	_, err := roundTrip(ctx, next, w, token.Members()...)
+	return err
+}
+
+func replacement(old, next *transport.Identity, cluster id.Cluster, advertise string) wireRequest {
+	proof := old.Sign(transport.DomainReplacement, cluster, replacementMessage(old.ID(), next.ID()))
+	return wireRequest{Cluster: cluster, Old: old.ID(), Proof: hex.EncodeToString(proof), Advertise: advertise}
 }
 
 // checkProof verifies that w.Old signed its replacement by node, or that w.CopyOf signed for node as its copy.

@@ -24,7 +24,7 @@ import (
 func (n *stoppedNode) recoverAlone(c *cluster.FatalError) error {
 	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
 	n.releaseStores()
-	if err := beginRecover(n.home, c); err != nil {
+	if err := BeginRecover(n.home, c); err != nil {
 		return err
 	}
 	if err := endRejoin(n.home); err != nil {

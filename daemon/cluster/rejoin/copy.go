@@ -225,13 +225,11 @@ func (n *stoppedNode) leaveHalt(ctx context.Context, why string, admit admitFunc
 	if err != nil {
 		return none, err
 	}
-	r, err := awaitAdmission(ctx, next, admit)
-	if errors.Is(err, join.ErrFormerKey) {
-		if next, err = renewPendingKey(n.home); err != nil {
-			return none, err
-		}
+	var r join.Response
+	next, err = withNewKey(n.home, next, func(next *transport.Identity) (err error) {
 		r, err = awaitAdmission(ctx, next, admit)
-	}
+		return err
+	})
 	if err != nil {
 		return none, n.explainRefusal(err)
 	}

@@ -208,7 +208,7 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 		return none, cluster.JoinError(string(j.home), err)
 	case isCopy: // whatever the cluster says about the key is about the original
 		return j.joinAsNew(ctx, a, r)
-	case st.Lost, st.Member && rejoining:
+	case st.Lost, st.Member && rejoining, st.Replaced && j.pendingKeyIsMember(ctx, a.token):
 		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this machine")
 	case st.Member && st.Recoveries < a.recoveries: // this node recovered, and the cluster carried on
 		return j.rejoinThrough(a.token.Members(), "you chose to continue with the cluster that invited it")
@@ -225,6 +225,16 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 		return none, err
 	}
 	return api.JoinResult{Outcome: api.JoinReconnected, ID: self.String()}, cluster.ConfirmAdmission(ctx, a.ident, resp)
+}
+
+// pendingKeyIsMember reports whether an unfinished rejoin has already been admitted.
+func (j *Joiner) pendingKeyIsMember(ctx context.Context, token join.Token) bool {
+	next, err := transport.LoadIdentity(j.home.Path(home.NextIdentityDir))
+	if err != nil {
+		return false
+	}
+	st, err := token.QueryStatus(ctx, next)
+	return err == nil && st.Member
 }
 
 // rejoinThrough starts or continues a rejoin that asks only the given members.

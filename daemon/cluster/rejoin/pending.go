@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -55,8 +56,23 @@ func Begin(h home.Dir, reason string) (*transport.Identity, error) {
 	return ident, atomicfile.SyncDir(string(h))
 }
 
-// renewPendingKey replaces the key that Begin returns. The cluster refuses one that it has admitted in an
-// interrupted attempt and has removed since.
+// withNewKey calls admit with the pending key, and returns the key that is pending afterwards. The cluster refuses
+// a key that it has admitted in an interrupted attempt and has removed since. admit is then called with another.
+func withNewKey(h home.Dir, pending *transport.Identity, admit func(*transport.Identity) error) (*transport.Identity, error) {
+	if err := admit(pending); !errors.Is(err, join.ErrFormerKey) {
+		return pending, err
+	}
+	renewed, err := renewPendingKey(h)
+	if renewed == nil {
+		return pending, err
+	}
+	if err != nil {
+		return renewed, err
+	}
+	return renewed, admit(renewed)
+}
+
+// renewPendingKey replaces the key that Begin returns. It returns the new key if that is in place, even with an error.
 func renewPendingKey(h home.Dir) (*transport.Identity, error) {
 	// The rejoin is pending only while its key exists, so the new one is renamed over it.
 	dir := h.Path(home.NextIdentityDir)
@@ -87,20 +103,16 @@ func endRejoin(h home.Dir) error {
 	return atomicfile.SyncDir(string(h))
 }
 
-// BeginRecover durably records that a recovery is in progress.
-func BeginRecover(h home.Dir, reason string) error {
-	return atomicfile.Write(h.Path(home.RecoveringFile), []byte(reason+"\n"), 0o600)
-}
-
 // removeOthersLine ends the record of a recovery that removes the other members.
 const removeOthersLine = "\nremove the others"
 
-// beginRecover is like BeginRecover, but also records c.RemoveOthers.
-func beginRecover(h home.Dir, c *cluster.FatalError) error {
+// BeginRecover durably records that the recovery c is in progress.
+func BeginRecover(h home.Dir, c *cluster.FatalError) error {
+	record := c.Reason
 	if c.RemoveOthers {
-		return BeginRecover(h, c.Reason+removeOthersLine)
+		record += removeOthersLine
 	}
-	return BeginRecover(h, c.Reason)
+	return atomicfile.Write(h.Path(home.RecoveringFile), []byte(record+"\n"), 0o600)
 }
 
 // endRecover removes the record written by BeginRecover.

@@ -42,7 +42,11 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	}
 	n.setStatus(&reason.Reason{Code: reason.StoppedRejoining, Detail: c.Reason})
 	for {
-		r, err := n.requestAdmission(ctx, next, n.contacts())
+		var r join.Response
+		next, err = withNewKey(n.home, next, func(next *transport.Identity) (err error) {
+			r, err = n.requestAdmission(ctx, next, n.contacts())
+			return err
+		})
 		if err == nil {
 			err = n.tryRequeue(ctx, next, r.From)
 		}
@@ -53,10 +57,6 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		switch {
 		case errors.Is(err, join.ErrOriginalRunning):
 			return n.recordCopy(&cluster.FatalError{Remedy: cluster.Halt, Reason: reasonCopy}) // see Pending
-		case errors.Is(err, join.ErrFormerKey):
-			if next, err = renewPendingKey(n.home); err != nil {
-				return err
-			}
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
 		case errors.Is(err, errNoAnswer) && errors.Is(err, transport.ErrIncompatible):

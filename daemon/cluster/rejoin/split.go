@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 )
 
 // Rejoin handles api.OpRejoin on a running node, which then leaves its side of a split for the other.
@@ -32,18 +33,20 @@ func (j *Joiner) Rejoin(ctx context.Context, r api.RejoinRequest) (none api.Rejo
 
 // returnAfterRecovery spends an invite to a cluster that has removed this node and has been recovered.
 // The node may hold history that the cluster has no other copy of, so it keeps its stores: the invite
-// admits its old key, which it then replaces like any node whose log is unusable.
+// admits its next key, and it then finishes like any node whose log is unusable.
 func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none api.JoinResult, _ error) {
 	const why = "the cluster was recovered without this machine"
 	_, wasPending := pendingRejoin(j.home)
-	// Once the old key is a member again, the node must not start with its old log.
-	if _, err := Begin(j.home, why); err != nil {
+	next, err := Begin(j.home, why)
+	if err != nil {
 		return none, err
 	}
 	if err := home.WriteJSON(contactsFile(j.home), a.token.Members()); err != nil {
 		return none, err
 	}
-	_, err := join.Request(ctx, a.ident, a.token, a.cfg.Name, a.cfg.Advertise)
+	_, err = withNewKey(j.home, next, func(next *transport.Identity) error {
+		return join.Return(ctx, a.ident, next, a.token, a.cfg.Name, a.cfg.Advertise)
+	})
 	if join.HadNoEffect(err) && !wasPending {
 		err = errors.Join(err, endRejoin(j.home))
 	}

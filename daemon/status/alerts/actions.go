@@ -34,10 +34,6 @@ func (s *Service) describeAction(a meta.Action, v *meta.View) (*reason.Reason, e
 		r.Folder = safeName(a.FolderName)
 	}
 	r.Nodes = nameOf(a.Author, map[id.Node]string{a.Author: a.AuthorName})
-	if a.Kind == meta.ActionNodeCopy || a.Kind == meta.ActionNodeReplace {
-		// The proposer only passed on a request that this machine's key had signed.
-		r.Nodes = nameOf(a.Node, map[id.Node]string{a.Node: a.NodeName})
-	}
 	r.Time = a.Time
 	return r, nil
 }
@@ -74,10 +70,6 @@ func (s *Service) judge(a meta.Action, v *meta.View, now time.Time) (*reason.Rea
 		if a.Author != s.opts.Self || !s.opts.Proposed(a.Folder, a.Proposal) {
 			return folderShared(a.Share, a.NodeName), nil
 		}
-	case meta.ActionNodeCopy:
-		return &reason.Reason{Code: reason.CopyJoined, Detail: safeName(a.New)}, nil
-	case meta.ActionNodeReplace:
-		return &reason.Reason{Code: reason.KeyReplaced, Detail: safeName(a.NodeName)}, nil
 	case meta.ActionNodeRemove:
 		started, err := v.HasStarted(a.Node)
 		if err != nil || !started { // Joins that never finished are removed automatically.

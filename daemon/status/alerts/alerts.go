@@ -3,7 +3,7 @@
 // The list is a local file, so no other machine can erase it. Destructive actions are observed as the
 // log is applied, or found by comparing the state before and after a snapshot. Mass rewrites, and saves
 // by removed machines, are found by reading each new revision once. The file also records how far both
-// have got, so that replaying the log reports nothing twice.
+// have got, and which admissions without an invite are known, so that replaying the log reports nothing twice.
 package alerts
 
 import (
@@ -63,6 +63,8 @@ type state struct {
 	Started bool                 `json:"started"`
 	Seen    logMark              `json:"seen"`
 	Cursors map[id.Folder]cursor `json:"cursors"`
+
+	Admissions admissionsSeen `json:"admissions"`
 }
 
 // logMark separates the actions that have been seen from new ones. The index alone is not enough,
@@ -218,6 +220,9 @@ func (s *Service) start(v *meta.View) (started bool, err error) {
 		if s.state.Cursors[f.ID], err = cursorAtHead(v, f.ID); err != nil {
 			return false, err
 		}
+	}
+	if s.state.Admissions, err = pastAdmissions(v); err != nil {
+		return false, err
 	}
 	s.state.Started = true
 	s.state.Seen = logMark{Index: applied + 1, Time: s.opts.Now()}

@@ -58,7 +58,9 @@ func (a alert) repeats(earlier alert) bool {
 		return false
 	}
 	switch a.Cause.Code {
-	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.CopyJoined, reason.FolderShared,
+	case reason.CopyJoined, reason.KeyReplaced: // The second may be a thief's.
+		return false
+	case reason.TagDeleted, reason.MachineRemoved, reason.MachineLeft, reason.FolderShared,
 		reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles:
 		return a.Cause.Detail == earlier.Cause.Detail && a.Cause.Revision == earlier.Cause.Revision
 	}

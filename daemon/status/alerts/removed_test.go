@@ -37,3 +37,24 @@ func TestSavesUnderReplacedKey(t *testing.T) {
 	w.Do(historytest.SignedBy("laptop", w.Plan(func(e *pathedit.Editor) { e.Remove("d/0") })))
 	w.expect("rejoined with a new key", `a save was added to docs under an earlier identity of "laptop", as revision 2`)
 }
+
+// A machine that rejoins starts again from an empty state, but keeps its alerts' file.
+func TestAdmissionsAreReportedAcrossARejoin(t *testing.T) {
+	replace := func(w *world, old, next id.Node) {
+		w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: old, Record: meta.NodeRecord{ID: next}})
+	}
+	w := newWorld(t)
+	replace(w, nodeC, id.Node{0xd})
+	w.open()
+	w.expect()
+
+	rejoined := newWorldWithoutOthers(t)
+	rejoined.dir = w.dir
+	rejoined.open()
+	leader := newWorld(t)
+	replace(leader, nodeC, id.Node{0xd})
+	replace(leader, id.Node{0xd}, id.Node{0xe})
+	replace(leader, id.Node{0xe}, id.Node{0xf})
+	rejoined.install(leader.Fixture)
+	rejoined.expect(`"c" rejoined with a new key`, `"c" rejoined with a new key`)
+}

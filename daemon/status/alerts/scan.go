@@ -12,7 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// scan reads the revisions that are new since the last call. It must not run concurrently with itself.
+// scan reads the revisions and admissions that are new since the last call. It must not run concurrently
+// with itself.
 func (s *Service) scan(ctx context.Context) error {
 	v := s.opts.Machine.View()
 	defer v.Close()
@@ -23,7 +24,7 @@ func (s *Service) scan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var failures []error
+	failures := []error{s.reportAdmissions(v)}
 	for _, f := range folders {
 		if err := s.scanFolder(ctx, v, f); err != nil {
 			failures = append(failures, fmt.Errorf("look for mass rewrites in %q: %w", f.Name, err))

@@ -1,7 +1,6 @@
 package alerts
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
@@ -17,8 +16,6 @@ type inventory struct {
 	members []meta.NodeRecord // those that have finished joining
 	// shares has the IDs of all shares. It is nil in an inventory that was never taken.
 	shares map[meta.ShareID]bool
-	// uninvited has the keys that were admitted without an invite.
-	uninvited map[id.Node]bool
 }
 
 type folderInventory struct {
@@ -67,12 +64,7 @@ func takeInventory(v *meta.View) (inventory, error) {
 	for _, share := range shares {
 		out.shares[share.ID] = true
 	}
-	uninvited, err := v.Uninvited()
-	out.uninvited = make(map[id.Node]bool, len(uninvited))
-	for _, admission := range uninvited {
-		out.uninvited[admission.Key] = true
-	}
-	return out, err
+	return out, nil
 }
 
 func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err error) {
@@ -94,8 +86,7 @@ func takeFolderInventory(v *meta.View, f meta.Folder) (out folderInventory, err 
 }
 
 // losses returns an alert for everything in the inventory that v lacks or protects less, and for each
-// new share and admission without an invite. Where the state does not record who did it, the alert has no
-// author, and its time is now.
+// new share. Where the state does not record who did it, the alert has no author, and its time is now.
 // The alerts are valid even if there is an error.
 func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Folder, id.Node) bool) ([]alert, error) {
 	var out []alert
@@ -127,12 +118,6 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
 		}
 	}
-	admissions, err := before.newAdmissions(v, names)
-	failures = append(failures, err)
-	for _, cause := range admissions {
-		cause.Time = now
-		add(id.Folder{}, cause)
-	}
 	shares, err := v.Shares()
 	failures = append(failures, err)
 	for _, share := range shares {
@@ -148,28 +133,6 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 		add(f.ID, cause)
 	}
 	return out, errors.Join(failures...)
-}
-
-// newAdmissions describes the admissions without an invite that v has, and the inventory lacks.
-func (before inventory) newAdmissions(v *meta.View, names map[id.Node]string) (out []*reason.Reason, err error) {
-	if len(before.members) == 0 { // A machine that rejoins starts from nothing, and all of the past would be news.
-		return nil, nil
-	}
-	name := func(n id.Node) string {
-		removal, _, _ := v.Removal(n) // The alert matters more than the name.
-		return safeName(cmp.Or(names[n], removal.Name, n.Short()))
-	}
-	all, err := v.Uninvited()
-	for _, a := range all {
-		switch {
-		case before.uninvited[a.Key]:
-		case a.CopyOf.IsZero():
-			out = append(out, &reason.Reason{Code: reason.KeyReplaced, Nodes: []string{name(a.Node)}, Detail: name(a.Node)})
-		default:
-			out = append(out, &reason.Reason{Code: reason.CopyJoined, Nodes: []string{name(a.CopyOf)}, Detail: name(a.Node)})
-		}
-	}
-	return out, err
 }
 
 // losses is like inventory.losses for one folder. Some of the results may be nil.

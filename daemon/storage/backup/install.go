@@ -113,7 +113,8 @@ func (r *restoreJob) install() error {
 	case cluster.Rejoin:
 		_, err = rejoin.Begin(h, reason)
 	case cluster.Recover:
-		err = rejoin.BeginRecover(h, reason)
+		// The members that the backup lists may have been stolen and removed since it was made.
+		err = rejoin.BeginRecover(h, &cluster.FatalError{Remedy: cluster.Recover, Reason: reason, RemoveOthers: true})
 	}
 	if err == nil {
 		err = atomicfile.SyncDir(string(h))

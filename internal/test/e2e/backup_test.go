@@ -17,6 +17,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/test/harness"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
@@ -143,6 +146,21 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	writeFile(t, s, "new", []byte("written after the restore"))
 	lockstep(t, ctx, s, 0, "wait", folderName)
+
+	t.Log("a machine in the backup may have been stolen since, so its key is of no use")
+	stolen, err := transport.LoadIdentity(home.Dir(a.Home).IdentityDir())
+	must(t, err)
+	restored, err := transport.LoadIdentity(home.Dir(s.Home).IdentityDir())
+	must(t, err)
+	cfg, err := home.Dir(s.Home).LoadConfig()
+	must(t, err)
+	next, err := transport.NewIdentity()
+	must(t, err)
+	status := decode[api.Status](t, lockstep(t, ctx, s, 0, "status", "--json").Stdout)
+	member := join.Member{ID: restored.ID(), Addresses: []string{status.Node.Listen}}
+	if _, err := join.Replace(ctx, stolen, next, cfg.Cluster, member, "127.0.0.1:1"); !errors.Is(err, join.ErrRemoved) {
+		t.Errorf("rejoining without an invite: %v", err)
+	}
 }
 
 // checkRestoreFails checks that a command fails with the given message and leaves no node in

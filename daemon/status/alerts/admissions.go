@@ -1,0 +1,89 @@
+package alerts
+
+import (
+	"cmp"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// admissionsSeen lists the admissions without an invite that need no further alert. They are found in the
+// state rather than in the log, so that neither a snapshot nor this node's own rejoin can hide one.
+type admissionsSeen struct {
+	// Cluster is zero in a file from 0.3.0, which reported none. They are all reported then, because
+	// a removed machine could use one to get back in.
+	Cluster id.Cluster       `json:"cluster,omitzero"`
+	Keys    map[id.Node]bool `json:"keys"`
+}
+
+// pastAdmissions returns the admissions in v, for a node that has just joined and does not report them.
+func pastAdmissions(v *meta.View) (admissionsSeen, error) {
+	info, err := v.Cluster()
+	if err != nil {
+		return admissionsSeen{}, err
+	}
+	all, err := v.Uninvited()
+	seen := admissionsSeen{Cluster: info.ID, Keys: make(map[id.Node]bool)}
+	for _, a := range all {
+		seen.Keys[a.Key] = true
+	}
+	return seen, err
+}
+
+// reportAdmissions raises an alert for each admission without an invite that is new to this node.
+func (s *Service) reportAdmissions(v *meta.View) error {
+	// Until the log has reached this node's admission, v is only a part of the past.
+	if _, member, err := v.Node(s.opts.Self); err != nil || !member {
+		return err
+	}
+	info, err := v.Cluster()
+	if err != nil {
+		return err
+	}
+	all, err := v.Uninvited()
+	if err != nil {
+		return err
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := &s.state.Admissions
+	if seen.Cluster != info.ID && !seen.Cluster.IsZero() { // The node has joined another cluster.
+		s.dirty = true
+		*seen, err = pastAdmissions(v)
+		return err
+	}
+	if seen.Keys == nil {
+		s.dirty = true
+		*seen = admissionsSeen{Cluster: info.ID, Keys: make(map[id.Node]bool)}
+	}
+	for _, a := range all {
+		if seen.Keys[a.Key] {
+			continue
+		}
+		cause, err := describeAdmission(v, a)
+		if err != nil {
+			return err
+		}
+		if cause.Time.IsZero() {
+			cause.Time = s.opts.Now()
+		}
+		seen.Keys[a.Key] = true
+		s.add(alert{Cause: cause})
+	}
+	return nil
+}
+
+// describeAdmission returns the cause of the alert for a. Machines have their present names, since the hint uses them.
+func describeAdmission(v *meta.View, a meta.Uninvited) (reason.Reason, error) {
+	names, err := v.MemberNames()
+	name := func(n id.Node) string {
+		removal, _, _ := v.Removal(n) // The alert matters more than the name.
+		return safeName(cmp.Or(names[n], removal.Name, n.Short()))
+	}
+	if a.CopyOf.IsZero() {
+		return reason.Reason{Code: reason.KeyReplaced, Detail: name(a.Node), Time: a.Time}, err
+	}
+	return reason.Reason{Code: reason.CopyJoined, Detail: name(a.Node), Nodes: []string{name(a.CopyOf)}, Time: a.Time}, err
+}
