@@ -30,6 +30,8 @@ past. To add a machine that you trust with everything, use "lockstep invite".`,
 	return requireSubcommand(cmd)
 }
 
+const allowHooksUsage = "let a writer change hooks and settings that run code"
+
 // shareLimits holds the flags that limit a share. Each is empty if it was not given.
 type shareLimits struct{ expires, quota string }
 
@@ -84,6 +86,10 @@ manager instead. That needs webdav_listen in config.toml. With --upload-only, th
 login can add files and list its own, but cannot download anything or change
 other files.
 
+A writer cannot change hooks and settings that run code on your machines, such
+as .husky, .envrc and .vscode, unless you give --allow-hooks. A guest also has
+to accept with --trust to sync them.
+
 A quota counts all that the guest has ever added, because history keeps it.`,
 		Example: `  lockstep share add photos alice
   lockstep share add trip bob --write --quota 5GiB --expires 30d
@@ -99,6 +105,7 @@ A quota counts all that the guest has ever added, because history keeps it.`,
 		},
 	}
 	cmd.Flags().BoolVar(&r.Write, "write", false, "let the guest add, change and delete files")
+	cmd.Flags().BoolVar(&r.AllowHooks, "allow-hooks", false, allowHooksUsage)
 	cmd.Flags().BoolVar(&r.WebDAV, "webdav", false, "create a WebDAV login in place of an invitation")
 	cmd.Flags().BoolVar(&r.UploadOnly, "upload-only", false, "let the WebDAV login only add files")
 	limits.flags(cmd)
@@ -144,6 +151,9 @@ func explainInvitation(inv api.ShareInvitation) string {
 	}
 	say("%s will see the files that %s has now, all later versions, and the names and addresses of your machines", inv.Name, inv.Folder)
 	say("%s will not see your other folders, earlier versions, files that are already deleted, or ignored files that have never synced", inv.Name)
+	if inv.AllowHooks {
+		say("%s can run programs on your machines through hooks, and must accept with --trust to sync them", inv.Name)
+	}
 	if inv.Notice != "" {
 		wrapPhrase(&sb, "warning: ", 2, oneLine(inv.Notice))
 	}
@@ -157,6 +167,14 @@ func accessLabel(write bool) string {
 		return "read-write"
 	}
 	return "read-only"
+}
+
+// hooksLabel follows an accessLabel.
+func hooksLabel(allowed bool) string {
+	if allowed {
+		return ", hooks allowed"
+	}
+	return ""
 }
 
 // shareTerms describes a guest's rights and limits.
@@ -173,6 +191,7 @@ func shareTerms(g api.Guest) string {
 
 type shareSetOptions struct {
 	write, readOnly, resume bool
+	allowHooks, refuseHooks bool
 	limits                  shareLimits
 }
 
@@ -184,6 +203,7 @@ func newShareSetCommand(a *app) *cobra.Command {
 		Long: `Change the share of FOLDER with the guest NAME. What you do not name stays as it
 is. A guest whose share has expired continues if you extend it. After --write,
 the changes that the guest made while it could only read are sent too.
+--allow-hooks=false takes back --allow-hooks, but removes no files.
 
 Removing a machine suspends the shares that it created or last changed, and
 "lockstep recover" suspends all shares. Use --resume for those you still want.`,
@@ -194,6 +214,7 @@ Removing a machine suspends the shares that it created or last changed, and
 			if cmd.Flags().Changed("write") && !o.write {
 				o.readOnly = true
 			}
+			o.refuseHooks = cmd.Flags().Changed("allow-hooks") && !o.allowHooks
 			r, err := o.request(folderArg(args[0]), args[1], a.env.now())
 			if err != nil {
 				return err
@@ -203,6 +224,7 @@ Removing a machine suspends the shares that it created or last changed, and
 	}
 	cmd.Flags().BoolVar(&o.write, "write", false, "let the guest add, change and delete files")
 	cmd.Flags().BoolVar(&o.readOnly, "read-only", false, "stop taking the guest's changes")
+	cmd.Flags().BoolVar(&o.allowHooks, "allow-hooks", false, allowHooksUsage)
 	cmd.Flags().BoolVar(&o.resume, "resume", false, "resume a suspended share")
 	o.limits.flags(cmd)
 	return cmd
@@ -212,11 +234,15 @@ func (o shareSetOptions) request(folder, name string, now time.Time) (api.ShareS
 	r := api.ShareSetRequest{Folder: folder, Name: name, Resume: o.resume, NeverExpires: o.limits.expires == "never"}
 	switch {
 	case o == shareSetOptions{}:
-		return r, badUsage("share set: say what to change: --write, --read-only, --quota, --expires or --resume")
+		return r, badUsage("share set: say what to change: " +
+			"--write, --read-only, --allow-hooks, --quota, --expires or --resume")
 	case o.write && o.readOnly:
 		return r, badUsage("share set: --write and --read-only cannot be used together")
 	case o.write || o.readOnly:
 		r.Write = &o.write
+	}
+	if o.allowHooks || o.refuseHooks {
+		r.AllowHooks = &o.allowHooks
 	}
 	quota, err := o.limits.bytes()
 	if err != nil {
@@ -396,7 +422,8 @@ func printAcceptedShares(w io.Writer, folders []api.SharedFolder) error {
 	t := newTable("FOLDER", "SHARED BY", "STATE", "ACCESS", "USED", "EXPIRES", "LAST CONTACT")
 	for _, f := range folders {
 		s := f.Share
-		t.add(f.Name, printable(s.Owner), string(s.State), accessLabel(s.Write), usageLabel(s.Used, s.Quota), formatMinute(s.Expires),
+		t.add(f.Name, printable(s.Owner), string(s.State), accessLabel(s.Write)+hooksLabel(s.AllowHooks),
+			usageLabel(s.Used, s.Quota), formatMinute(s.Expires),
 			contactLabel(s.State == api.LinkConnected, s.LastContact))
 	}
 	return t.print(w)

@@ -15,6 +15,9 @@ func checkLoginFlags(r api.ShareAddRequest) error {
 	if r.UploadOnly && r.Write {
 		return badUsage("share add: --write and --upload-only cannot be used together")
 	}
+	if r.AllowHooks && !r.Write {
+		return badUsage("share add: --allow-hooks needs --write")
+	}
 	return nil
 }
 
@@ -38,7 +41,7 @@ func rightsLabel(g api.Guest) string {
 	if g.UploadOnly {
 		return "upload-only"
 	}
-	return accessLabel(g.Write)
+	return accessLabel(g.Write) + hooksLabel(g.AllowHooks)
 }
 
 // kindLabel says how a share is used, and what a link leads to.

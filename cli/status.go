@@ -334,7 +334,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		}
 	}
 	if f.Withheld > 0 {
-		fmt.Fprintf(w, "\nnot installed in %s, because they could run programs on this machine:\n", f.Name)
+		fmt.Fprintf(w, "\nnot installed in %s, because they could do harm on this machine:\n", f.Name)
 		for _, p := range f.WithheldPaths {
 			fmt.Fprintf(w, "  %q\n", p)
 		}

@@ -38,6 +38,9 @@ type GuestCommitCmd struct {
 	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change. It is
 	// raised if the folder's files grow by more, as they do through a conflict copy.
 	Charge int64
+	// CheckNames also refuses sidecars of databases and, unless the share allows them, hooks. Every proposer
+	// sets it. It is false only in entries from before those rules, which must keep their effect.
+	CheckNames bool
 }
 
 func (GuestCommitCmd) kind() commandKind { return kindGuestCommit }
@@ -47,7 +50,7 @@ func (GuestCommitCmd) kind() commandKind { return kindGuestCommit }
 const (
 	ReasonReadOnly  = "the share is read-only"
 	ReasonOverQuota = "the share's quota is used up"
-	// ReasonForbidden means that the save fails GuestMayChangeIn or GuestMayMove, or is beyond Share.Root or
+	// ReasonForbidden means that the save fails GuestPaths or MakesSidecar, or is beyond Share.Root or
 	// Share.UploadOnly. Outcome.Detail is the path or empty. A guest may know it, but a login or link may not.
 	ReasonForbidden = "a guest may not change this path"
 	// ReasonNotVisible means that the save needs an entry or content that the guest cannot see, or that is gone.
@@ -70,19 +73,23 @@ const (
 )
 
 type wireGuestCommit struct {
-	Share   []byte `codec:"s"`
-	Guest   []byte `codec:"g"`
-	Save    []byte `codec:"i,omitempty"`
-	Changes []byte `codec:"c"` // see history.AppendChange
-	Charge  int64  `codec:"q,omitempty"`
+	Share      []byte `codec:"s"`
+	Guest      []byte `codec:"g"`
+	Save       []byte `codec:"i,omitempty"`
+	Changes    []byte `codec:"c"` // see history.AppendChange
+	Charge     int64  `codec:"q,omitempty"`
+	CheckNames bool   `codec:"n,omitempty"`
 }
 
 func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
-	return &wireGuestCommit{putFixed(c.Share), putFixed(c.Guest), putFixed(c.Save), encodeChanges(c.Changes), c.Charge}
+	return &wireGuestCommit{
+		Share: putFixed(c.Share), Guest: putFixed(c.Guest), Save: putFixed(c.Save),
+		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames,
+	}
 }
 
 func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
-	c := GuestCommitCmd{Charge: w.Charge}
+	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames}
 	var errs [4]error
 	c.Share, errs[0] = getFixed[ShareID](w.Share)
 	c.Guest, errs[1] = getFixed[id.Node](w.Guest)
@@ -117,10 +124,13 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 	}
 
 	e.env = Envelope{Node: s.Guest, Lane: s.Folder}
+	paths := s.Paths()
+	paths.beforeNameChecks = !cmd.CheckNames
 	var save guestSave
 	out, err := t.runCommit(e, header, func(c *commit) error {
 		lookback := maxGuestLookback / max(len(cmd.Changes), 256)
-		save = guestSave{c: c, tree: &guestTree{Tree: c.base, share: s, lookback: lookback}, least: overhead}
+		tree := &guestTree{Tree: c.base, share: s, lookback: lookback}
+		save = guestSave{c: c, tree: tree, paths: paths, least: overhead}
 		return save.apply(cmd.Changes)
 	})
 	if err != nil || out.Kind == Refused {
@@ -141,8 +151,9 @@ func (s Share) affords(charge int64) bool { return s.Quota == 0 || charge <= s.Q
 // guestSave applies one GuestCommitCmd. It completes the changes, runs the ordinary rules on what the guest
 // can see, and then judges their result, so it does not matter by which route a change has its effect.
 type guestSave struct {
-	c    *commit
-	tree *guestTree
+	c     *commit
+	tree  *guestTree
+	paths GuestPaths
 	// available has the content that the guest has supplied, or has shown that it can read.
 	available map[entry.Content]bool
 	// targets has the entries that the changes so far will be merged with.
@@ -313,9 +324,9 @@ func (g *guestSave) completeContent(change *entry.Change, target entry.ID) {
 // of a directory, it leaves them out instead.
 func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, error) {
 	base := g.c.base
-	before := newLayout(base, base.Head)
-	after := newLayout(base, headsAfter(base, versions))
-	moves := moveCheck{tree: base, after: after.version, left: maxMoveCheck}
+	before := newLayout(g.paths, base, base.Head)
+	after := newLayout(g.paths, base, headsAfter(base, versions))
+	moves := moveCheck{paths: g.paths, tree: base, after: after.version, left: maxMoveCheck}
 	allowed := make([]entry.Version, 0, len(versions))
 	for _, v := range versions {
 		old, to := base.Head(v.ID), after.place(v.ID)
@@ -329,7 +340,7 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 			continue
 		case from.closed:
 			return nil, g.forbid(before.path(v.ID))
-		case to.closed:
+		case to.closed, g.makesSidecar(old, v):
 			return nil, g.forbid(after.path(v.ID))
 		case takesEntriesAlong && !moves.allows(v.ID, to.depth, old.Parent == v.Parent):
 			return nil, g.forbid(after.path(v.ID))
@@ -337,6 +348,15 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 		allowed = append(allowed, v)
 	}
 	return allowed, nil
+}
+
+// makesSidecar reports whether v brings an entry to a place that MakesSidecar refuses.
+func (g *guestSave) makesSidecar(old, v entry.Version) bool {
+	stays := old.IsLive() && old.Location == v.Location
+	if g.paths.beforeNameChecks || stays || !v.IsLive() {
+		return false
+	}
+	return MakesSidecar(g.c.base, v.Location, v.Kind)
 }
 
 func setsOnlyDirTime(old, v entry.Version) bool {

@@ -19,25 +19,37 @@ const maxMoveCheck = 250_000
 // ignoreFileName is the name of the files that have a directory's ignore rules.
 const ignoreFileName = ".lockstepignore"
 
-// GuestMayChange reports whether a guest may create, edit, move or delete an entry at p, judging by names
+// GuestPaths decides which paths a guest, login or link may change. The zero value is the strictest.
+type GuestPaths struct {
+	// AllowHooks is as in Share.
+	AllowHooks bool
+	// beforeNameChecks is true for a save without GuestCommitCmd.CheckNames.
+	beforeNameChecks bool
+}
+
+// Paths returns the rules for the paths that the share may change.
+func (s Share) Paths() GuestPaths { return GuestPaths{AllowHooks: s.AllowHooks} }
+
+// MayChange reports whether a guest may create, edit, move or delete an entry at p, judging by names
 // alone. It may not touch symlinks, ignore files, .lockstep, .git, directories named *.git, anything in
-// those, or a file named HEAD, which every repository needs. That includes each spelling that some file
-// system takes for such a name.
-func GuestMayChange(p id.Path, kind entry.Kind) bool {
-	if p.Check() != nil || p.Depth() > MaxGuestDepth || !guestMayName(p.Base(), kind) {
+// those, or a file named HEAD, which every repository needs. Nor may it touch sidecars of databases
+// or, without AllowHooks, the hookNames. That includes each spelling that some file system takes for
+// such a name.
+func (g GuestPaths) MayChange(p id.Path, kind entry.Kind) bool {
+	if p.Check() != nil || p.Depth() > MaxGuestDepth || !g.mayName(p.Base(), kind) {
 		return false
 	}
 	for name := range strings.SplitSeq(string(p.Dir()), "/") {
-		if !guestMayName(name, entry.Dir) {
+		if !g.mayName(name, entry.Dir) {
 			return false
 		}
 	}
 	return true
 }
 
-// GuestMayChangeIn is like GuestMayChange, but also knows the bare repositories in t, whatever their names.
-func GuestMayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) bool {
-	if !GuestMayChange(p, kind) {
+// MayChangeIn is like MayChange, but also knows the bare repositories in t, whatever their names.
+func (g GuestPaths) MayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) bool {
+	if !g.MayChange(p, kind) {
 		return false
 	}
 	dir := entry.Root
@@ -54,11 +66,12 @@ func GuestMayChangeIn(t *history.Tree, p id.Path, kind entry.Kind) bool {
 	return kind != entry.Dir || gitRoleOf(t, dir) != gitRepository
 }
 
-// GuestMayMove reports whether a guest may move or rename the directory dir of t to the path to, as far as
+// MayMove reports whether a guest may move or rename the directory dir of t to the path to, as far as
 // its descendants are concerned. None may end up too deep, and no symlink among them may get another meaning.
 // None may be an ignore file, because another directory could then take the path without its rules.
-func GuestMayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
-	check := moveCheck{tree: t, after: t.Head, left: maxMoveCheck}
+// None may be a sidecar or a hook, which would then act on another directory.
+func (g GuestPaths) MayMove(t *history.Tree, dir entry.ID, to id.Path) bool {
+	check := moveCheck{paths: g, tree: t, after: t.Head, left: maxMoveCheck}
 	return check.allows(dir, to.Depth(), t.Path(dir).Dir() == to.Dir())
 }
 
@@ -79,19 +92,36 @@ func HasReservedName(p id.Path) bool {
 	return false
 }
 
-func guestMayName(name string, kind entry.Kind) bool {
+func (g GuestPaths) mayName(name string, kind entry.Kind) bool {
 	if kind != entry.File && kind != entry.Dir {
 		return false
 	}
+	return !standsFor(name, kind, isProtectedName) && !standsFor(name, kind, g.isActiveName)
+}
+
+// standsFor reports whether matches accepts any of the folded names that an entry can come to have.
+func standsFor(name string, kind entry.Kind, matches func(folded string, isDir bool) bool) bool {
 	// Resolving a conflict gives a copy its original name. Windows splits a name at a backslash.
 	for rest, more := rules.OriginalName(name), true; more; {
 		var part string
 		part, rest, more = strings.Cut(rest, `\`)
-		if isProtectedName(foldName(part), more || kind == entry.Dir) {
-			return false
+		if matches(foldName(part), more || kind == entry.Dir) {
+			return true
 		}
 	}
-	return true
+	return false
+}
+
+// isActiveName reports whether programs would act on an entry in a way that the owner has not allowed.
+func (g GuestPaths) isActiveName(folded string, isDir bool) bool {
+	if g.beforeNameChecks {
+		return false
+	}
+	folded = ligatures.Replace(folded)
+	if isSidecarName(folded, isDir) {
+		return true
+	}
+	return !g.AllowHooks && isHookName(folded)
 }
 
 func isProtectedName(folded string, isDir bool) bool {
@@ -193,16 +223,17 @@ type place struct {
 	role   gitRole
 }
 
-// layout is GuestMayChangeIn by entry ID, for the folder before or after a commit.
+// layout is GuestPaths.MayChangeIn by entry ID, for the folder before or after a commit.
 type layout struct {
+	paths   GuestPaths
 	before  *history.Tree
 	version func(entry.ID) entry.Version
 	dirs    map[entry.ID]place
 }
 
-func newLayout(before *history.Tree, version func(entry.ID) entry.Version) layout {
+func newLayout(paths GuestPaths, before *history.Tree, version func(entry.ID) entry.Version) layout {
 	root := place{length: -1, role: gitRoleOf(before, entry.Root)}
-	return layout{before: before, version: version, dirs: map[entry.ID]place{entry.Root: root}}
+	return layout{paths: paths, before: before, version: version, dirs: map[entry.ID]place{entry.Root: root}}
 }
 
 func (l layout) place(i entry.ID) place {
@@ -216,7 +247,7 @@ func (l layout) place(i entry.ID) place {
 		p.role = gitRoleOf(l.before, i)
 	}
 	tooLong := p.depth > MaxGuestDepth || p.length > id.MaxPath
-	protected := p.role == gitRepository || !parent.role.admits(v.Name) || !guestMayName(v.Name, v.Kind)
+	protected := p.role == gitRepository || !parent.role.admits(v.Name) || !l.paths.mayName(v.Name, v.Kind)
 	p.closed = parent.closed || tooLong || protected
 	if v.Kind == entry.Dir {
 		l.dirs[i] = p
@@ -235,6 +266,7 @@ func (l layout) path(i entry.ID) id.Path {
 
 // moveCheck examines the entries that move along with directories.
 type moveCheck struct {
+	paths GuestPaths
 	tree  *history.Tree
 	after func(entry.ID) entry.Version
 	left  int // entries that may still be read
@@ -244,7 +276,7 @@ type moveCheck struct {
 func (m *moveCheck) allows(dir entry.ID, depth int, inPlace bool) bool {
 	return m.walk(dir, 1, func(v entry.Version, level int) bool {
 		switch {
-		case foldName(v.Name) == ignoreFileName:
+		case foldName(v.Name) == ignoreFileName, standsFor(v.Name, v.Kind, m.paths.isActiveName):
 			return false
 		case inPlace:
 			return true

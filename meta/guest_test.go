@@ -30,7 +30,7 @@ func (w *world) guestChanges(ops ...op) []entry.Change {
 
 func (w *world) saveCmd(s Share, changes []entry.Change) GuestCommitCmd {
 	save := id.Sum(fmt.Append(nil, w.index))
-	return GuestCommitCmd{Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes}
+	return GuestCommitCmd{Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true}
 }
 
 func (w *world) saveChanges(s Share, changes ...entry.Change) Outcome {
@@ -317,22 +317,23 @@ func TestPruningKeepsWhatAGuestReplaced(t *testing.T) {
 
 func TestGuestMayChange(t *testing.T) {
 	t.Parallel()
+	var paths GuestPaths
 	forbidden := []id.Path{
 		"", "../x", ".git", "a/.GIT/config", "x.git/hooks/y", ".git./x", ".git /x", "GIT~1/x", "gi7eba~1", ".g\u200cit/x", ".g\u0131t",
 		".git::$INDEX_ALLOCATION/x", `a\.git\x`, "a/.lockstep/ignore", ".lockstepignore", "a/.Loc\u212a\u017ftepIgnore", ".lock\ufb05epignore",
 		"LOCKST~2", ".lockstepignore (conflict a r1)", ".stignore", "a/HEAD", "Head", id.Path(strings.Repeat("d/", MaxGuestDepth) + "f"),
 	}
 	for _, p := range forbidden {
-		if GuestMayChange(p, entry.File) {
+		if paths.MayChange(p, entry.File) {
 			t.Errorf("%q is allowed", p)
 		}
 	}
 	for _, p := range []id.Path{"f", ".gitignore", ".github/x", "notes.git", "head/f", "Head: notes", "a~1", "\xff", "..."} {
-		if !GuestMayChange(p, entry.File) {
+		if !paths.MayChange(p, entry.File) {
 			t.Errorf("%q is forbidden", p)
 		}
 	}
-	if GuestMayChange("l", entry.Symlink) || GuestMayChange("x.git", entry.Dir) {
+	if paths.MayChange("l", entry.Symlink) || paths.MayChange("x.git", entry.Dir) {
 		t.Error("a symlink or a bare repository is allowed")
 	}
 }
@@ -368,14 +369,14 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	defer v.Close()
 	tree := v.Entries(w.folder)
 	for p, want := range map[id.Path]bool{"bare": false, "bare/x/y": false, "half/refs": false, "half/x": true, "new/x": true} {
-		w.equal("may change "+string(p), GuestMayChangeIn(tree, p, entry.Dir), want)
+		w.equal("may change "+string(p), s.Paths().MayChangeIn(tree, p, entry.Dir), want)
 	}
 	for p, want := range map[id.Path]bool{"up": false, "n": false, "in": true, "q": true, "p": false} {
-		w.equal("may move "+string(p), GuestMayMove(tree, w.current(p).ID, "d/x"), want)
+		w.equal("may move "+string(p), s.Paths().MayMove(tree, w.current(p).ID, "d/x"), want)
 	}
 
 	for p, want := range map[id.Path]bool{"up": true, "n": true, "app": false} {
-		w.equal("may rename "+string(p), GuestMayMove(tree, w.current(p).ID, "x"), want)
+		w.equal("may rename "+string(p), s.Paths().MayMove(tree, w.current(p).ID, "x"), want)
 	}
 
 	touched := dir()

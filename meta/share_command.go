@@ -17,9 +17,9 @@ type ShareOp uint8
 
 // Share operations. Each comment names the fields that the operation reads.
 const (
-	ShareAdd    ShareOp = 1 // ID, Folder, Name, Invitation, Write, Quota, Expires, Kind, and the fields for that kind
+	ShareAdd    ShareOp = 1 // ID, Folder, Name, Invitation, the settings, Kind, and the fields for that kind
 	ShareAccept ShareOp = 2 // Invitation, Guest
-	ShareSet    ShareOp = 3 // ID, Resume, and those of Write, Quota and Expires that Set names
+	ShareSet    ShareOp = 3 // ID, Resume, and the settings that Set names
 	ShareRevoke ShareOp = 4 // ID
 )
 
@@ -31,6 +31,7 @@ const (
 	SetWrite ShareFields = 1 << iota
 	SetQuota
 	SetExpires
+	SetAllowHooks
 )
 
 // ShareCmd creates, accepts, changes or revokes a share. It is proposed in the cluster lane. Repeating
@@ -44,6 +45,7 @@ type ShareCmd struct {
 	Guest      id.Node
 	Set        ShareFields
 	Write      bool
+	AllowHooks bool
 	Quota      int64
 	// Expires is zero for never. A time after the year 2262 counts as that year.
 	Expires time.Time
@@ -84,6 +86,7 @@ type wireShareCmd struct {
 	UploadOnly bool   `codec:"u,omitempty"`
 	Root       []byte `codec:"t,omitempty"`
 	Revision   uint64 `codec:"v,omitempty"`
+	AllowHooks bool   `codec:"a,omitempty"`
 }
 
 func toWireShareCmd(c ShareCmd) *wireShareCmd {
@@ -95,6 +98,7 @@ func toWireShareCmd(c ShareCmd) *wireShareCmd {
 		Invitation: putFixed(c.Invitation), Guest: putFixed(c.Guest),
 		Set: uint8(c.Set), Write: c.Write, Quota: c.Quota, Expires: nanos(c.Expires), Resume: c.Resume,
 		Kind: uint8(c.Kind), UploadOnly: c.UploadOnly, Root: putFixed(c.Root), Revision: uint64(c.Revision),
+		AllowHooks: c.AllowHooks,
 	}
 }
 
@@ -102,7 +106,7 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 	c := ShareCmd{
 		Op: ShareOp(w.Op), Name: w.Name, Set: ShareFields(w.Set),
 		Write: w.Write, Quota: w.Quota, Expires: fromNanos(w.Expires), Resume: w.Resume,
-		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision),
+		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
 	}
 	var errs [5]error
 	c.ID, errs[0] = getFixed[ShareID](w.ID)
@@ -197,7 +201,7 @@ func (t *txn) addShare(e logEntry, c ShareCmd) (Outcome, error) {
 	s := Share{
 		ID: c.ID, Folder: c.Folder, Name: c.Name, Invitation: c.Invitation, Write: c.Write, First: id.Revision(state.Revision),
 		Quota: c.Quota, Expires: c.Expires, Created: e.timestamp(), CreatedBy: e.env.Node,
-		Kind: c.Kind, UploadOnly: c.UploadOnly, Root: c.Root, Revision: c.Revision,
+		Kind: c.Kind, UploadOnly: c.UploadOnly, Root: c.Root, Revision: c.Revision, AllowHooks: c.AllowHooks,
 	}
 	if s.Kind != ShareWithGuest {
 		s.Guest = c.Guest
@@ -282,6 +286,9 @@ func (c ShareCmd) setIn(s Share) Share {
 	}
 	if c.Set&SetExpires != 0 {
 		s.Expires = c.Expires
+	}
+	if c.Set&SetAllowHooks != 0 {
+		s.AllowHooks = c.AllowHooks
 	}
 	if c.Resume {
 		s.Suspended = false

@@ -27,6 +27,8 @@ type Share struct {
 	Write      bool
 	// UploadOnly limits a writer to creating entries, and to replacing and renaming the files that it wrote last.
 	UploadOnly bool
+	// AllowHooks lets a writer change hooks and settings that run code, such as .husky and .vscode.
+	AllowHooks bool
 	// Root is a link's file or directory, or zero for the whole folder. Revision is the state that a link
 	// shows, or 0 for the head. It is not pruned before the link ends.
 	Root     entry.ID
@@ -119,6 +121,7 @@ type rowShare struct {
 	UploadOnly   bool   `codec:"p,omitempty"`
 	Root         []byte `codec:"o,omitempty"`
 	Revision     uint64 `codec:"v,omitempty"`
+	AllowHooks   bool   `codec:"h,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -134,6 +137,7 @@ func (t *txn) putShare(s Share) {
 		CreatedBy: putFixed(s.CreatedBy), ChangedBy: putFixed(s.ChangedBy),
 		Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: putFixed(s.Root), Revision: uint64(s.Revision),
+		AllowHooks: s.AllowHooks,
 	}))
 }
 
@@ -146,7 +150,7 @@ func decodeShare(i ShareID, b []byte) (Share, error) {
 		ID: i, Name: w.Name, Write: w.Write, First: id.Revision(w.First), Quota: w.Quota,
 		Expires: fromNanos(w.Expires), Created: fromNanos(w.Created),
 		Revoked: w.Revoked, Suspended: w.Suspended, SuspendedFor: w.SuspendedFor,
-		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision),
+		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
 	}
 	var errs [6]error
 	s.Folder, errs[0] = getFixed[id.Folder](w.Folder)

@@ -29,7 +29,9 @@ type AcceptedShare struct {
 	// Guest is the name under which this machine's changes appear.
 	Guest string `json:"guest"`
 	Write bool   `json:"write"`
-	// Trusted is true if this machine installs the owner's symlinks, executable bits and Git directories.
+	// AllowHooks is true if the owner takes hooks from this machine. It sends them only if Trusted is true too.
+	AllowHooks bool `json:"allow_hooks,omitempty"`
+	// Trusted is true if this machine installs the owner's symlinks, executable bits, hooks and Git directories.
 	Trusted bool      `json:"trusted"`
 	Expires time.Time `json:"expires,omitzero"`
 	// Quota and Used are in bytes. A Quota of 0 is unlimited.

@@ -77,6 +77,8 @@ type Guest struct {
 	// Accepted is true once the invitation has been used, and always for a login or link.
 	Accepted bool `json:"accepted"`
 	Write    bool `json:"write"`
+	// AllowHooks is true if a writer may change hooks and settings that run code, such as .husky and .vscode.
+	AllowHooks bool `json:"allow_hooks,omitempty"`
 	// Quota and Used are in bytes. A Quota of 0 is unlimited. Used counts all that the guest has ever
 	// added, because history keeps it.
 	Quota int64 `json:"quota"`
@@ -108,6 +110,8 @@ type ShareAddRequest struct {
 	// Name is the name under which the guest's changes appear.
 	Name  string `json:"name"`
 	Write bool   `json:"write,omitempty"`
+	// AllowHooks is as in Guest. It needs Write, and excludes UploadOnly.
+	AllowHooks bool `json:"allow_hooks,omitempty"`
 	// Expires and Quota are as in Guest.
 	Expires time.Time `json:"expires,omitzero"`
 	Quota   int64     `json:"quota,omitempty"`
@@ -165,6 +169,8 @@ type ShareSetRequest struct {
 	Folder string `json:"folder"`
 	Name   string `json:"name"`
 	Write  *bool  `json:"write,omitempty"`
+	// AllowHooks is as in Guest. A link or an upload-only login cannot have it.
+	AllowHooks *bool `json:"allow_hooks,omitempty"`
 	// Quota is in bytes, and 0 removes the limit.
 	Quota *int64 `json:"quota,omitempty"`
 	// Expires and NeverExpires exclude each other.
@@ -210,7 +216,7 @@ type ShareAcceptRequest struct {
 	Name string `json:"name,omitempty"`
 	// Only is as in FolderAddRequest.
 	Only string `json:"only,omitempty"`
-	// Trust installs the owner's symlinks, executable bits and Git directories.
+	// Trust installs the owner's symlinks, executable bits, hooks and Git directories.
 	Trust bool `json:"trust,omitempty"`
 	// SendExisting must be set if the directory has files, because the owner can allow writing at any time.
 	SendExisting bool `json:"send_existing,omitempty"`

@@ -202,6 +202,8 @@ type Engine struct {
 	tentative *tentative.Tree
 	// authors has the nodes whose changes arrived last, newest first.
 	authors []id.Node
+	// guestPaths has the rules for what a guest may send.
+	guestPaths meta.GuestPaths
 	// room is what remains of a guest's quota in bytes, and suspects has what its owner has refused.
 	room     int64
 	suspects suspects

@@ -19,12 +19,20 @@ import (
 
 // GuestPolicy applies to a folder that another person has shared with this machine.
 type GuestPolicy struct {
-	// Trusted lets the owner install symlinks, Git directories and executable files.
+	// Trusted lets the owner install symlinks, Git directories, hooks, sidecars and executable files.
 	Trusted bool
 	// Rights reports whether the guest may save, and how many bytes of its quota remain, or -1 if there
 	// is no quota. The engine subtracts what it has queued. It must not block. Call Engine.RightsChanged
 	// when the result changes.
 	Rights func() (write bool, room int64)
+	// AllowsHooks reports whether the owner takes hooks from the guest. It is like Rights, but may be nil.
+	AllowsHooks func() bool
+}
+
+// Paths returns the rules for what the guest may send. Hooks also need trust: a guest that withholds
+// them cannot keep them in sync, and the owner must not be able to end the withholding.
+func (g *GuestPolicy) Paths() meta.GuestPaths {
+	return meta.GuestPaths{AllowHooks: g.Trusted && g.AllowsHooks != nil && g.AllowsHooks()}
 }
 
 var errOwnerOnly = errors.New("only the folder's owner can do that")
@@ -63,14 +71,16 @@ func (e *Engine) readRights() {
 		room = math.MaxInt64
 	}
 	changed := write == e.isReader.Load()
-	if changed || room > e.room {
+	paths := e.opts.Guest.Paths()
+	if changed || room > e.room || paths != e.guestPaths {
 		clear(e.suspects)
 	}
 	if changed {
 		e.isReader.Store(!write)
 		e.ingester.SetReceiveOnly(e.receiveOnly())
 	}
-	if changed || room != e.room {
+	if changed || room != e.room || paths != e.guestPaths {
+		e.guestPaths = paths
 		e.room = room
 		e.ingester.Retry()
 	}
@@ -96,7 +106,7 @@ func (e *Engine) isPrivate(p id.Path, isDir bool, at entry.ID) bool {
 
 // maySendLateWrite reports whether a write to the replaced file of an entry may be proposed.
 func (e *Engine) maySendLateWrite(p id.Path, at entry.ID) bool {
-	if e.opts.Guest != nil && !meta.GuestMayChange(p, entry.File) {
+	if e.opts.Guest != nil && !e.opts.Guest.Paths().MayChange(p, entry.File) {
 		return false
 	}
 	return !e.receiveOnly() && !e.isPrivate(p, false, at)
@@ -104,6 +114,7 @@ func (e *Engine) maySendLateWrite(p id.Path, at entry.ID) bool {
 
 // gate decides which of a guest's changes go into one save. It refuses what the owner would.
 type gate struct {
+	paths        meta.GuestPaths
 	remote       *history.Tree
 	repositories gitrepo.Finder
 	suspects     suspects
@@ -114,7 +125,10 @@ type gate struct {
 
 // newGate returns the gate for a plan of the disk f.
 func (l *loop) newGate(t trees, f vfs.FS) reconcile.Gate {
-	g := gate{remote: t.remote, repositories: gitrepo.NewFinder(f), suspects: l.suspects, room: l.room - l.outbox.Cost()}
+	g := gate{
+		paths: l.guestPaths, remote: t.remote, repositories: gitrepo.NewFinder(f),
+		suspects: l.suspects, room: l.room - l.outbox.Cost(),
+	}
 	return g.admit
 }
 
@@ -152,15 +166,19 @@ func (g *gate) allows(u reconcile.Update, from id.Path) bool {
 	if !u.New.Exists() {
 		return true
 	}
+	arrives := !u.Old.Exists() || u.Old.Location != u.New.Location
+	if arrives && meta.MakesSidecar(g.remote, u.New.Location, u.New.Kind) {
+		return false
+	}
 	movesDir := u.Old.Kind == entry.Dir && u.Old.Location != u.New.Location
-	if movesDir && !meta.GuestMayMove(g.remote, u.Old.ID, u.Path) {
+	if movesDir && !g.paths.MayMove(g.remote, u.Old.ID, u.Path) {
 		return false
 	}
 	return g.mayChange(u.Path, u.New.Kind)
 }
 
 func (g *gate) mayChange(p id.Path, kind entry.Kind) bool {
-	return meta.GuestMayChangeIn(g.remote, p, kind) && !g.repositories.Covers(innermostDir(p, kind))
+	return g.paths.MayChangeIn(g.remote, p, kind) && !g.repositories.Covers(innermostDir(p, kind))
 }
 
 // innermostDir returns p if it is a directory, and otherwise its parent.

@@ -22,6 +22,9 @@ type Withheld struct {
 
 const maxWithheldSample = 20
 
+// untrusted judges what an owner may install without trust. Nothing that the owner says can relax it.
+var untrusted meta.GuestPaths
+
 // isUnsafeName reports whether a guest withholds an entry whatever else the head has. Without trust,
 // that is all that a guest could not change itself, except for ignore files.
 func (g *GuestPolicy) isUnsafeName(p id.Path, kind entry.Kind) bool {
@@ -29,9 +32,9 @@ func (g *GuestPolicy) isUnsafeName(p id.Path, kind entry.Kind) bool {
 		return meta.HasReservedName(p)
 	}
 	if kind == entry.File && p.Base() == ignore.Name {
-		return p.Dir() != "" && !meta.GuestMayChange(p.Dir(), entry.Dir)
+		return p.Dir() != "" && !untrusted.MayChange(p.Dir(), entry.Dir)
 	}
-	return !meta.GuestMayChange(p, kind)
+	return !untrusted.MayChange(p, kind)
 }
 
 // Withholding returns a policy that leaves out what a guest must not write to its disk from the tree t.
@@ -49,7 +52,7 @@ func (g *GuestPolicy) Withholding(t *history.Tree) reconcile.Withholding {
 		dir := innermostDir(p, kind)
 		answer, known := inRepository[dir]
 		if !known {
-			answer = !meta.GuestMayChangeIn(t, dir.Join("x"), entry.File)
+			answer = !untrusted.MayChangeIn(t, dir.Join("x"), entry.File)
 			inRepository[dir] = answer
 		}
 		return answer

@@ -21,6 +21,7 @@ type guestLimits struct {
 	view   *meta.View
 	folder id.Folder
 	head   *history.Tree
+	paths  meta.GuestPaths
 	root   string // the folder's directory, or "" if it is not running
 	// left has the paths that a rollback or an undelete leaves alone.
 	left map[id.Path]bool
@@ -31,7 +32,7 @@ func (s *Service) guestLimits(v *meta.View, f id.Folder, e *folder.Engine) *gues
 	if s.guest == nil {
 		return nil
 	}
-	g := &guestLimits{view: v, folder: f, head: v.Entries(f), left: map[id.Path]bool{}}
+	g := &guestLimits{view: v, folder: f, head: v.Entries(f), paths: s.guest.Paths(), left: map[id.Path]bool{}}
 	if e != nil {
 		g.root = e.Root()
 	}
@@ -40,7 +41,7 @@ func (s *Service) guestLimits(v *meta.View, f id.Folder, e *folder.Engine) *gues
 
 // forbids reports whether only the owner can change, create or delete e at p.
 func (g *guestLimits) forbids(p id.Path, e entry.Entry) bool {
-	return e.Exists() && !meta.GuestMayChangeIn(g.head, p, e.Kind)
+	return e.Exists() && !g.paths.MayChangeIn(g.head, p, e.Kind)
 }
 
 // forbidsRestoring is like forbids, but also knows the repositories of the revision that e comes from.
@@ -50,7 +51,7 @@ func (g *guestLimits) forbidsRestoring(p id.Path, e entry.Entry, from id.Revisio
 	}
 	then := history.Open(g.view.Rows(), g.folder, from)
 	defer then.Close()
-	return g.forbids(p, e) || !meta.GuestMayChangeIn(then, p, e.Kind)
+	return g.forbids(p, e) || !g.paths.MayChangeIn(then, p, e.Kind)
 }
 
 // hasForbiddenOnDisk reports whether the directory dir contains something that a guest cannot change,
@@ -70,7 +71,7 @@ func (g *guestLimits) hasForbiddenOnDisk(dir id.Path) (found bool) {
 			kind = entry.Dir
 		}
 		p := dir + id.Path(filepath.ToSlash(strings.TrimPrefix(name, top)))
-		found = d.Type()&fs.ModeSymlink != 0 || !meta.GuestMayChange(p, kind)
+		found = d.Type()&fs.ModeSymlink != 0 || !g.paths.MayChange(p, kind)
 		if found {
 			return fs.SkipAll
 		}

@@ -65,8 +65,10 @@ func (n *node) guestRole(share *guest.Share) role {
 			return &transfer.Puller{Machine: n.machine, Chunks: n.chunks, Folder: settings.Folder, Owner: share.Owner, Log: n.log}
 		},
 		confirmOwner: share.ConfirmOwner,
-		policy:       &folder.GuestPolicy{Trusted: settings.Trusted, Rights: share.Rights},
-		share:        share,
+		policy: &folder.GuestPolicy{
+			Trusted: settings.Trusted, Rights: share.Rights, AllowsHooks: share.AllowsHooks,
+		},
+		share: share,
 	}
 }
 

@@ -3,6 +3,8 @@ components:
     AcceptedShare:
       additionalProperties: false
       properties:
+        allow_hooks:
+          type: boolean
         cause:
           $ref: "#/components/schemas/Reason"
         expires:
@@ -1547,6 +1549,8 @@ components:
           format: date-time
           type: string
         accepted:
+          type: boolean
+        allow_hooks:
           type: boolean
         created:
           format: date-time
@@ -3273,6 +3277,8 @@ components:
     ShareAddRequest:
       additionalProperties: false
       properties:
+        allow_hooks:
+          type: boolean
         expires:
           format: date-time
           type: string
@@ -3297,6 +3303,8 @@ components:
           format: date-time
           type: string
         accepted:
+          type: boolean
+        allow_hooks:
           type: boolean
         cause:
           $ref: "#/components/schemas/Reason"
@@ -3372,6 +3380,8 @@ components:
           format: date-time
           type: string
         accepted:
+          type: boolean
+        allow_hooks:
           type: boolean
         created:
           format: date-time
@@ -3469,6 +3479,8 @@ components:
     ShareSetRequest:
       additionalProperties: false
       properties:
+        allow_hooks:
+          type: boolean
         expires:
           format: date-time
           type: string

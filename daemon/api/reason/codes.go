@@ -243,6 +243,8 @@ const (
 
 	// These are causes on a guest.
 	GuestMayNotChange Code = "guest_may_not_change" // Folder
+	HookNotAllowed    Code = "hook_not_allowed"     // Folder
+	NamedLikeSidecar  Code = "named_like_sidecar"
 	ExceedsQuota      Code = "exceeds_quota"
 	OwnerRefused      Code = "owner_refused"
 	InLocalRepository Code = "in_local_repository"

@@ -100,8 +100,10 @@ var folderMessages = table{
 		one:  "1 path of the folder is not synced on this machine, because .lockstep/ignore matches it",
 	},
 	reason.PathsWithheld: {
-		text: "{count} symlinks or Git directories of the folder's owner are not installed on this machine",
-		one:  "1 symlink or Git directory of the folder's owner is not installed on this machine",
+		text: "{count} symlinks, Git directories, " +
+			"hooks or database journals of the folder's owner are not installed on this machine",
+		one: "1 symlink, Git directory, " +
+			"hook or database journal of the folder's owner is not installed on this machine",
 	},
 	reason.FilesStranded: {
 		text: "{count} files on this machine do not sync, because they are in freed or excluded places such as {path}",

@@ -48,19 +48,24 @@ var guestMessages = table{
 		one:  "the owner refused some saves; 1 version that you have since replaced or deleted is kept in {path}",
 	},
 	reason.LeftOutOfTree: {
-		text: "{count} paths are left out, because symlinks and Git directories from the folder's owner could run programs here",
-		one:  "1 path is left out, because symlinks and Git directories from the folder's owner could run programs here",
+		text: "{count} paths are left out, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
+		one: "1 path is left out, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
 	},
 	reason.LeftToOwner: {
-		text: "{count} paths are left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one: {detail}",
-		one:  "1 path is left alone, because a guest cannot change symlinks, ignore files or Git directories, or remove a directory that has one: {detail}",
+		text: "{count} paths are left alone, because a guest cannot change symlinks, ignore files, Git directories, " +
+			"hooks or database journals, or remove a directory that has one: {detail}",
+		one: "1 path is left alone, because a guest cannot change symlinks, ignore files, Git directories, " +
+			"hooks or database journals, or remove a directory that has one: {detail}",
 	},
 	reason.NotSentToOwner: {
 		text: "{count} local changes have not been sent (see `lockstep log {folder}`)",
 		one:  "1 local change has not been sent (see `lockstep log {folder}`)",
 	},
 	reason.NotRestorable: {
-		text: "{path} is withheld, because symlinks and Git directories from the folder's owner could run programs here",
+		text: "{path} is withheld, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
 		hint: "`lockstep cat` shows a file's content or a symlink's target",
 	},
 	reason.SharesLeftOut: {

@@ -43,8 +43,19 @@ var pathMessages = table{
 		hint: "to keep it private, add a rule to .lockstep/ignore, then pause and resume the folder; to send it, the folder's owner must exempt it from the rule",
 	},
 	reason.GuestMayNotChange: {
-		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files named HEAD, or move a directory that has an ignore file",
+		text: "it was not sent, because a guest cannot change symlinks, ignore files, Git directories or files " +
+			"named HEAD, pair a file with a database's journal, or move a directory that has an ignore file, " +
+			"a hook such as .vscode, or a database's journal",
 		hint: "if you created it, move it out of the folder, or add a rule to .lockstep/ignore and then pause and resume the folder; otherwise put it back as it was (`lockstep cat {folder}:PATH` prints the owner's version)",
+	},
+	reason.HookNotAllowed: {
+		text: "it was not sent, because it is a hook or setting that could run programs on the owner's machines",
+		hint: "to keep it here only, add it to .lockstep/ignore, then pause and resume the folder; " +
+			"to sync it, the owner must give --allow-hooks, and you must have accepted with --trust",
+	},
+	reason.NamedLikeSidecar: {
+		text: "it was not sent, because SQLite would take a file with this name for part of a database",
+		hint: "rename it, for example by adding .txt",
 	},
 	reason.ExceedsQuota: {
 		text: "the change was not sent, because it does not fit in what is left of your quota",
@@ -122,10 +133,13 @@ var pathMessages = table{
 	reason.IgnoreFileUnavailable:   {text: "no online machine has this ignore file, so new files in and below its directory are not committed yet"},
 	reason.IgnoreUpdateUnavailable: {text: "no online machine has the new version of this ignore file, so the previous rules still apply"},
 
-	reason.IgnoreRule:          {text: "it matches the rule {detail}"},
-	reason.IgnoreFileInvalid:   {text: "the ignore file {path} cannot be used: {detail}"},
-	reason.IgnoredLocally:      {text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it"},
-	reason.PathWithheld:        {text: "it is not installed on this machine, because symlinks and Git directories from the folder's owner could run programs here"},
+	reason.IgnoreRule:        {text: "it matches the rule {detail}"},
+	reason.IgnoreFileInvalid: {text: "the ignore file {path} cannot be used: {detail}"},
+	reason.IgnoredLocally:    {text: "a rule in .lockstep/ignore matches it, so this machine neither sends nor receives it"},
+	reason.PathWithheld: {
+		text: "it is not installed on this machine, because symlinks, Git directories, " +
+			"hooks and database journals from the folder's owner could do harm here",
+	},
 	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
 	reason.Excluded:            {text: "it is excluded on this machine by {detail}"},
 	reason.PathStranded: {

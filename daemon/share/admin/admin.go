@@ -55,6 +55,10 @@ func New(opts Options) *Service { return &Service{opts} }
 func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvitation, error) {
 	const action = "share folder"
 	var none api.ShareInvitation
+	mayChangeFiles := r.Write && !r.UploadOnly
+	if r.AllowHooks && !mayChangeFiles {
+		return none, hooksNeedWriter(action)
+	}
 	if r.WebDAV {
 		return s.addLogin(ctx, r)
 	}
@@ -92,7 +96,7 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 	}
 	cmd := meta.ShareCmd{
 		Op: meta.ShareAdd, Folder: folder.ID, Name: r.Name, Invitation: token.Secret.Hash(),
-		Write: r.Write, Quota: r.Quota, Expires: r.Expires,
+		Write: r.Write, AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	}
 	rand.Read(cmd.ID[:]) // never fails: crypto/rand aborts the process instead
 	share, err := s.commit(ctx, action, cmd)
@@ -104,6 +108,10 @@ func (s *Service) Add(ctx context.Context, r api.ShareAddRequest) (api.ShareInvi
 		invitation.Cause = reason.New(reason.GuestOnlyLoopback)
 	}
 	return invitation, nil
+}
+
+func hooksNeedWriter(action string) error {
+	return reason.Errorf(reason.InvalidRequest, "%s: only a read-write guest or login can be allowed hooks", action)
 }
 
 // onlyLoopback reports whether no address of the members can be reached from another machine.
@@ -137,6 +145,10 @@ func setCommand(r api.ShareSetRequest) meta.ShareCmd {
 	if r.Write != nil {
 		cmd.Set |= meta.SetWrite
 		cmd.Write = *r.Write
+	}
+	if r.AllowHooks != nil {
+		cmd.Set |= meta.SetAllowHooks
+		cmd.AllowHooks = *r.AllowHooks
 	}
 	if r.Quota != nil {
 		cmd.Set |= meta.SetQuota
@@ -219,6 +231,10 @@ func (s *Service) change(ctx context.Context, action, folderName, guest string, 
 	if cmd.Write && share.Kind == meta.ShareLink && !share.UploadOnly {
 		return api.Guest{}, reason.Errorf(reason.InvalidRequest, "%s: a link that shows files cannot change them; make an upload-only link or a login", action)
 	}
+	neverChangesFiles := share.Kind == meta.ShareLink || share.UploadOnly
+	if cmd.AllowHooks && neverChangesFiles {
+		return api.Guest{}, hooksNeedWriter(action)
+	}
 	cmd.ID = share.ID
 	share, err = s.commit(ctx, action, cmd)
 	if err != nil {
@@ -255,7 +271,7 @@ func (s *Service) describe(folder string, share meta.Share) api.Guest {
 		Folder: folder, Name: share.Name, State: api.GuestState(share.State(s.opts.Quorum.LeaderTime()).String()),
 		Accepted: !share.Guest.IsZero(), Write: share.Write, Quota: share.Quota, Used: share.Used, Expires: share.Expires,
 		Created: share.Created, CreatedBy: s.opts.Members.NameInHistory(share.CreatedBy),
-		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly,
+		Kind: kinds[share.Kind], UploadOnly: share.UploadOnly, AllowHooks: share.AllowHooks,
 	}
 	if share.Kind == meta.ShareLink {
 		s.describeLink(&guest, share)

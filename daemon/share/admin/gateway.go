@@ -41,7 +41,8 @@ func (s *Service) addLogin(ctx context.Context, r api.ShareAddRequest) (api.Shar
 		return api.ShareInvitation{}, err
 	}
 	login, password, err := s.addWithSecret(ctx, action, r.Folder, meta.ShareCmd{
-		Kind: meta.ShareLogin, Name: r.Name, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly, Quota: r.Quota, Expires: r.Expires,
+		Kind: meta.ShareLogin, Name: r.Name, Write: r.Write || r.UploadOnly, UploadOnly: r.UploadOnly,
+		AllowHooks: r.AllowHooks, Quota: r.Quota, Expires: r.Expires,
 	})
 	if err != nil {
 		return api.ShareInvitation{}, err

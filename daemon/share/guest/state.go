@@ -202,6 +202,7 @@ func (s *Share) Status() api.AcceptedShare {
 		Owner: now.Grant.Owner, Folder: now.Grant.Folder, Guest: now.Grant.Guest, Write: now.Grant.Write, Trusted: now.Trusted,
 		Expires: now.Grant.Expires, Quota: now.Grant.Quota, Used: now.Grant.Used, Cause: now.cause(), LastContact: now.LastContact,
 	}
+	out.AllowHooks = now.Grant.AllowHooks
 	out.State, _ = now.link()
 	if out.Cause == nil && now.ownerIsFull {
 		out.Cause = &reason.Reason{Code: reason.OwnerOutOfSpace, Folder: now.Name, Nodes: []string{now.Grant.Owner}}
@@ -222,9 +223,13 @@ func (s *Share) setOwnerFull(full bool) {
 // Rights implements folder.GuestPolicy.Rights.
 func (s *Share) Rights() (write bool, room int64) { return s.get().rights() }
 
+// AllowsHooks implements folder.GuestPolicy.AllowsHooks.
+func (s *Share) AllowsHooks() bool { return s.get().Grant.AllowHooks }
+
 // Events holds the functions that Share.Notify calls. They must not block.
 type Events struct {
-	// Changed is called when the result of Status may have changed, and RightsChanged when that of Rights has.
+	// Changed is called when the result of Status may have changed, and RightsChanged when that of Rights
+	// or AllowsHooks has.
 	Changed, RightsChanged func()
 	// Connected is called when content that was missing may have become available.
 	Connected func()
@@ -237,7 +242,8 @@ func (s *Share) Notify(ctx context.Context, events Events) error {
 		now, changed := s.watch()
 		events.Changed()
 		wrote, hadRoom := before.rights()
-		if write, room := now.rights(); write != wrote || room != hadRoom {
+		write, room := now.rights()
+		if write != wrote || room != hadRoom || now.Grant.AllowHooks != before.Grant.AllowHooks {
 			events.RightsChanged()
 		}
 		if now.client != nil && now.client != before.client {

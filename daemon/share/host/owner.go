@@ -137,7 +137,7 @@ func (s *Server) grantOf(v *meta.View, share meta.Share) (protocol.Grant, error)
 	}
 	return protocol.Grant{
 		Folder: folder.Name, Guest: share.Name, Owner: s.opts.Members.NameInHistory(share.CreatedBy),
-		Write: share.Write, Expires: share.Expires, Quota: share.Quota, Used: share.Used,
+		Write: share.Write, AllowHooks: share.AllowHooks, Expires: share.Expires, Quota: share.Quota, Used: share.Used,
 		Members: s.contacts(protocol.MaxContacts, addrbook.MaxAddresses),
 	}, nil
 }

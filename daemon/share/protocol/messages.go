@@ -50,6 +50,8 @@ type Grant struct {
 	// Owner is the name of the machine that created the share.
 	Owner string `codec:"owner,omitempty"`
 	Write bool   `codec:"write,omitempty"`
+	// AllowHooks is true if the guest may send hooks and settings that run code.
+	AllowHooks bool `codec:"allow_hooks,omitempty"`
 	// Expires is zero if the share does not expire.
 	Expires time.Time `codec:"expires,omitempty"`
 	// Quota and Used are in bytes. A Quota of 0 is unlimited.
@@ -221,7 +223,7 @@ const (
 	Diverged  Code = "diverged"
 	ReadOnly  Code = "read_only"
 	OverQuota Code = "over_quota"
-	// Forbidden means that a save changes a symlink, an ignore file or a Git directory.
+	// Forbidden means that a save changes a path that is closed to the guest, such as a symlink or a hook.
 	Forbidden Code = "forbidden"
 	// NotVisible means that a request names a version or content that the guest cannot see or that is gone.
 	NotVisible Code = "not_visible"

@@ -47,6 +47,7 @@ func refuse(code protocol.Code) error { return &protocol.Refusal{Code: code} }
 // spare the member from receiving content in vain.
 type planner struct {
 	*plan
+	paths    meta.GuestPaths
 	versions *meta.VersionFinder
 	entries  *history.Tree
 	dirs     map[entry.ID]entry.Location // where the save puts directories
@@ -60,8 +61,8 @@ func makePlan(ctx context.Context, v *meta.View, share meta.Share, save protocol
 		return nil, refuse(protocol.Invalid)
 	}
 	p := planner{
-		plan:     &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
-		versions: v.VisibleVersions(share), entries: v.Entries(share.Folder),
+		plan:  &plan{copies: make(map[chunks.File]bool), room: 2 * maxSaveBytes},
+		paths: share.Paths(), versions: v.VisibleVersions(share), entries: v.Entries(share.Folder),
 		dirs: make(map[entry.ID]entry.Location), bases: make(map[entry.ID]bool),
 	}
 	p.cmd = meta.GuestCommitCmd{Share: share.ID, Guest: share.Guest, Save: save.ID}
@@ -137,7 +138,7 @@ func (p *planner) checkPath(change entry.Change, upload bool) error {
 	if !change.New.Exists() {
 		return nil
 	}
-	if path := p.pathOf(change.New.Location); !meta.GuestMayChange(path, change.New.Kind) {
+	if path := p.pathOf(change.New.Location); !p.paths.MayChange(path, change.New.Kind) {
 		return forbidden(path)
 	}
 	return nil

@@ -336,6 +336,7 @@ func (r *Receiver) propose(ctx context.Context, g *guest, cmd meta.GuestCommitCm
 	if err := r.opts.WaitLeader(ctx); err != nil {
 		return err
 	}
+	cmd.CheckNames = true
 	sequence, err := r.opts.Proposer.Submit(ctx, cmd)
 	if err != nil {
 		return err

@@ -64,6 +64,8 @@ func (g *guest) rights() (write bool, room int64) {
 	return s.Write, max(s.Quota-s.Used, 0)
 }
 
+func (g *guest) allowsHooks() bool { return g.share.Load().AllowHooks }
+
 // follow reads the feed to its end. The caller holds the owner's mu.
 func (g *guest) follow() {
 	v := g.owner.leader.View()
@@ -87,6 +89,7 @@ func (g *guest) propose(env meta.Envelope, body meta.Body) meta.Outcome {
 	isNext := value(v.Lane(env.Node, env.Lane)).Last+1 == env.Sequence
 	if len(save.Changes) > 0 && isNext {
 		cmd := meta.GuestCommitCmd{Share: meta.ShareID{1}, Guest: env.Node, Save: save.ID(), Changes: save.Changes}
+		cmd.CheckNames = true
 		for _, c := range save.Changes {
 			cmd.Charge += meta.GuestChangeOverhead
 			if c.New.Content != c.Old.Content {
@@ -109,6 +112,8 @@ func (n *node) guestCommand(name string, args []string) bool {
 		n.options.Guest.Trusted = true
 	case "reader", "writer":
 		n.setRights(meta.ShareCmd{Set: meta.SetWrite, Write: name == "writer"})
+	case "hooks":
+		n.setRights(meta.ShareCmd{Set: meta.SetAllowHooks, AllowHooks: true})
 	case "room":
 		quota := n.guest.share.Load().Used + value(strconv.ParseInt(args[0], 10, 64))
 		n.setRights(meta.ShareCmd{Set: meta.SetQuota, Quota: quota})
@@ -141,7 +146,7 @@ func (n *node) setRights(cmd meta.ShareCmd) {
 func (n *node) becomeGuest() {
 	n.guest = n.cluster.invite(n.options.Self)
 	n.options.Machine = n.guest.home.leader
-	n.options.Guest = &folder.GuestPolicy{Rights: n.guest.rights}
+	n.options.Guest = &folder.GuestPolicy{Rights: n.guest.rights, AllowsHooks: n.guest.allowsHooks}
 	n.options.HasLeader = nil // Its private log always has one.
 }
 

@@ -352,7 +352,7 @@ func (p *pass) advanceItem(it *item) {
 			in.admit(it)
 		}
 	case parkedCauses[wait] != nil:
-		in.setState(it, parked, parkedCauses[wait])
+		in.setState(it, parked, parkedCause(wait, it.Path))
 	default:
 		in.setState(it, delayed, nil)
 	}

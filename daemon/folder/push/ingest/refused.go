@@ -6,12 +6,31 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // IsRefusal reports whether cause is one of those in Status.Refused.
 func IsRefusal(cause *reason.Reason) bool {
 	return cause.Is(reason.GuestMayNotChange) || cause.Is(reason.ExceedsQuota) ||
-		cause.Is(reason.OwnerRefused) || cause.Is(reason.PrivateEdit)
+		cause.Is(reason.OwnerRefused) || cause.Is(reason.PrivateEdit) ||
+		cause.Is(reason.HookNotAllowed) || cause.Is(reason.NamedLikeSidecar)
+}
+
+var (
+	hookCause    = reason.New(reason.HookNotAllowed)
+	sidecarCause = reason.New(reason.NamedLikeSidecar)
+)
+
+// parkedCause is like parkedCauses, but tells apart the forbidden paths that have a remedy of their own.
+func parkedCause(wait reconcile.Reason, p id.Path) *reason.Reason {
+	switch {
+	case wait != reconcile.Forbidden:
+	case meta.HasSidecarName(p):
+		return sidecarCause
+	case meta.IsHookPath(p):
+		return hookCause
+	}
+	return parkedCauses[wait]
 }
 
 // SetReceiveOnly changes Options.ReceiveOnly. No Subtree may be in use.

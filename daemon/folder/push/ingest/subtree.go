@@ -222,7 +222,7 @@ func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, erro
 // checkRefused fails if a plan leaves out a change that must not be sent.
 func checkRefused(plan reconcile.LocalPlan) error {
 	for p, wait := range plan.Waiting {
-		if cause := parkedCauses[wait]; IsRefusal(cause) {
+		if cause := parkedCause(wait, p); IsRefusal(cause) {
 			return fmt.Errorf("send %q: %w", string(p), reason.Because(reason.Failed, cause))
 		}
 	}

@@ -81,7 +81,7 @@ func (a *Adopter) continueShare() error {
 // mayBeOutdated reports whether an item is of a kind that setOutdatedAside moves. Ignore files stay,
 // because they may protect other files.
 func (a *Adopter) mayBeOutdated(it *item) bool {
-	if !a.continues || it.ignored || !meta.GuestMayChange(it.path, it.row.Kind) {
+	if !a.continues || it.ignored || !(meta.GuestPaths{}).MayChange(it.path, it.row.Kind) {
 		return false
 	}
 	return !sqlite.HasLog(a.fs, it.path, it.row.Stat)

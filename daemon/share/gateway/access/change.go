@@ -129,7 +129,8 @@ func (a *Access) Add(ctx context.Context, name string, size int64, data io.Reade
 	if !isOneName || len(name) > maxAddedName {
 		return pathError(reason.DriveInvalidPath, id.Path(name))
 	}
-	if !meta.GuestMayChange(id.Path(name), entry.File) { // With a suffix it would pass, and show that the file exists.
+	// The name is judged before it gets a number. With one it would pass, and show that the file exists.
+	if !a.share.Paths().MayChange(id.Path(name), entry.File) {
 		return errProtected
 	}
 	var dir id.Path
@@ -160,7 +161,11 @@ func (m *memory) reserveName(s *sight, name string) string {
 		extension = ""
 	}
 	stem := strings.TrimSuffix(name, extension)
-	for number := 2; m.adding[name] || s.child(s.root, name).IsLive(); number++ {
+	isTaken := func(name string) bool {
+		at := entry.Location{Parent: s.root.ID, Name: name}
+		return m.adding[name] || s.child(s.root, name).IsLive() || meta.MakesSidecar(s.tree, at, entry.File)
+	}
+	for number := 2; isTaken(name); number++ {
 		suffix := fmt.Sprint(number)
 		if number > numberedNames {
 			suffix = strings.ToLower(rand.Text()[:randomSuffix])
@@ -339,7 +344,7 @@ func (s *sight) checkPlanned(change entry.Change) error {
 			continue
 		}
 		p := s.tree.Path(value.Parent).Join(value.Name)
-		if !meta.GuestMayChangeIn(s.tree, p, value.Kind) {
+		if !s.share.Paths().MayChangeIn(s.tree, p, value.Kind) {
 			return errProtected
 		}
 		if !s.share.Contains(value.Parent, s.tree.Head) {

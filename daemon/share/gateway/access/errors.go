@@ -33,8 +33,11 @@ var (
 
 // Failures for a share that lacks the right to do something.
 var (
-	errForbidden  = forbidden("This login or link may not make this change.")
-	errProtected  = forbidden("Ignore files, Git directories and symbolic links cannot be changed from here. That can also keep the directory around them from being moved, copied or deleted.")
+	errForbidden = forbidden("This login or link may not make this change.")
+	errProtected = forbidden("Ignore files, Git directories and symbolic links cannot be changed from here. " +
+		"Nor can files named like part of a database (ending in -wal, -shm or -journal) or, unless the owner " +
+		"allows it, hooks and settings that run code (such as .vscode). " +
+		"That can also keep the directory around them from being moved, copied or deleted.")
 	errSymlink    = forbidden("Symbolic links cannot be created or replaced from here.")
 	errNoDownload = forbidden("This login can only upload, so it cannot download files.")
 	errOnlyAdds   = forbidden("This login can only upload, so it cannot delete or copy files.")
@@ -60,6 +63,9 @@ var driveErrors = map[reason.Code]*publicError{
 	reason.DriveUnavailable:  {http.StatusServiceUnavailable, "The file is on a machine that cannot be reached. Try again later."},
 	reason.InvalidRequest:    {http.StatusBadRequest, "The request is not valid."},
 }
+
+// IsProtected reports whether err means that the share may not use a name.
+func IsProtected(err error) bool { return errors.Is(err, errProtected) }
 
 // HTTPStatus returns the status for an error of this package. It is 500 for one that should be logged.
 func HTTPStatus(err error) int { return public(err).status }

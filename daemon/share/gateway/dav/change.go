@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -17,7 +18,8 @@ import (
 const maxDroppedBytes = 32 << 20
 
 // isDesktopMetadata reports whether macOS or Windows writes path of its own accord. Their file managers give up
-// a whole copy if they cannot, so such a file is dropped silently if the folder ignores it. No other file ever is.
+// a whole copy if they cannot, so such a file is dropped silently if the folder ignores it or the login may not
+// create it. No other file ever is.
 func isDesktopMetadata(path id.Path) bool {
 	switch path.Base() {
 	case ".DS_Store", "Thumbs.db", "desktop.ini":
@@ -50,10 +52,12 @@ func (c *call) put(target *api.DriveEntry) error {
 	}
 	body := &upload{body: c.r.Body, atEnd: c.checkMatchAgain}
 	saved, err := c.login.Change(c.r.Context(), change, body)
+	mayNotCreate := target == nil && access.IsProtected(err)
+	isUnwanted := mayNotCreate || hasCode(err, reason.DriveIgnored)
 	switch {
 	case body.failure != nil:
 		return body.failure
-	case hasCode(err, reason.DriveIgnored) && isDesktopMetadata(c.path):
+	case isUnwanted && isDesktopMetadata(c.path):
 		return c.dropUpload()
 	case hasCode(err, reason.DriveExists) && change.Exclusive:
 		return errPrecondition

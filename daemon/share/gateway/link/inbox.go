@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/archive"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // maxFilesPerRequest limits one submission of the form.
@@ -84,7 +87,11 @@ func uploadName(given string) string {
 	base := given[strings.LastIndexAny(given, `/\`)+1:]
 	name := archive.SafeName(display(base))
 	if strings.HasPrefix(name, ".") {
-		return "_" + name
+		name = "_" + name
+	}
+	// A visitor cannot be expected to know that "travel-journal" looks like part of a database.
+	if !(meta.GuestPaths{}).MayChange(id.Path(name), entry.File) {
+		name += "_"
 	}
 	return name
 }

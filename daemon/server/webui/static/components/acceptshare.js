@@ -38,7 +38,7 @@ export function AcceptShareDialog({ invitation = "" }) {
     <${Field} label="Paths to sync" placeholder="Everything" ...${control("only")} />
     <label class="check">
       <input type="checkbox" checked=${form.trust} onChange=${() => setForm({ ...form, trust: !form.trust })} />
-      Trust the owner and its guests with symbolic links, executable bits and Git directories, which can run programs as you
+      Trust the owner and its guests with symbolic links, executable bits, hooks and Git directories, which can run programs as you
     </label>`;
   const question =
     preview &&

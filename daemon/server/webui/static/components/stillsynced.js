@@ -56,7 +56,7 @@ export function Withheld({ status, name }) {
   const more = folder.withheld - folder.withheld_paths.length;
   return html`<details class="muted">
     <summary>${count(folder.withheld, "path")} not installed here</summary>
-    <p>The owner's symlinks and Git directories could run programs on this machine.</p>
+    <p>The owner's symlinks, Git directories, hooks and database journals could do harm on this machine.</p>
     <ul class="changes scroll" tabindex="0" aria-label="Paths that are not installed">
       ${folder.withheld_paths.map((path) => html`<li><span>${display(path)}</span></li>`)}
       ${more > 0 && html`<li>and ${number(more)} more</li>`}

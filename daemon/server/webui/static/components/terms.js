@@ -10,14 +10,16 @@ export const usage = ({ used, quota }) => (quota ? `${bytes(used)} of ${bytes(qu
 /** termsOf returns the values of TermsFields for a share, or the defaults. */
 export const termsOf = (share) => ({
   access: share?.upload_only ? "upload" : share?.write ? "write" : "read",
+  hooks: Boolean(share?.allow_hooks),
   quota: share?.quota ? `${Number((share.quota / GIB).toPrecision(4))}` : "",
   expires: share?.expires ? inputTime(share.expires) : "",
 });
 
 /** requestOf is the inverse of termsOf. */
-export const requestOf = ({ access, quota, expires }) => ({
+export const requestOf = ({ access, hooks, quota, expires }) => ({
   write: access !== "read",
   upload_only: access === "upload",
+  allow_hooks: access === "write" && hooks,
   quota: access === "read" ? 0 : Math.ceil(Number(quota) * GIB),
   expires: expires ? new Date(expires).toISOString() : undefined,
 });
@@ -27,7 +29,12 @@ export const readOrWrite = { read: "Read only", write: "Read and write" };
 /** TermsFields edits the result of termsOf. choices names the kinds of access, or is null if there is no choice. */
 export function TermsFields({ terms, onTerms, choices = readOrWrite }) {
   const control = (key) => ({ value: terms[key], onValue: (value) => onTerms({ ...terms, [key]: value }) });
+  const hooks = html`<label class="check">
+    <input type="checkbox" checked=${terms.hooks} onChange=${() => onTerms({ ...terms, hooks: !terms.hooks })} />
+    Allow hooks and settings such as .husky and .vscode, which can run programs as you
+  </label>`;
   return html`${choices && html`<${Field} label="Access" options=${choices} ...${control("access")} />`}
+    ${terms.access === "write" && hooks}
     ${terms.access !== "read" && html`<${Field} label="Quota in GiB" type="number" min="0.000000001" max="1000000" step="any" placeholder="No limit" ...${control("quota")} help="It counts all that is ever added, because history keeps it." />`}
     <${Field} label="Share ends" type="datetime-local" max="2200-01-01T00:00" ...${control("expires")} help="Leave it empty to share until you revoke it." />`;
 }

@@ -20,6 +20,7 @@ export function Sharing({ folder }) {
 function Terms({ share }) {
   const facts = [
     accessName(share),
+    share.allow_hooks && "Hooks allowed",
     share.write && usage(share),
     share.expires && `Until ${dateTime(share.expires)}`,
     share.state === "connected" ? "Connected" : share.last_contact && `Last contact ${dateTime(share.last_contact)}`,
@@ -32,7 +33,7 @@ function Terms({ share }) {
         ${" "}The owner sees nothing of your other folders.
       </p>
       <p>
-        ${share.trusted ? "You trust the owner, so symbolic links, executable bits and Git directories are installed here." : "Symbolic links, executable bits and Git directories are not installed here, because they could run programs."}
+        ${share.trusted ? "You trust the owner, so symbolic links, executable bits, hooks and Git directories are installed here." : "Symbolic links, executable bits, hooks and Git directories are not installed here, because they could run programs."}
       </p>
     </div>
   <//>`;
@@ -97,6 +98,7 @@ function GuestRow({ guest, changed }) {
   const facts = [
     kind === "link" && placeOf(guest),
     guest.upload_only ? "Upload only" : accessName(guest),
+    guest.allow_hooks && "Hooks allowed",
     (guest.write || guest.used > 0) && usage(guest),
     guest.expires && `Until ${dateTime(guest.expires)}`,
     state === "invited" && `Can accept until ${dateTime(guest.accept_by)}`,
@@ -166,11 +168,12 @@ function ChangeDialog({ folder, guest, changed }) {
   const edited = (key) => terms[key] !== before[key];
   async function save() {
     // The fields round their values, so send only those that were edited.
-    const { write, quota, expires } = requestOf(terms);
+    const { write, allow_hooks, quota, expires } = requestOf(terms);
     await call("share/set", {
       folder,
       name: guest.name,
       ...(edited("access") && { write }),
+      ...((edited("access") || edited("hooks")) && { allow_hooks }),
       ...(edited("quota") && { quota }),
       ...(edited("expires") && { expires, never_expires: !expires }),
     });
