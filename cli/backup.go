@@ -249,7 +249,7 @@ To get a folder's files back, start the daemon and run
 	}
 	n.flags(cmd, "name")
 	f := cmd.Flags()
-	f.StringVar(&o.Token, "join", "", "join with a `TOKEN` from \"lockstep invite\"")
+	f.StringVar(&o.Token, "join", "", "join with a `TOKEN` from \"lockstep invite\", or - to read it")
 	f.BoolVar(&o.Alone, "i-know-the-others-are-gone", false, "continue as the cluster's only machine")
 	f.BoolVar(&o.Partial, "partial", false, "restore the intact parts of a damaged backup")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only verify the backup")
@@ -259,6 +259,12 @@ To get a folder's files back, start the daemon and run
 func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOptions) (err error) {
 	if o.Token != "" && o.Alone {
 		return badUsage("restore-backup: --join cannot be combined with --i-know-the-others-are-gone")
+	}
+	if o.Token == "-" && name == "-" {
+		return badUsage("restore-backup: the backup and the token cannot both come from standard input")
+	}
+	if o.Token, err = a.prompt.token(ctx, o.Token); err != nil {
+		return err
 	}
 	if o.Home, err = a.env.home(); err != nil {
 		return err

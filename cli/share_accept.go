@@ -29,8 +29,11 @@ and starts it in the background. The owner sees nothing of your other folders.
 Files that are already in PATH are sent to the owner as soon as you may write to
 the folder. You are asked first; without a terminal, you must pass --yes.
 
-The owner's symlinks, executable bits and Git directories can run programs as
-you, so they are installed only with --trust.
+The owner's symlinks, executable bits, Git directories and hooks, such as .envrc
+and .vscode, can run programs as you, so they are installed only with --trust.
+The same goes for files that are named like a database's journal.
+
+` + tokenHelp + `
 
 To give the folder up, run "lockstep folder rm". Its files stay.`,
 		Example: "  lockstep share accept TOKEN ~/photos",
@@ -40,7 +43,7 @@ To give the folder up, run "lockstep folder rm". Its files stay.`,
 	f := cmd.Flags()
 	f.StringVar(&c.request.Name, "name", "", "`NAME` of the folder here (default: the owner's name for it)")
 	f.StringVar(&c.request.Only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
-	f.BoolVar(&c.request.Trust, "trust", false, "install symlinks, executable bits and Git directories")
+	f.BoolVar(&c.request.Trust, "trust", false, "install symlinks, executable bits, hooks and Git directories")
 	f.BoolVarP(&a.prompt.yes, "yes", "y", false, "do not ask before sending the files that PATH has")
 	c.machine.flags(cmd, "node-name")
 	return cmd
@@ -58,6 +61,10 @@ type shareAcceptor struct {
 }
 
 func (c *shareAcceptor) run(ctx context.Context, token, path string) error {
+	token, err := c.app.prompt.token(ctx, token)
+	if err != nil {
+		return err
+	}
 	if err := c.prepare(token, path); err != nil {
 		return err
 	}

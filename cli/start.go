@@ -78,6 +78,8 @@ in another cluster, joins as a new member. Its folders are merged with those of
 the same name, and its earlier history moves to a separate home directory.
 On a terminal, you are asked before folders are shared with another cluster.
 
+` + tokenHelp + `
+
 The exit code is 4 if too few of the cluster's machines are online. Run the same
 command again when they are back.`,
 		Args: cobra.ExactArgs(1),
@@ -91,6 +93,9 @@ command again when they are back.`,
 func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	home, err := a.env.home()
 	if err != nil {
+		return err
+	}
+	if token, err = a.prompt.token(ctx, token); err != nil {
 		return err
 	}
 	if hasNode(home) {

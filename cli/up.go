@@ -40,6 +40,8 @@ folder to sync. See "lockstep folder add --help" for what happens to files that
 are already in PATH. This also works if you have already run "lockstep up" here;
 see "lockstep join --help".
 
+` + tokenHelp + `
+
 If there is no --name and the cluster has no folder named like PATH, you are
 asked which folder it is. Without a terminal, --join lists the choices instead.
 
@@ -60,7 +62,7 @@ that Lockstep may not write, such as a camera's card, needs --mode send.`,
 	a.prompt.yesFlag(cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the daemon in the background")
-	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine")
+	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine, or - to read it")
 	f.StringVar(&o.folder, "name", "", "name of the `FOLDER` (default: the directory name)")
 	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	f.StringVar(&o.only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
@@ -116,6 +118,9 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 		return err
 	}
 	if err := node.CheckFormat(home); err != nil {
+		return err
+	}
+	if o.token, err = a.prompt.token(ctx, o.token); err != nil {
 		return err
 	}
 	u := &upCommand{app: a, svc: a.daemon.serviceAt(home), opts: o, state: upState{home: home}}
