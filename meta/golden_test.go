@@ -67,6 +67,8 @@ func goldenCommands() []Command {
 		ShareCmd{Op: ShareAdd, ID: ShareID{5}, Kind: ShareLink, UploadOnly: true, Root: entry.ID{1}, Revision: 7},
 		ShareCmd{Op: ShareSet, ID: ShareID{5}, Set: SetAllowHooks, AllowHooks: true},
 		GuestCommitCmd{Share: ShareID{5}, Guest: nodeC, Changes: fresh(put("f", Base{}, big)), CheckNames: true},
+		NodeCmd{Op: NodeAdmitCopy, Record: rec, Old: nodeC},
+		NodeCmd{Op: NodeAdmit, Record: rec, Invite: h, Old: nodeC},
 	}
 }
 
