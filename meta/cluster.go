@@ -9,9 +9,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
+// MaxAddress is the maximum length of NodeRecord.Address in bytes.
+const MaxAddress = 256
+
 // Limits on member and folder records.
 const (
-	maxAddress     = 256
 	maxSignature   = 256
 	maxOptions     = 64
 	maxOptionName  = 64
@@ -130,8 +132,8 @@ func (r NodeRecord) check() string {
 	switch {
 	case id.CheckName(r.Name) != nil:
 		return id.CheckName(r.Name).Error()
-	case len(r.Address) > maxAddress:
-		return fmt.Sprintf("address exceeds %d bytes", maxAddress)
+	case len(r.Address) > MaxAddress:
+		return fmt.Sprintf("address exceeds %d bytes", MaxAddress)
 	case len(r.Signature) > maxSignature:
 		return fmt.Sprintf("signature exceeds %d bytes", maxSignature)
 	case r.Role > RoleLearner:
@@ -280,15 +282,11 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 // readmit admits the new key of a removed machine, which continues the lanes of its key c.Old. That key is
 // not a member even for a moment, because a thief may have it too.
 func (t *txn) readmit(e logEntry, c NodeCmd, inv Invite) (Outcome, error) {
-	_, member, err := reader{t}.node(c.Old)
+	names, err := (&View{d: reader{t}}).MemberNames()
 	if err != nil {
 		return Outcome{}, err
 	}
-	_, lost, err := t.lostNode(c.Old)
-	if err != nil {
-		return Outcome{}, err
-	}
-	if member || lost || c.Old == c.Record.ID {
+	if _, inUse := names[c.Old]; inUse || c.Old == c.Record.ID {
 		return refused("the old key has not been removed"), nil
 	}
 	out, err := t.addMember(e, c.Record, inv)

@@ -111,7 +111,7 @@ func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 		return err
 	}
 	if !r.Old.IsZero() {
-		return checkNewKey(v, node)
+		return checkReturn(v, node, r.Old)
 	}
 	return nil
 }
@@ -158,6 +158,18 @@ func checkReplacement(v *meta.View, next, old id.Node) error {
 	}
 	if !member && !lost {
 		return join.ErrRemoved
+	}
+	return checkNewKey(v, next)
+}
+
+// checkReturn returns an error unless old has been removed and next is a new key.
+func checkReturn(v *meta.View, next, old id.Node) error {
+	names, err := v.MemberNames()
+	if err != nil {
+		return err
+	}
+	if _, inUse := names[old]; inUse || old == next {
+		return fmt.Errorf("%w: the old key has not been removed", join.ErrBadRequest)
 	}
 	return checkNewKey(v, next)
 }

@@ -317,6 +317,13 @@ func TestReturningDoesNotReviveTheOldKey(t *testing.T) {
 	d.admit(old, "laptop")
 	d.remove(old)
 	token := d.invite()
+	d.expectNoEffect("a token holder's invalid requests", func() {
+		secret := id.Digest(token.Secret)
+		d.ask(thief, fields{"secret": secret, "advertise": strings.Repeat("a", meta.MaxAddress-1) + ":1"})
+		for _, proof := range d.signatures(thief, thief.ID()) {
+			d.ask(thief, fields{"secret": secret, "old": thief.ID(), "proof": proof})
+		}
+	})
 	for range 2 { // The first response may be lost.
 		d.must(join.Return(d.ctx, old, next, token, "laptop", "127.0.0.1:1"))
 	}

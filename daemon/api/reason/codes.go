@@ -512,6 +512,7 @@ const (
 const (
 	SinceUndone          Code = "since_undone"
 	SinceRevoked         Code = "since_revoked"
+	SinceMachineRemoved  Code = "since_machine_removed"
 	SincePolicyRestored  Code = "since_policy_restored"
 	SinceTagMoved        Code = "since_tag_moved"
 	SinceOthersCommitted Code = "since_others_committed"

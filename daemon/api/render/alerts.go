@@ -103,8 +103,9 @@ var alertMessages = table{
 		hint: "if you do not trust that machine, find its saves in `lockstep log {folder}` and take each back, starting with `lockstep undo {folder}@{revision}`",
 	},
 
-	reason.SinceUndone:  {text: "that has since been undone"},
-	reason.SinceRevoked: {text: "it has since been revoked, but may have been used"},
+	reason.SinceUndone:         {text: "that has since been undone"},
+	reason.SinceMachineRemoved: {text: "that machine has since been removed"},
+	reason.SinceRevoked:        {text: "it has since been revoked, but may have been used"},
 	reason.SincePolicyRestored: {
 		text: "the policy has since been put back",
 		hint: "see `lockstep checkpoints` for anything that was pruned meanwhile",

@@ -245,6 +245,9 @@ func (w wireRequest) decode() (AdmitRequest, error) {
 			return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 		}
 	}
+	if len(w.Advertise) > meta.MaxAddress {
+		return AdmitRequest{}, fmt.Errorf("%w: the address exceeds %d bytes", ErrBadRequest, meta.MaxAddress)
+	}
 	if err := addrbook.Check(w.Advertise); err != nil {
 		return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 	}

@@ -212,7 +212,7 @@ func (j *Joiner) returnToCluster(ctx context.Context, a joinAttempt, r api.JoinR
 		return j.rejoinThrough(a.token.Members(), "the cluster was recovered without this machine")
 	case st.Member && st.Recoveries < a.recoveries: // this node recovered, and the cluster carried on
 		return j.rejoinThrough(a.token.Members(), "you chose to continue with the cluster that invited it")
-	case st.Former && !st.Replaced && st.Recoveries > a.recoveries:
+	case st.Former && !st.Replaced && st.Recoveries > 0: // Both sides may have recovered, so equal counts prove nothing.
 		return j.returnAfterRecovery(ctx, a)
 	case !st.Member:
 		return j.joinAsNew(ctx, a, r)

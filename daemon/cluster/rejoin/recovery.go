@@ -293,7 +293,8 @@ func (n *stoppedNode) Recover(_ context.Context, r api.RecoverRequest) (api.Reco
 		return api.RecoverResult{}, n.Why()
 	}
 	res := api.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
-	res.OthersRemoved = r.RemoveOthers || n.notice().Is(reason.StoppedRemoved)
+	// A node that waits to rejoin has an outdated state, such as a backup's, which may lack a removal.
+	res.OthersRemoved = r.RemoveOthers || n.remedy == cluster.Rejoin || n.notice().Is(reason.StoppedRemoved)
 	if r.DryRun {
 		return res, nil
 	}

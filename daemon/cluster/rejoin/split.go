@@ -3,6 +3,7 @@ package rejoin
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -40,6 +41,12 @@ func (j *Joiner) returnAfterRecovery(ctx context.Context, a joinAttempt) (none a
 	next, err := Begin(j.home, why)
 	if err != nil {
 		return none, err
+	}
+	// A key that was pending before any invite is on the same backups as the one that was shut out.
+	if _, err := os.Lstat(contactsFile(j.home)); wasPending && err != nil {
+		if next, err = renewPendingKey(j.home); err != nil {
+			return none, err
+		}
 	}
 	if err := home.WriteJSON(contactsFile(j.home), a.token.Members()); err != nil {
 		return none, err

@@ -17,8 +17,8 @@ type admissionsSeen struct {
 	Keys    map[id.Node]bool `json:"keys"`
 }
 
-// pastAdmissions returns the admissions in v, for a node that has just joined and does not report them.
-func pastAdmissions(v *meta.View) (admissionsSeen, error) {
+// pastAdmissions returns the admissions in v that the node self does not report, because it has just joined.
+func pastAdmissions(v *meta.View, self id.Node) (admissionsSeen, error) {
 	info, err := v.Cluster()
 	if err != nil {
 		return admissionsSeen{}, err
@@ -27,6 +27,9 @@ func pastAdmissions(v *meta.View) (admissionsSeen, error) {
 	seen := admissionsSeen{Cluster: info.ID, Keys: make(map[id.Node]bool)}
 	for _, a := range all {
 		seen.Keys[a.Key] = true
+	}
+	if seen.Keys[self] { // It was restored from a backup, and cannot tell which of them it had reported.
+		seen.Keys = map[id.Node]bool{self: true}
 	}
 	return seen, err
 }
@@ -51,7 +54,7 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 	seen := &s.state.Admissions
 	if seen.Cluster != info.ID && !seen.Cluster.IsZero() { // The node has joined another cluster.
 		s.dirty = true
-		*seen, err = pastAdmissions(v)
+		*seen, err = pastAdmissions(v, s.opts.Self)
 		return err
 	}
 	if seen.Keys == nil {
@@ -70,9 +73,19 @@ func (s *Service) reportAdmissions(v *meta.View) error {
 			cause.Time = s.opts.Now()
 		}
 		seen.Keys[a.Key] = true
-		s.add(alert{Cause: cause})
+		s.add(alert{Author: a.Key, Cause: cause})
 	}
 	return nil
+}
+
+// sinceAdmission is like since for an alert about an admission. Its hint would otherwise remove whichever
+// machine has the name now.
+func (a alert) sinceAdmission(v *meta.View) (*reason.Reason, error) {
+	names, err := v.MemberNames()
+	if _, hasAccess := names[a.Author]; err != nil || hasAccess {
+		return nil, err
+	}
+	return reason.New(reason.SinceMachineRemoved), nil
 }
 
 // describeAdmission returns the cause of the alert for a. Machines have their present names, since the hint uses them.

@@ -221,7 +221,7 @@ func (s *Service) start(v *meta.View) (started bool, err error) {
 			return false, err
 		}
 	}
-	if s.state.Admissions, err = pastAdmissions(v); err != nil {
+	if s.state.Admissions, err = pastAdmissions(v, s.opts.Self); err != nil {
 		return false, err
 	}
 	s.state.Started = true

@@ -201,7 +201,7 @@ func TestActions(t *testing.T) {
 		{"copy that is gone again", nothing, func(w *world) {
 			admitCopy(w)
 			w.command(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: id.Node{0xd}}})
-		}, `"clone" joined without an invite`, false},
+		}, "that machine has since been removed", false},
 		{"earlier copy", admitCopy, nothing, "", false},
 		{"new key", nothing, func(w *world) {
 			w.command(meta.NodeCmd{Op: meta.NodeReplace, Old: nodeC, Record: meta.NodeRecord{ID: id.Node{0xd}}})

@@ -22,7 +22,7 @@ const (
 type alert struct {
 	ID     uint64        `json:"id"`
 	Folder id.Folder     `json:"folder,omitzero"`
-	Author id.Node       `json:"author,omitzero"` // only for a mass rewrite
+	Author id.Node       `json:"author,omitzero"` // of a mass rewrite, or the key that was admitted
 	Cause  reason.Reason `json:"cause"`
 	Urgent bool          `json:"urgent,omitempty"`
 	// Index is that of the log entry with the action, if that is known.

@@ -11,6 +11,8 @@ import (
 // while the alert's own hint is right.
 func (a alert) since(v *meta.View) (*reason.Reason, error) {
 	switch a.Cause.Code {
+	case reason.CopyJoined, reason.KeyReplaced:
+		return a.sinceAdmission(v)
 	case reason.FilesRewritten, reason.GuestDeletedFiles, reason.MountDeletedFiles, reason.TagDeleted, reason.RetentionShortened,
 		reason.CopiesLowered, reason.RemovedEverywhere, reason.FolderShared, reason.LoginAdded, reason.LinkAdded, reason.AccessAdded:
 	default:
