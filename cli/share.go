@@ -151,14 +151,16 @@ func explainInvitation(inv api.ShareInvitation) string {
 	}
 	say("%s will see the files that %s has now, all later versions, and the names and addresses of your machines", inv.Name, inv.Folder)
 	say("%s will not see your other folders, earlier versions, files that are already deleted, or ignored files that have never synced", inv.Name)
+	accept := "lockstep share accept TOKEN PATH"
 	if inv.AllowHooks {
 		say("%s can run programs on your machines through hooks, and must accept with --trust to sync them", inv.Name)
+		accept += " --trust"
 	}
 	if inv.Notice != "" {
 		wrapPhrase(&sb, "warning: ", 2, oneLine(inv.Notice))
 	}
 	say("send this invitation privately; it works once, until %s", formatTime(inv.AcceptBy))
-	say("on the guest's machine, run: lockstep share accept TOKEN PATH")
+	say("on the guest's machine, run: %s", accept)
 	return sb.String()
 }
 
@@ -275,6 +277,10 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	setsExpiry := r.NeverExpires || !r.Expires.IsZero()
 	if setsExpiry && g.Kind == api.ShareKindLink && g.State == api.GuestActive {
 		fmt.Fprintln(a.out.stdout, "its URL stays the same, and works again if it had expired")
+	}
+	if r.AllowHooks != nil && g.AllowHooks && g.Accepted && !isLoginOrLink(g) {
+		fmt.Fprintf(a.out.stdout, "hooks sync only if %s accepted with --trust; if not, run `lockstep share rm %s %s` and invite %[1]s again with --write --allow-hooks\n",
+			g.Name, g.Folder, g.Name)
 	}
 	if r.Write != nil && g.Write && g.Accepted && !isLoginOrLink(g) {
 		fmt.Fprintf(a.out.stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)

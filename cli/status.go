@@ -341,6 +341,7 @@ func writeFolderDetails(w *strings.Builder, f api.FolderStatus) {
 		if more := f.Withheld - len(f.WithheldPaths); more > 0 {
 			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
 		}
+		fmt.Fprintln(w, "  to get them, ask the owner to rename them, or for a new invitation that you accept with --trust")
 	}
 	if f.Skipped > 0 {
 		writeSkipped(w, f)

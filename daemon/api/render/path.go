@@ -51,7 +51,7 @@ var pathMessages = table{
 	reason.HookNotAllowed: {
 		text: "it was not sent, because it is a hook or setting that could run programs on the owner's machines",
 		hint: "to keep it here only, add it to .lockstep/ignore, then pause and resume the folder; " +
-			"to sync it, the owner must give --allow-hooks, and you must have accepted with --trust",
+			"to sync it, ask the owner to end the share and invite you again with --allow-hooks, and accept that into the same directory with --trust",
 	},
 	reason.NamedLikeSidecar: {
 		text: "it was not sent, because SQLite would take a file with this name for part of a database",

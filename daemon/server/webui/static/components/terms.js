@@ -31,7 +31,8 @@ export function TermsFields({ terms, onTerms, choices = readOrWrite }) {
   const control = (key) => ({ value: terms[key], onValue: (value) => onTerms({ ...terms, [key]: value }) });
   const hooks = html`<label class="check">
     <input type="checkbox" checked=${terms.hooks} onChange=${() => onTerms({ ...terms, hooks: !terms.hooks })} />
-    Allow hooks and settings such as .husky and .vscode, which can run programs as you
+    Allow hooks and settings such as .husky and .vscode, which can run programs as you. A guest must also choose to
+    trust you when accepting.
   </label>`;
   return html`${choices && html`<${Field} label="Access" options=${choices} ...${control("access")} />`}
     ${terms.access === "write" && hooks}
