@@ -25,9 +25,9 @@ const (
 	// DomainReplacement asks to give the signer's place to a new key.
 	DomainReplacement Domain = "lockstep 2026 node replacement v2"
 	// DomainStatement says that a key was a member at a position in the log.
-	DomainStatement Domain = "lockstep membership statement 2"
+	DomainStatement Domain = "lockstep 2026 membership statement v2"
 	// DomainBeacon says where the signer listens.
-	DomainBeacon Domain = "lockstep discovery beacon 2"
+	DomainBeacon Domain = "lockstep 2026 discovery beacon v2"
 )
 
 func (d Domain) signedBytes(cluster id.Cluster, message []byte) []byte {
