@@ -327,6 +327,12 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 	before := newLayout(g.paths, base, base.Head)
 	after := newLayout(g.paths, base, headsAfter(base, versions))
 	moves := moveCheck{paths: g.paths, tree: base, after: after.version, left: maxMoveCheck}
+	taken := make(map[entry.Location]bool, len(versions))
+	for _, v := range versions {
+		if v.IsLive() {
+			taken[v.Location] = true
+		}
+	}
 	allowed := make([]entry.Version, 0, len(versions))
 	for _, v := range versions {
 		old, to := base.Head(v.ID), after.place(v.ID)
@@ -340,7 +346,7 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 			continue
 		case from.closed:
 			return nil, g.forbid(before.path(v.ID))
-		case to.closed, g.makesSidecar(old, v):
+		case to.closed, g.makesSidecar(old, v, taken):
 			return nil, g.forbid(after.path(v.ID))
 		case takesEntriesAlong && !moves.allows(v.ID, to.depth, old.Parent == v.Parent):
 			return nil, g.forbid(after.path(v.ID))
@@ -350,11 +356,16 @@ func (g *guestSave) checkPlaces(versions []entry.Version) ([]entry.Version, erro
 	return allowed, nil
 }
 
-// makesSidecar reports whether v brings an entry to a place that MakesSidecar refuses.
-func (g *guestSave) makesSidecar(old, v entry.Version) bool {
+// makesSidecar reports whether v brings an entry to a place that MakesSidecar refuses, or moves a file next to
+// a sidecar from the same save. taken has the places of the save's entries.
+func (g *guestSave) makesSidecar(old, v entry.Version, taken map[entry.Location]bool) bool {
 	stays := old.IsLive() && old.Location == v.Location
 	if g.paths.beforeNameChecks || stays || !v.IsLive() {
 		return false
+	}
+	movesFile := old.IsLive() && v.Kind != entry.Dir
+	if movesFile && hasSidecar(v.Location, func(l entry.Location) bool { return taken[l] }) {
+		return true
 	}
 	return MakesSidecar(g.c.base, v.Location, v.Kind)
 }

@@ -12,37 +12,30 @@ import (
 
 // hookNames has the files and directories from which well-known programs run code without being asked to,
 // in lower case. A directory is listed as a whole, so that no rename can complete a path such as
-// .vscode/tasks.json. docs/reference/protected-names.md repeats the list.
+// .vscode/tasks.json. A star at the start or the end stands for any text. docs/reference/protected-names.md
+// repeats the list.
 //
 // The state machine reads it. Adding a name changes the result of existing logs, unless a new field of
 // GuestCommitCmd guards that.
 var hookNames = slices.Concat(
 	// Version control and its hooks.
-	strings.Fields(`.githooks .gitconfig .husky .huskyrc .pre-commit-config.yaml .pre-commit-config.yml
-		.lefthook .lefthook-local .hg .hgrc .jj .sl .svn`),
-	combine("lefthook .lefthook lefthook-local .lefthook-local", ".yml .yaml .toml .json .jsonc"),
+	strings.Fields(`.githooks .git-hooks .gitconfig .husky .huskyrc* husky.config.* .lintstagedrc*
+		lint-staged.config.* .simple-git-hooks* simple-git-hooks.* .pre-commit-config.* .lefthook* lefthook.*
+		lefthook-local.* .hg .hgrc .jj .sl .svn`),
 	// Editors and their assistants.
-	strings.Fields(`.vscode .idea .run .zed .devcontainer .devcontainer.json .claude .cursor .mcp.json
-		.dir-locals.el .dir-locals-2.el .emacs .emacs.d .exrc .vim .vimrc .lvimrc .nvim.lua .nvimrc .lazy.lua`),
+	strings.Fields(`.vscode *.code-workspace .idea .run .zed .devcontainer .devcontainer.json .claude .codex
+		.cursor .gemini .mcp.json .dir-locals.el .dir-locals-2.el .emacs .emacs.d .exrc _exrc .vim .vimrc _vimrc
+		.gvimrc _gvimrc .lvimrc .nvim.lua .nvimrc .lazy.lua`),
 	// Shells, and what they load on entering a directory.
-	strings.Fields(`.profile .bashrc .bash_profile .bash_login .bash_logout .bash_aliases .zshenv .zprofile .zshrc
-		.zlogin .zlogout .cshrc .tcshrc .kshrc .xinitrc .xprofile .xsession .config .ssh .envrc .direnv .mise`),
-	combine("mise .mise", ".toml .local.toml"),
+	strings.Fields(`.profile .bashrc .bash_profile .bash_login .bash_logout .bash_aliases .bash_completion .zshenv
+		.zprofile .zshrc .zlogin .zlogout .cshrc .tcshrc .kshrc .tmux.conf .xinitrc .xprofile .xsession .xsessionrc
+		.config .local .ssh .envrc .direnv .mise mise.toml mise.local.toml .mise.toml .mise.local.toml`),
 	// Package managers, debuggers and interpreters.
-	strings.Fields(`.cargo .mvn .npmrc .pnpmfile.cjs .yarn .yarnrc .yarnrc.yml .gdbinit .lldbinit .rprofile`),
+	strings.Fields(`.cargo .mvn .npmrc .pnpmfile.cjs .yarn .yarnrc .yarnrc.yml .gdbinit .lldbinit .rprofile .renviron
+		.sqliterc`),
 	// File managers.
 	strings.Fields(`autorun.inf desktop.ini .autorun .directory`),
 )
-
-// combine returns each of the stems with each of the endings.
-func combine(stems, endings string) (names []string) {
-	for stem := range strings.FieldsSeq(stems) {
-		for ending := range strings.FieldsSeq(endings) {
-			names = append(names, stem+ending)
-		}
-	}
-	return names
-}
 
 // anyShortName splits a name that Windows may have generated into its stem and its extension.
 var anyShortName = regexp.MustCompile(`^([^.~]{1,6})~[0-9]+(?:\.([^.]{1,3}))?$`)
@@ -64,6 +57,12 @@ func splitShortName(folded string) (stem, extension string, ok bool) {
 
 // abbreviates reports whether Windows may give the name long a short name with this stem and extension.
 func abbreviates(stem, extension, long string) bool {
+	// A star may stand for whatever fits the short name.
+	if suffix, ok := strings.CutPrefix(long, "*"); ok {
+		long = stem + suffix
+	} else if prefix, ok := strings.CutSuffix(long, "*"); ok {
+		long = prefix + "." + extension
+	}
 	long = strings.TrimPrefix(long, ".")
 	longExtension := ""
 	if dot := strings.LastIndexByte(long, '.'); dot >= 0 {
@@ -90,7 +89,18 @@ func isHookName(folded string) bool {
 	if isShort {
 		return slices.ContainsFunc(hookNames, func(long string) bool { return abbreviates(stem, extension, long) })
 	}
-	return slices.Contains(hookNames, folded)
+	return slices.ContainsFunc(hookNames, func(pattern string) bool { return matchesPattern(folded, pattern) })
+}
+
+// matchesPattern reports whether a name matches an element of hookNames.
+func matchesPattern(folded, pattern string) bool {
+	if suffix, ok := strings.CutPrefix(pattern, "*"); ok {
+		return strings.HasSuffix(folded, suffix)
+	}
+	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
+		return strings.HasPrefix(folded, prefix)
+	}
+	return folded == pattern
 }
 
 // sidecarSuffixes are what SQLite appends to the name of a database to find its log, index and journal.
@@ -142,16 +152,26 @@ func IsHookPath(p id.Path) bool {
 	return withHooks.MayChange(p, entry.File) && !withoutHooks.MayChange(p, entry.File)
 }
 
-// MakesSidecar reports whether a new entry at l would form a database and its sidecar together with a file
+// MakesSidecar reports whether a new entry at l would form a database and its sidecar together with an entry
 // that t has. A guest may not create an entry there, or move one there, although its name is allowed.
 func MakesSidecar(t *history.Tree, l entry.Location, kind entry.Kind) bool {
-	hasFile := func(name string) bool {
-		sibling, ok := t.Child(entry.Location{Parent: l.Parent, Name: name})
-		return ok && t.Head(sibling).Kind != entry.Dir
+	if kind != entry.Dir {
+		return hasSidecar(l, func(sidecar entry.Location) bool {
+			_, exists := t.Child(sidecar)
+			return exists
+		})
 	}
-	if kind == entry.Dir {
-		database := databaseOf(l.Name)
-		return database != "" && hasFile(database)
+	database := databaseOf(l.Name)
+	if database == "" {
+		return false
 	}
-	return slices.ContainsFunc(sidecarSuffixes, func(suffix string) bool { return hasFile(l.Name + suffix) })
+	sibling, exists := t.Child(entry.Location{Parent: l.Parent, Name: database})
+	return exists && t.Head(sibling).Kind != entry.Dir
+}
+
+// hasSidecar reports whether any place is taken where a database at l would have a sidecar.
+func hasSidecar(l entry.Location, isTaken func(entry.Location) bool) bool {
+	return slices.ContainsFunc(sidecarSuffixes, func(suffix string) bool {
+		return isTaken(entry.Location{Parent: l.Parent, Name: l.Name + suffix})
+	})
 }

@@ -24,6 +24,8 @@ func TestGuestCannotPlantSidecars(t *testing.T) {
 		"books.db-wal", "books.db-shm", "books.db-journal", "books.db-mj0A1B2C93D", "later.db-wal", "Cookies-journal",
 		"books.db-WAL", "books.db-wal. ", "books.db-\u017fhm", "books.db-w\u200cal", "books.db-wal::$DATA", `d\x-wal`,
 		"BOOKS~1.DB-", "books.db-wal (conflict a r1)", "books (conflict a r1).db-wal", "later.db-wal/f",
+		".history-12:30.db-journal", "budget: US$.db-journal", `a\-journal`, "x-w (conflict a (conflict a r1) r1)al",
+		".g (conflict a (conflict a r1) r1)it/config", ".a:b.git/config",
 	} {
 		w.equal("create "+string(p), w.reason(w.save(s, put(p, b, file("x")))), ReasonForbidden)
 	}
@@ -50,7 +52,9 @@ func TestGuestNeedsPermissionForHooks(t *testing.T) {
 	hooks := []id.Path{
 		".husky/pre-commit", ".envrc", "d/.vscode/tasks.json", ".VSCode./tasks.json", "VSCODE~1/tasks.json",
 		"VS1A2B~1/tasks.json", "PRE-CO~1.YAM", ".pro\ufb01le", ".\u00dfh/config", ".npmrc:x", "lefthook-local.yml",
-		".cargo/config.toml", "Desktop.ini", ".zshrc (conflict a r1)",
+		".cargo/config.toml", "Desktop.ini", ".zshrc (conflict a r1)", ".env (conflict a (conflict a r1) r1)rc",
+		".huskyrc.js", "husky.config.js", ".lintstagedrc", "x.code-workspace", "HUSKYR~1.JS", "LINTST~1", "X~1.COD",
+		".local/bin/ls", ".Renviron",
 	}
 	for _, p := range hooks {
 		w.equal("create "+string(p), w.reason(w.save(s, put(p, b, file("x")))), ReasonForbidden)
@@ -88,6 +92,17 @@ func TestOldGuestSavesKeepTheirEffect(t *testing.T) {
 	saveOld(put("d/.envrc", w.head(), file("x")))
 	saveOld(mv("d", "e", w.head()))
 	w.wantTree("e: /", "e/.envrc: x", "e/a: x", "e/a-wal: x")
+	saveOld(put(".g (conflict a (conflict a r1) r1)it", w.head(), file("x")))
+	saveOld(put(".a:b.git", w.head(), dir()))
+}
+
+func TestDatabaseCannotReturnToASidecarDirectory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("away", Base{}, file("one")), put("History-journal", Base{}, dir()))
+	s, b := w.addGuest(nodeA, "bob"), w.head()
+	w.equal("later", w.reason(w.save(s, mv("away", "History", b))), ReasonForbidden)
+	w.equal("at once", w.reason(w.save(s, mv("away", "Cookies", b), put("Cookies-wal", b, dir()))), ReasonForbidden)
 }
 
 func TestHookNamesAreRefusedAndDocumented(t *testing.T) {

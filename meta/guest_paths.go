@@ -96,13 +96,34 @@ func (g GuestPaths) mayName(name string, kind entry.Kind) bool {
 	if kind != entry.File && kind != entry.Dir {
 		return false
 	}
+	if g.beforeNameChecks {
+		return !anyPart(rules.OriginalName(name), kind, isProtectedName)
+	}
 	return !standsFor(name, kind, isProtectedName) && !standsFor(name, kind, g.isActiveName)
 }
 
 // standsFor reports whether matches accepts any of the folded names that an entry can come to have.
 func standsFor(name string, kind entry.Kind, matches func(folded string, isDir bool) bool) bool {
-	// Resolving a conflict gives a copy its original name. Windows splits a name at a backslash.
-	for rest, more := rules.OriginalName(name), true; more; {
+	for {
+		// Only Windows gives colons and backslashes a meaning. Elsewhere the whole name counts.
+		if matches(foldSpelling(name), kind == entry.Dir) {
+			return true
+		}
+		if strings.ContainsAny(name, `:\`) && anyPart(name, kind, matches) {
+			return true
+		}
+		// Resolving a conflict gives a copy its original name, which can be that of another copy.
+		original := rules.OriginalName(name)
+		if original == name {
+			return false
+		}
+		name = original
+	}
+}
+
+// anyPart reports whether matches accepts any of the folded components into which Windows splits a name.
+func anyPart(name string, kind entry.Kind, matches func(folded string, isDir bool) bool) bool {
+	for rest, more := name, true; more; {
 		var part string
 		part, rest, more = strings.Cut(rest, `\`)
 		if matches(foldName(part), more || kind == entry.Dir) {
@@ -137,11 +158,17 @@ func isProtectedName(folded string, isDir bool) bool {
 	return strings.Contains(folded, "~") && shortName.MatchString(folded)
 }
 
-// foldName maps every spelling of an ASCII name to its lower case. It uses no Unicode tables, which
+// foldSpelling maps every spelling of an ASCII name to its lower case. It uses no Unicode tables, which
 // change between versions of Go.
-func foldName(name string) string {
+func foldSpelling(name string) string {
 	name = strings.Map(foldRune, name)
 	name = strings.ReplaceAll(name, "\ufb06", "st")
+	return strings.TrimRight(name, ". ")
+}
+
+// foldName is like foldSpelling, but also drops the name of a stream.
+func foldName(name string) string {
+	name = foldSpelling(name)
 	if file, stream, ok := strings.Cut(name, ":"); ok { // NTFS has streams, such as "name::$DATA".
 		if strings.HasPrefix(file, ".") || strings.Contains(stream, "$") {
 			name = file

@@ -90,10 +90,13 @@ func uploadName(given string) string {
 		name = "_" + name
 	}
 	// A visitor cannot be expected to know that "travel-journal" looks like part of a database.
-	if !(meta.GuestPaths{}).MayChange(id.Path(name), entry.File) {
-		name += "_"
+	// Some names are refused for their end, and others for their start.
+	for _, variant := range []string{name, name + "_", "_" + name} {
+		if (meta.GuestPaths{}).MayChange(id.Path(variant), entry.File) {
+			return variant
+		}
 	}
-	return name
+	return "_" + name + "_"
 }
 
 // wholeFile reports an early end with an error that no reader can take for a short last block.
