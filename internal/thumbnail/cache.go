@@ -14,7 +14,7 @@ const (
 	// timeout limits the time to fetch and decode one image.
 	timeout       = time.Minute
 	maxCacheBytes = 16 << 20
-	// maxRunning limits the images in memory. Each owner has at most one, so none can hold up another.
+	// maxRunning limits the images in memory. Each owner has at most one, so it takes two to hold up the others.
 	maxRunning = 2
 	// resultOverhead estimates the bytes that a result takes besides its JPEG.
 	resultOverhead = 512

@@ -3,23 +3,26 @@ package thumbnail
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 )
 
 // JPEG markers.
 const (
-	markerBaseline = 0xc0
-	markerExtended = 0xc1
-	markerHuffman  = 0xc4
-	markerReset0   = 0xd0
-	markerReset7   = 0xd7
-	markerEnd      = 0xd9
-	markerScan     = 0xda
-	markerQuantize = 0xdb
-	markerRestart  = 0xdd
-	markerApp0     = 0xe0
-	markerEXIF     = 0xe1
-	markerApp15    = 0xef
-	markerComment  = 0xfe
+	markerBaseline    = 0xc0
+	markerExtended    = 0xc1
+	markerProgressive = 0xc2
+	markerHuffman     = 0xc4
+	markerReset0      = 0xd0
+	markerReset7      = 0xd7
+	markerEnd         = 0xd9
+	markerScan        = 0xda
+	markerQuantize    = 0xdb
+	markerRestart     = 0xdd
+	markerApp0        = 0xe0
+	markerEXIF        = 0xe1
+	markerAdobe       = 0xee
+	markerApp15       = 0xef
+	markerComment     = 0xfe
 )
 
 // jpegHeader holds what package image/jpeg does not report.
@@ -57,26 +60,56 @@ func scanJPEG(data []byte) (header jpegHeader) {
 	return header
 }
 
-// countScans returns the number of scans that a decoder can reach. Like package image/jpeg, it skips
-// segments by their length, and whatever is between them.
+// segments yields the marker and the data of each segment that a decoder can reach. Like package image/jpeg,
+// it skips segments by their length, and whatever is between them.
+func segments(data []byte) iter.Seq2[byte, []byte] {
+	return func(yield func(byte, []byte) bool) {
+		rest := bytes.TrimPrefix(data, []byte{0xff, 0xd8})
+		for {
+			_, rest, _ = bytes.Cut(rest, []byte{0xff})
+			if len(rest) < 3 || rest[0] == markerEnd {
+				return
+			}
+			marker := rest[0]
+			isReset := marker >= markerReset0 && marker <= markerReset7
+			if marker == 0 || marker == 0xff || isReset { // These start no segment.
+				continue
+			}
+			end := min(1+int(binary.BigEndian.Uint16(rest[1:])), len(rest))
+			if !yield(marker, rest[min(3, end):end]) {
+				return
+			}
+			rest = rest[end:]
+		}
+	}
+}
+
 func countScans(data []byte) (scans int) {
-	rest := bytes.TrimPrefix(data, []byte{0xff, 0xd8})
-	for {
-		_, rest, _ = bytes.Cut(rest, []byte{0xff})
-		if len(rest) < 3 || rest[0] == markerEnd {
-			return scans
-		}
-		marker := rest[0]
-		isReset := marker >= markerReset0 && marker <= markerReset7
-		if marker == 0 || marker == 0xff || isReset { // These start no segment.
-			continue
-		}
+	for marker := range segments(data) {
 		if marker == markerScan {
 			scans++
 		}
-		end := 1 + int(binary.BigEndian.Uint16(rest[1:]))
-		rest = rest[min(end, len(rest)):]
 	}
+	return scans
+}
+
+// mayBeRGB reports whether the decoder may take three components for RGB, and so make a converted copy.
+// image.DecodeConfig cannot tell, because the decoder also obeys the segments after the scans.
+func mayBeRGB(data []byte) bool {
+	const transformOffset, firstComponentOffset = 11, 6
+	for marker, body := range segments(data) {
+		switch marker {
+		case markerAdobe: // Photoshop's usual transform is 1, for YCbCr.
+			if len(body) > transformOffset && bytes.HasPrefix(body, []byte("Adobe")) && body[transformOffset] == 0 {
+				return true
+			}
+		case markerBaseline, markerExtended, markerProgressive:
+			if len(body) > firstComponentOffset && body[firstComponentOffset] == 'R' {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // maxScans limits the passes over all pixels, each of which can take only a few bytes of the file.

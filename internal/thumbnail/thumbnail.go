@@ -45,6 +45,9 @@ func Make(ctx context.Context, data []byte) ([]byte, error) {
 		return nil, ErrTooLarge
 	}
 	header := scanJPEG(data)
+	if format == "jpeg" && config.ColorModel == color.YCbCrModel && mayBeRGB(data) {
+		config.ColorModel = color.RGBAModel
+	}
 	pixels := int64(config.Width) * int64(config.Height)
 	if pixels*bytesPerPixel(format, config.ColorModel, header.baseline) > maxMemory {
 		return nil, ErrTooLarge

@@ -111,3 +111,30 @@ func TestManyScansAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// Markers after the scan can make the decoder convert the image, although the header says YCbCr.
+func TestLateRGBMarkersAreCharged(t *testing.T) {
+	const (
+		jfif     = "\xff\xe0\x00\x07JFIF\x00"
+		notJFIF  = "\xff\xe0\x00\x07JFXX\x00"
+		adobe    = "\xff\xee\x00\x0eAdobe\x00\x64\x00\x00\x00\x00"
+		frame    = "\xff\xc0\x00\x11\x08\x1f\x00\x1f\x00\x03" // 63 megapixels
+		numbered = frame + "\x01\x11\x00\x02\x11\x00\x03\x11\x00"
+		lettered = frame + "R\x11\x00G\x11\x00B\x11\x00"
+		scan     = "\xff\xda\x00\x02" // It is invalid, so an image that is admitted fails at once.
+	)
+	for name, tt := range map[string]struct {
+		body     string
+		tooLarge bool
+	}{
+		"camera":         {numbered + scan, false},
+		"Photoshop":      {adobe + "\x01" + numbered + scan, false},
+		"late Adobe RGB": {numbered + scan + adobe + "\x00", true},
+		"JFIF withdrawn": {jfif + lettered + scan + notJFIF, true},
+	} {
+		_, err := Make(t.Context(), []byte("\xff\xd8"+tt.body+"\xff\xd9"))
+		if errors.Is(err, ErrTooLarge) != tt.tooLarge {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
