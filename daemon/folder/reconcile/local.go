@@ -35,8 +35,12 @@ type LocalPlan struct {
 // stands for its whole subtree. The caller must rescan a directory whose location or inode changes.
 // If holdDelete returns true for the root of a missing tree, that tree is not deleted.
 func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) bool) LocalPlan {
-	if s.Within != "" || len(s.Reserved) > 0 {
-		s.Synced = confined{s.Synced, SyncedPaths(s.Synced), s.isOffLimits}
+	if s.Within != "" || len(s.Reserved) > 0 || s.Withholding.Name != nil {
+		// The copy of a withheld entry cannot move in the head, so under another name it is a new file.
+		isOffLimits := func(p id.Path, kind entry.Kind) bool {
+			return s.isOffLimits(p) || s.Withholding.coversName(p, kind)
+		}
+		s.Synced = confined{s.Synced, SyncedPaths(s.Synced), isOffLimits}
 	}
 	if s.Guest {
 		s.Capabilities.NoPermissions = true
@@ -77,12 +81,12 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 type confined struct {
 	Synced
 	paths       Paths
-	isOffLimits func(id.Path) bool
+	isOffLimits func(id.Path, entry.Kind) bool
 }
 
 // ByInode implements Synced.
 func (c confined) ByInode(ino uint64) Record {
-	if r := c.Synced.ByInode(ino); r.Exists() && !c.isOffLimits(c.paths.Of(r.Location)) {
+	if r := c.Synced.ByInode(ino); r.Exists() && !c.isOffLimits(c.paths.Of(r.Location), r.Kind) {
 		return r
 	}
 	return Record{}
@@ -364,6 +368,8 @@ func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	// A file that was renamed over another is deleted together with the update of that one.
 	target := p.matcher.seen[gone.Stat.Ino]
 	switch {
+	case p.Withholding.coversName(at.path, gone.Kind): // The gate forbids that, so only the records go.
+		p.collectInside(at.removal, at.path, gone)
 	case p.ReceiveOnly && p.Remote.Head(gone.ID).IsLive():
 		at.removal.wait = DeletedLocally
 	case p.plan.Waiting[target] == Unread && unmodified(gone, p.local.Stat(target)):

@@ -8,7 +8,8 @@ import (
 // Withholding selects the entries of the head that a guest never installs. Either function may be nil.
 // Each must select all that is below a directory that it selects.
 type Withholding struct {
-	// Name judges by the path alone. What is on disk under such a name is the user's own, and stays.
+	// Name judges by the path alone. What was installed under such a name before stays as it is, until the
+	// head no longer has it there.
 	Name func(id.Path, entry.Kind) bool
 	// Place also depends on the rest of the head. What was installed there before is removed.
 	Place func(id.Path, entry.Kind) bool

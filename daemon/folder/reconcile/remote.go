@@ -133,7 +133,7 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	switch {
 	case queued == QueuedAll, queued == QueuedUpdate && !needsMove:
 		return p.wait(e, Undecided)
-	case !have.Exists() && !wanted:
+	case !have.Exists() && !wanted, !wanted && p.keepsWithheldCopy(have):
 		return done
 	case have.OffDisk() && !wanted, have.OffDisk() && misplaced, have.OffDisk() && p.inObsoleteDir(have):
 		return p.remove(Untrack, have)
@@ -170,8 +170,24 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 
 // leavesAlone reports whether r is at a path that the node does not sync.
 func (p *remotePlanner) leavesAlone(r Record) bool {
-	path := p.syncedPaths.Of(r.Location)
-	return !p.includes(path, r.Kind) || p.Withholding.coversName(path, r.Kind)
+	return !p.includes(p.syncedPaths.Of(r.Location), r.Kind)
+}
+
+// keepsWithheldCopy reports whether r was installed before its name was withheld, and the head still has it
+// there. It gets no updates, but keeps its record. Without one it would look like the user's own change.
+func (p *remotePlanner) keepsWithheldCopy(r Record) bool {
+	head := p.Remote.Head(r.ID)
+	if r.OffDisk() || !head.IsLive() || head.Location != r.Location || p.leavesAlone(r) {
+		return false
+	}
+	if !p.Withholding.coversName(p.syncedPaths.Of(r.Location), r.Kind) {
+		return false
+	}
+	// A directory that has to go would wait for r for ever.
+	if r.Parent == entry.Root || p.Wants(p.Remote.Head(r.Parent), p.remotePaths) {
+		return true
+	}
+	return p.keepsWithheldCopy(p.dir(r.Parent))
 }
 
 // inObsoleteDir reports whether r is below an off-disk directory that will be installed somewhere else.

@@ -107,9 +107,10 @@ func (g *guest) propose(env meta.Envelope, body meta.Body) meta.Outcome {
 // guestCommand returns false if name has nothing to do with guests.
 func (n *node) guestCommand(name string, args []string) bool {
 	switch name {
-	case "trusted":
-		n.cluster.reconfigure(func() { n.guest.trust(true) })
-		n.options.Guest.Trusted = true
+	case "trusted", "untrusted":
+		trusted := name == "trusted"
+		n.cluster.reconfigure(func() { n.guest.trust(trusted) })
+		n.options.Guest.Trusted = trusted
 	case "reader", "writer":
 		n.setRights(meta.ShareCmd{Set: meta.SetWrite, Write: name == "writer"})
 	case "hooks":
