@@ -1,13 +1,16 @@
-// Package connlimit limits the connections of an HTTP/1 server, in a way that lets no client lock out another.
+// Package connlimit limits the connections of an HTTP/1 server, so that holding them open locks nobody out.
 //
 // A new connection is always accepted. If there are then too many, whoever has the most loses one. So it does not
 // matter how a client holds on to its connections: in a handshake, a header, a body, a response or between requests.
+// A fast enough flood can still close a newcomer's connection before its request arrives, unless the flood comes
+// from a few other networks.
 package connlimit
 
 import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -19,6 +22,9 @@ import (
 // checkInterval is how often the credential of a running request is checked.
 const checkInterval = 2 * time.Second
 
+// ordinaryGroup is how many spare connections one network can have without standing out. A browser opens six.
+const ordinaryGroup = 8
+
 // Client is what limits apply to: an IPv4 address, or the IPv6 network that one subscriber gets.
 type Client = netip.Prefix
 
@@ -26,6 +32,14 @@ type Client = netip.Prefix
 func ClientAt(address netip.Addr) Client {
 	const subscriberBits = 64
 	prefix, _ := address.Prefix(min(address.BitLen(), subscriberBits)) // the length is in range
+	return prefix
+}
+
+// NetworkAt returns what connections without a credential are grouped by: an IPv4 address, or an IPv6 /48.
+// One subscriber can have that many addresses, and would otherwise pass for thousands of clients.
+func NetworkAt(address netip.Addr) netip.Prefix {
+	const siteBits = 48
+	prefix, _ := address.Prefix(min(address.BitLen(), siteBits)) // the length is in range
 	return prefix
 }
 
@@ -47,16 +61,24 @@ type Holder struct {
 
 // Limiter limits the open connections of one server. It is safe for concurrent use.
 //
-// A connection is spare unless its current request has a Holder. Spare ones make way first, down to a quarter
-// of the limit. That quarter gives newcomers the time to show their credentials.
+// A connection is held while its current request has a Holder, and spare otherwise. Each kind has its own limit.
 type Limiter struct {
-	limit int
-	all   sync.WaitGroup // counts connections and their watchers
+	all sync.WaitGroup // counts connections and their watchers
 
-	mu    sync.Mutex // guards the fields below, and those of each connection
-	open  map[net.Conn]*connection
-	clock uint64 // counts the changes of holders
+	mu          sync.Mutex // guards the fields below, and those of each connection
+	spare, held pool
+	clock       uint64 // counts the changes of holders
 }
+
+// pool has the open connections of one kind.
+type pool struct {
+	limit int
+	open  map[net.Conn]*connection
+}
+
+func (p pool) isFull() bool { return len(p.open) >= p.limit }
+
+func (p pool) list() []*connection { return slices.Collect(maps.Values(p.open)) }
 
 type connection struct {
 	limiter *Limiter
@@ -73,7 +95,12 @@ type connection struct {
 type connectionKey struct{}
 
 // New returns a Limiter. The server must use its Accept and Track.
-func New(limit int) *Limiter { return &Limiter{limit: limit, open: make(map[net.Conn]*connection)} }
+func New(maxSpare, maxHeld int) *Limiter {
+	return &Limiter{
+		spare: pool{limit: maxSpare, open: make(map[net.Conn]*connection)},
+		held:  pool{limit: maxHeld, open: make(map[net.Conn]*connection)},
+	}
+}
 
 // Accept is for http.Server.ConnContext.
 func (l *Limiter) Accept(ctx context.Context, conn net.Conn) context.Context {
@@ -83,63 +110,73 @@ func (l *Limiter) Accept(ctx context.Context, conn net.Conn) context.Context {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.open[conn] = added
 	l.makeSpare(added)
-	if len(l.open) > l.limit {
-		l.drop(l.leastNeeded())
-	}
 	return context.WithValue(ctx, connectionKey{}, added)
 }
 
-// leastNeeded returns the connection that makes way for a new one.
-func (l *Limiter) leastNeeded() *connection {
-	var spare, held []*connection
-	for _, x := range l.open {
-		if x.holder.Credential == "" {
-			spare = append(spare, x)
-		} else {
-			held = append(held, x)
-		}
-	}
-	credential := func(x *connection) string { return x.holder.Credential }
-	client := func(x *connection) Client { return x.holder.From }
-	byAge := func(a, b *connection) int { return cmp.Compare(a.since, b.since) }
-	if len(spare) > l.limit/4 {
+func credentialOf(x *connection) string { return x.holder.Credential }
+func clientOf(x *connection) Client     { return x.holder.From }
+func byAge(a, b *connection) int        { return cmp.Compare(a.since, b.since) }
+
+// makeSpare moves x to the spare connections, of which another may have to make way.
+func (l *Limiter) makeSpare(x *connection) {
+	l.remove(x)
+	if l.spare.isFull() {
 		// The oldest has had the most time to show a credential.
-		return slices.MinFunc(largestGroups(spare, client), byAge)
+		l.drop(slices.MinFunc(largestGroups(l.spare.list(), clientOf, ordinaryGroup), byAge))
 	}
-	// The newest has the least progress to lose.
-	return slices.MaxFunc(largestGroups(largestGroups(held, credential), client), byAge)
+	l.add(l.spare, x, Holder{From: NetworkAt(PeerAt(x.conn.RemoteAddr().String()))})
 }
 
-// largestGroups returns the connections whose key is among the most common.
-func largestGroups[K comparable](all []*connection, key func(*connection) K) []*connection {
+// hold moves x to the held connections, of which another may have to make way.
+func (l *Limiter) hold(x *connection, holder Holder) {
+	l.remove(x)
+	if l.held.isFull() {
+		// The newest has the least progress to lose.
+		ofBusiest := largestGroups(l.held.list(), credentialOf, 1)
+		l.drop(slices.MaxFunc(largestGroups(ofBusiest, clientOf, 1), byAge))
+	}
+	l.add(l.held, x, holder)
+}
+
+// largestGroups returns the connections whose key is among the most common. Groups of up to ordinary
+// connections count as equal.
+func largestGroups[K comparable](all []*connection, key func(*connection) K, ordinary int) []*connection {
 	sizes := make(map[K]int)
 	largest := 0
 	for _, x := range all {
 		sizes[key(x)]++
 		largest = max(largest, sizes[key(x)])
 	}
+	if largest <= ordinary {
+		return all
+	}
 	return slices.DeleteFunc(all, func(x *connection) bool { return sizes[key(x)] < largest })
 }
 
-func (l *Limiter) setHolder(x *connection, holder Holder) {
-	if x.stopWatching != nil {
-		x.stopWatching()
-	}
+// find returns nil if conn has been dropped.
+func (l *Limiter) find(conn net.Conn) *connection {
+	return cmp.Or(l.spare.open[conn], l.held.open[conn])
+}
+
+func (l *Limiter) add(to pool, x *connection, holder Holder) {
 	l.clock++
 	x.holder = holder
 	x.since = l.clock
+	to.open[x.conn] = x
 }
 
-func (l *Limiter) makeSpare(x *connection) {
-	l.setHolder(x, Holder{From: ClientAt(PeerAt(x.conn.RemoteAddr().String()))})
+func (l *Limiter) remove(x *connection) {
+	if x.stopWatching != nil {
+		x.stopWatching()
+	}
+	delete(l.spare.open, x.conn)
+	delete(l.held.open, x.conn)
 }
 
 // drop closes a connection, and ends its request. The server notices that.
 func (l *Limiter) drop(x *connection) {
-	delete(l.open, x.conn)
-	l.makeSpare(x)
+	l.remove(x)
 	x.cancel()
 	socket := x.conn
 	if encrypted, ok := socket.(*tls.Conn); ok {
@@ -167,10 +204,10 @@ func Keep(ctx context.Context, holder Holder) {
 	l := x.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open[x.conn] != x {
+	if l.find(x.conn) != x {
 		return
 	}
-	l.setHolder(x, holder)
+	l.hold(x, holder)
 	if holder.HasEnded == nil {
 		return
 	}
@@ -202,7 +239,7 @@ func watch(ctx context.Context, holder Holder) {
 func (l *Limiter) Track(conn net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x := l.open[conn]
+	x := l.find(conn)
 	switch state {
 	case http.StateIdle:
 		if x != nil {

@@ -2,6 +2,7 @@ package connlimit_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -54,7 +55,7 @@ func TestWhoeverHasTheMostMakesWay(t *testing.T) {
 		"a holder and a newcomer":   {visitor{"", 0}, func(i byte) visitor { return visitor{"b", i} }},
 		"a holder of the same link": {visitor{"a", 0}, func(byte) visitor { return visitor{"a", 1} }},
 	} {
-		l := connlimit.New(limit)
+		l := connlimit.New(limit, limit)
 		var all, victims []context.Context
 		for i := range byte(200) {
 			if i%70 == 0 {
@@ -67,7 +68,11 @@ func TestWhoeverHasTheMostMakesWay(t *testing.T) {
 		if got := countOpen(victims); got != len(victims) {
 			t.Errorf("%s: the victim has %d of %d connections left", name, got, len(victims))
 		}
-		if got := countOpen(all) + countOpen(victims); got != limit {
+		want := limit
+		if isHeld := tt.victim.credential != ""; isHeld != (tt.attacker(0).credential != "") {
+			want += len(victims) // They count against the other limit.
+		}
+		if got := countOpen(all) + countOpen(victims); got != want {
 			t.Errorf("%s: %d connections are open", name, got)
 		}
 	}
@@ -84,7 +89,7 @@ func countOpen(all []context.Context) (n int) {
 
 func TestAnEndedCredentialClosesOnlyItsRunningRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := connlimit.New(limit)
+		l := connlimit.New(limit, limit)
 		var ended atomic.Bool
 		holder := connlimit.Holder{Credential: "a", HasEnded: ended.Load}
 		running, _ := visitor{}.connect(t, l)
@@ -103,4 +108,34 @@ func TestAnEndedCredentialClosesOnlyItsRunningRequests(t *testing.T) {
 			t.Errorf("the running request has %v, and the finished one %v", running.Err(), reused.Err())
 		}
 	})
+}
+
+func connectFrom(t *testing.T, l *connlimit.Limiter, address string) context.Context {
+	pipe, _ := net.Pipe()
+	return l.Accept(t.Context(), connFrom{pipe, netip.MustParseAddr(address)})
+}
+
+func TestABrowserOutlastsIdleStrangers(t *testing.T) {
+	l := connlimit.New(limit, limit)
+	for i := range limit {
+		connectFrom(t, l, fmt.Sprintf("198.51.100.%d", i))
+	}
+	var browser []context.Context
+	for range 6 {
+		browser = append(browser, connectFrom(t, l, "192.0.2.1"))
+	}
+	if got := countOpen(browser); got != len(browser) {
+		t.Errorf("the browser has %d connections left", got)
+	}
+}
+
+func TestAnIPv6SiteIsOneStranger(t *testing.T) {
+	l := connlimit.New(limit, limit)
+	victim := connectFrom(t, l, "2001:db8:1::1")
+	for i := range 256 {
+		connectFrom(t, l, fmt.Sprintf("2001:db8:2:%x::1", i))
+	}
+	if victim.Err() != nil {
+		t.Error("the flood has closed the connection of another site")
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/connlimit"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -292,14 +293,11 @@ func (l *connLimiter) closeAll() {
 	}
 }
 
-// remoteNetwork returns c's remote IPv4 address or IPv6 /64, the smallest block normally
-// assigned to one subscriber.
+// remoteNetwork returns the group of c's remote address.
 func remoteNetwork(c net.Conn) netip.Prefix {
 	a, ok := c.RemoteAddr().(*net.TCPAddr)
 	if !ok {
 		return netip.Prefix{}
 	}
-	ip := a.AddrPort().Addr().Unmap()
-	p, _ := ip.Prefix(min(ip.BitLen(), 64))
-	return p
+	return connlimit.NetworkAt(a.AddrPort().Addr().Unmap())
 }

@@ -62,7 +62,7 @@
 //
 //   - A handshake may take 10 seconds, and a certificate may be 2 KiB.
 //   - At most 128 inbound handshakes are pending, and 32 join connections and 32 guest connections
-//     of unknown keys are open. A further one evicts the oldest from the IPv4 address or IPv6 /64
+//     of unknown keys are open. A further one evicts the oldest from the IPv4 address or IPv6 /48
 //     that has the most.
 //   - A session has at most 192 streams with a window of 256 KiB each. A peer that exceeds this or
 //     floods the session with pings loses the session.

@@ -64,7 +64,7 @@ func (f *fakeConn) Close() error         { f.closed = true; return nil }
 // A flood of handshakes from one network must not evict a slow handshake from another.
 func TestFloodEvictsOnlyItsOwnHandshakes(t *testing.T) {
 	t.Parallel()
-	for _, flood := range []string{"198.51.100.9", "2001:db8::%d"} {
+	for _, flood := range []string{"198.51.100.9", "2001:db8::%d", "2001:db8:0:%d::1"} {
 		tr := &connLimiter{limit: 8}
 		honest := &fakeConn{ip: "192.0.2.1"}
 		tr.add(honest)

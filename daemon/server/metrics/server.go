@@ -64,7 +64,7 @@ func Serve(ctx context.Context, l net.Listener, node *api.Client, log *slog.Logg
 		}
 		fmt.Fprintln(w, healthy)
 	})
-	connections := connlimit.New(maxConnections)
+	connections := connlimit.New(maxConnections, maxConnections)
 	server := &http.Server{
 		Handler: mux, ErrorLog: errorLog, ConnContext: connections.Accept, ConnState: connections.Track,
 		ReadTimeout: clientTimeout, WriteTimeout: clientTimeout, MaxHeaderBytes: 16 << 10,

@@ -111,7 +111,7 @@ func (s *Server) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", serveStatic)
 	registerAPI(mux, s.node, s.auth, s.home)
-	connections := connlimit.New(maxConnections)
+	connections := connlimit.New(maxConnections, maxConnections)
 	server := &http.Server{
 		ConnContext: connections.Accept, ConnState: connections.Track,
 		Handler: s.protect(mux), ReadTimeout: clientTimeout, MaxHeaderBytes: 64 << 10,

@@ -28,9 +28,11 @@ import (
 const (
 	headerTimeout  = 10 * time.Second // also limits the TLS handshake
 	idleTimeout    = time.Minute
-	maxHeaderBytes = 64 << 10
-	// maxConnections keeps clients from using up the file descriptors that syncing needs.
+	maxHeaderBytes = 32 << 10 // enough for two escaped paths of the greatest length
+	// maxConnections limits the connections with a valid secret, and maxSpare the others. Together they leave
+	// syncing enough of the 2,048 file descriptors that doctor asks for.
 	maxConnections = 256
+	maxSpare       = 1024
 
 	linkPrefix    = "/link/"
 	sandboxPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox"
@@ -79,7 +81,7 @@ func Open(o Options) *Server {
 		s.fail(failure)
 		return s
 	}
-	s.connections = connlimit.New(maxConnections)
+	s.connections = connlimit.New(maxSpare, maxConnections)
 	s.dav = dav.NewHandler(s.url, o.Log)
 	s.links = link.NewHandler(o.Shares, o.Log)
 	o.Log.Info("serving WebDAV and links", "address", s.listener.Addr().String(), "url", s.url)
@@ -245,9 +247,8 @@ func challenge(w http.ResponseWriter, text string) {
 }
 
 func (s *Server) serveLink(w http.ResponseWriter, r *http.Request, from connlimit.Client) {
-	secret, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, linkPrefix), "/")
 	answer := func() { s.links.ServeHTTP(w, r) }
-	visited, err := s.opts.Shares.Link(secret)
+	visited, err := s.opts.Shares.Link(link.SecretOf(r))
 	switch {
 	case err == nil:
 		s.serveInTurn(w, r, visited, from, answer)

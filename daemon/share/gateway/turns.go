@@ -24,6 +24,7 @@ const (
 )
 
 // maxRunning has no limit that spans shares, because the holder of one could use it up for the others.
+// Package link has one for zips, which the holders of eight links can fill together.
 var maxRunning = map[activity]int{visitorRequests: 48, linkZips: 2, senderUploads: 3}
 
 // queueKey names the requests that count against one limit. The fields that its activity does not need are zero.

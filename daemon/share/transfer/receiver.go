@@ -27,7 +27,9 @@ const (
 	// An interrupted upload is kept for resumeTime, if resumeBytes of it have arrived.
 	resumeBytes = 4 << 20
 	resumeTime  = 24 * time.Hour
-	// maxUncharged is how many bytes the failed saves of one share may leave in the store before it is cleaned up.
+	// minUncharged and maxUncharged bound Receiver.unchargedLimit. The lower one keeps a tiny quota from
+	// causing a collection for every request.
+	minUncharged = 1 << 20
 	maxUncharged = 1 << 30
 	// maxUploadHeader is how many bytes of framing each file of a save may have, besides those that grow with its size.
 	maxUploadHeader = 1 << 10
@@ -66,8 +68,9 @@ type Receiver struct {
 // guest is what a Receiver remembers of one share.
 type guest struct {
 	waste, reuse budget
-	// abandoned counts the bytes of failed StoredSaves that are not yet part of stored.
+	// abandoned counts the bytes of failed StoredSaves since the last collection, which holds cleaning.
 	abandoned atomic.Int64
+	cleaning  *semaphore.Weighted
 
 	// turn admits one save at a time, and guards the fields below.
 	turn *semaphore.Weighted
@@ -91,7 +94,8 @@ func (r *Receiver) guest(share meta.ShareID) *guest {
 	defer r.mu.Unlock()
 	if r.guests[share] == nil {
 		r.guests[share] = &guest{
-			waste: newBudget(wasteRate, wasteBurst), reuse: newBudget(reuseRate, reuseBurst), turn: semaphore.NewWeighted(1),
+			waste: newBudget(wasteRate, wasteBurst), reuse: newBudget(reuseRate, reuseBurst),
+			cleaning: semaphore.NewWeighted(1), turn: semaphore.NewWeighted(1),
 		}
 	}
 	return r.guests[share]
@@ -229,11 +233,19 @@ func codeOf(state meta.ShareState) protocol.Code {
 	return protocol.Revoked
 }
 
+// unchargedLimit returns how many bytes the failed saves of a share may leave in the store before it is cleaned up.
+func (r *Receiver) unchargedLimit(share meta.Share) int64 {
+	if share.Quota == 0 {
+		return r.maxUncharged
+	}
+	return min(max(share.Quota, minUncharged), r.maxUncharged)
+}
+
 // cleanUp collects garbage if the share has stored much more than it was charged for. That takes saves that
 // were abandoned or refused at the last moment.
 func (r *Receiver) cleanUp(ctx context.Context, g *guest, share meta.Share) error {
 	uncharged := g.stored - (share.Used - g.usedBefore)
-	if uncharged > r.maxUncharged {
+	if uncharged > r.unchargedLimit(share) {
 		if err := r.opts.Collect(ctx); err != nil {
 			return fmt.Errorf("free the content of failed saves: %w", err)
 		}

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -26,6 +27,10 @@ func (r *Receiver) Begin(ctx context.Context, share meta.Share) (*StoredSave, er
 		return nil, err
 	}
 	g := r.guest(share.ID)
+	save := &StoredSave{receiver: r, guest: g, share: share}
+	if err := save.CleanUp(ctx); err != nil {
+		return nil, err
+	}
 	if err := g.turn.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
@@ -34,11 +39,26 @@ func (r *Receiver) Begin(ctx context.Context, share meta.Share) (*StoredSave, er
 	if err := r.opts.Proposer.WaitApplied(ctx, g.proposed); err != nil {
 		return nil, err
 	}
-	g.stored += g.abandoned.Swap(0)
-	if err := r.cleanUp(ctx, g, share); err != nil {
-		return nil, err
+	return save, nil
+}
+
+// CleanUp collects garbage if the share's failed saves have left too much in the store. It is cheap
+// otherwise. The caller must not hold a lease.
+func (s *StoredSave) CleanUp(ctx context.Context) error {
+	// This cannot take guest.turn. Collection waits for the leases of other saves, which need that to end.
+	if err := s.guest.cleaning.Acquire(ctx, 1); err != nil {
+		return err
 	}
-	return &StoredSave{receiver: r, guest: g, share: share}, nil
+	defer s.guest.cleaning.Release(1)
+	abandoned := s.guest.abandoned.Load()
+	if abandoned <= s.receiver.unchargedLimit(s.share) {
+		return nil
+	}
+	if err := s.receiver.opts.Collect(ctx); err != nil {
+		return fmt.Errorf("free the content of failed saves: %w", err)
+	}
+	s.guest.abandoned.Add(-abandoned)
+	return nil
 }
 
 // Propose queues the changes, whose content must be durable and leased. charge is as in meta.GuestCommitCmd.

@@ -318,3 +318,17 @@ func TestHostileSaves(t *testing.T) {
 		t.Errorf("content from Old: %v", err)
 	}
 }
+
+func TestFailedSavesAreCollectedAtTheQuota(t *testing.T) {
+	const quota = 2 << 20
+	w := newWorld(t)
+	w.grant(quota)
+	for i, want := range []int{0, 0, 1, 1, 2} {
+		save, err := w.receiver.Begin(t.Context(), w.share())
+		check(t, err)
+		if w.collections != want {
+			t.Fatalf("%d collections after %d failed saves, want %d", w.collections, i, want)
+		}
+		save.Abandon(quota, 1)
+	}
+}

@@ -223,6 +223,7 @@ func (a *Access) commit(ctx context.Context, c api.DriveChange, data io.Reader) 
 		return api.DriveEntry{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	body := &upload{data: data, guard: guard{shares: a.shares, share: to.share}, arriving: &a.memory.arriving}
+	body.cleanUp = func() error { return to.save.CleanUp(ctx) }
 	defer body.release()
 	to.body = body
 	saved, err := a.shares.opts.Writer.ChangeWith(ctx, c, body, to)
@@ -251,6 +252,8 @@ type upload struct {
 	// arriving is shared by all uploads of the share. reserved is this one's part of it.
 	arriving *atomic.Int64
 	reserved int64
+	// cleanUp is StoredSave.CleanUp.
+	cleanUp func() error
 }
 
 // reserve counts bytes against the quota while they wait to be committed. Otherwise each of several
@@ -281,6 +284,11 @@ func (u *upload) Read(p []byte) (int, error) {
 	}
 	if u.data == nil {
 		return 0, io.EOF
+	}
+	// Uploads that began together could otherwise fail one after another, and each leave a whole quota behind.
+	if err := u.cleanUp(); err != nil {
+		u.refusal = fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return 0, u.refusal
 	}
 	n, err := u.data.Read(p)
 	u.size += int64(n)
@@ -350,6 +358,10 @@ func (s *sight) checkPlanned(change entry.Change) error {
 		if !s.share.Contains(value.Parent, s.tree.Head) {
 			return errForbidden
 		}
+	}
+	arrives := change.New.Exists() && change.New.Location != change.Old.Location
+	if arrives && meta.MakesSidecar(s.tree, change.New.Location, change.New.Kind) {
+		return errProtected
 	}
 	return nil
 }

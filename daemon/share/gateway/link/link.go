@@ -73,6 +73,12 @@ func parseAddress(escaped string) (_ address, ok bool) {
 	return address{secret: secret, path: id.Path(path), slash: slash}, true
 }
 
+// SecretOf returns the secret by which the handler will judge a request.
+func SecretOf(r *http.Request) string {
+	where, _ := parseAddress(r.URL.EscapedPath()) // an invalid path has a secret too
+	return where.secret
+}
+
 // relative returns the URL of an entry from the page of its directory.
 func relative(name string) string { return "./" + url.PathEscape(name) }
 
