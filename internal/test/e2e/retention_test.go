@@ -52,6 +52,7 @@ func TestRetention(t *testing.T) {
 	}
 	lockstep(t, ctx, a, 2, "folder", "set", folderName, "retention=last=0")
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=3")
+	lockstep(t, ctx, b, 0, "status", "--linearizable") // b may not have applied the policy yet.
 	plan := decode[retentionOutput](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--json").Stdout)
 	if plan.Policy != "last=3" || !plan.DryRun || plan.Kept != 4 || plan.Pruned != head-4 || len(plan.Revisions) != int(head) {
 		t.Errorf("the plan: %+v", plan)
