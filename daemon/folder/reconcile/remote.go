@@ -121,7 +121,7 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.wait(e, PlanFull)
 	}
 	have, want, queued := p.Synced.Get(e), p.Remote.Head(e), p.Queued(e)
-	wanted := p.Wants(want, p.remotePaths)
+	wanted := p.belongsOnDisk(have, want)
 	misplaced := wanted && have.Exists() && have.Location != want.Location
 	if wanted && want.Kind == entry.Dir && want.ModTime != have.ModTime {
 		p.plan.DirTimes = append(p.plan.DirTimes, e)
@@ -173,18 +173,29 @@ func (p *remotePlanner) leavesAlone(r Record) bool {
 	return !p.includes(p.syncedPaths.Of(r.Location), r.Kind)
 }
 
-// keepsWithheldCopy reports whether r was installed before its name was withheld, and the head still has it
+// isWithheldCopy reports whether r was installed before its name was withheld.
+func (p *remotePlanner) isWithheldCopy(r Record) bool {
+	if p.Withholding.Name == nil || !r.Exists() || r.OffDisk() {
+		return false
+	}
+	return p.Withholding.coversName(p.syncedPaths.Of(r.Location), r.Kind)
+}
+
+// belongsOnDisk reports whether have is to become want. A withheld copy never does, even if the head gives it
+// an ordinary name: it may hold what the user has not sent. It is removed, and the entry is installed afresh.
+func (p *remotePlanner) belongsOnDisk(have Record, want entry.Version) bool {
+	return p.Wants(want, p.remotePaths) && !p.isWithheldCopy(have)
+}
+
+// keepsWithheldCopy reports whether r is a withheld copy, and the head still has it
 // there. It gets no updates, but keeps its record. Without one it would look like the user's own change.
 func (p *remotePlanner) keepsWithheldCopy(r Record) bool {
 	head := p.Remote.Head(r.ID)
-	if r.OffDisk() || !head.IsLive() || head.Location != r.Location || p.leavesAlone(r) {
-		return false
-	}
-	if !p.Withholding.coversName(p.syncedPaths.Of(r.Location), r.Kind) {
+	if !p.isWithheldCopy(r) || !head.IsLive() || head.Location != r.Location || p.leavesAlone(r) {
 		return false
 	}
 	// A directory that has to go would wait for r for ever.
-	if r.Parent == entry.Root || p.Wants(p.Remote.Head(r.Parent), p.remotePaths) {
+	if r.Parent == entry.Root || p.belongsOnDisk(p.dir(r.Parent), p.Remote.Head(r.Parent)) {
 		return true
 	}
 	return p.keepsWithheldCopy(p.dir(r.Parent))
@@ -258,7 +269,8 @@ func (p *remotePlanner) remove(kind OpKind, have Record) outcome {
 			}
 		}
 	}
-	return p.add(Op{Kind: kind, Update: Update{Path: p.syncedPaths.Of(have.Location), Old: have}, Partial: have.OffDisk()})
+	mayReturn := have.OffDisk() || p.isWithheldCopy(have)
+	return p.add(Op{Kind: kind, Update: Update{Path: p.syncedPaths.Of(have.Location), Old: have}, Partial: mayReturn})
 }
 
 func (p *remotePlanner) install(have Record, want entry.Version) outcome {
@@ -314,6 +326,9 @@ func (p *remotePlanner) move(have Record, to entry.Location) outcome {
 // makeRoom plans what must happen before e can be at l. It returns the entry that takes longest.
 func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o outcome) {
 	parent := p.dir(l.Parent)
+	if p.isWithheldCopy(parent) { // The head has renamed it, but whatever is put there now gets the withheld path.
+		return l.Parent, max(p.visit(l.Parent), waiting)
+	}
 	parentOnDisk := parent.Exists() && !parent.OffDisk()
 	if l.Parent != entry.Root && !parentOnDisk {
 		on = l.Parent
