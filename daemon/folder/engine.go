@@ -271,6 +271,7 @@ func New(o Options) *Engine {
 	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
 		Corrupt:     e.checker.Committed,
 		Hold:        e.recovery.Hold,
+		HasLeader:   o.HasLeader,
 		Review:      e.deletes.Review,
 		ReceiveOnly: e.policy.ReceiveOnly,
 	})

@@ -52,12 +52,14 @@ type holds struct {
 	// that wait with them.
 	repositories map[id.Path]reason.Code
 	workTrees    reconcile.Subtrees
+	// checkedOut has those of repositories in which another node has changed a HEAD or a branch.
+	checkedOut map[id.Path]bool
 }
 
 func newHolds() holds {
 	return holds{
 		entries: map[entry.ID]struct{}{}, contested: map[entry.ID]entry.Location{},
-		byFormer: map[entry.ID]bool{}, repositories: map[id.Path]reason.Code{},
+		byFormer: map[entry.ID]bool{}, repositories: map[id.Path]reason.Code{}, checkedOut: map[id.Path]bool{},
 	}
 }
 
@@ -142,8 +144,7 @@ func (h *holds) contestDiverted(remote *history.Tree, c meta.CommitCmd, touched 
 }
 
 // inRepositories holds the entries of a batch that are in Git directories, because only commits can merge
-// those. Once another node has moved a branch or switched to another, the working tree waits too. It
-// would otherwise look like uncommitted changes to a branch that it does not belong to.
+// those.
 func (h *holds) inRepositories(remote *history.Tree, b batch) {
 	paths := reconcile.RemotePaths(remote)
 	for _, x := range b {
@@ -154,14 +155,34 @@ func (h *holds) inRepositories(remote *history.Tree, b batch) {
 			h.inGitDirectory(x, paths.Of(v.Location), v.Kind)
 		}
 	}
-	if len(h.workTrees) == 0 {
-		return
-	}
+}
+
+// inWorkTrees holds the entries of a batch that are in a working tree of a repository in which another node
+// has moved a branch or switched to another. They would otherwise look like uncommitted changes to a branch
+// that they do not belong to.
+func (h *holds) inWorkTrees(remote *history.Tree, b batch, onDisk gitrepo.WorkTrees) {
+	paths := reconcile.RemotePaths(remote)
 	for _, x := range b {
-		if x.tentative && h.workTrees.Contains(paths.Of(remote.Head(x.id).Location)) {
+		if !x.tentative {
+			continue
+		}
+		p := paths.Of(remote.Head(x.id).Location)
+		for _, tree := range onDisk.Around(p) {
+			// A linked working tree can be anywhere, and only its ".git" file says to which repository it belongs.
+			repository, _ := gitrepo.Classify(tree.GitDir.Join("HEAD"))
+			if h.checkedOut[repository] && !h.workTrees.Contains(tree.Root) {
+				h.holdWorkTree(tree.Root)
+			}
+		}
+		if h.workTrees.Contains(p) {
 			h.entries[x.id] = struct{}{}
 		}
 	}
+}
+
+func (h *holds) holdWorkTree(root id.Path) {
+	h.repositories[root.Join(".git")] = reason.InGitWorkTree
+	h.workTrees = append(h.workTrees, root)
 }
 
 func (h *holds) inGitDirectory(x touch, p id.Path, kind entry.Kind) {
@@ -173,14 +194,16 @@ func (h *holds) inGitDirectory(x touch, p id.Path, kind entry.Kind) {
 		return
 	}
 	h.entries[x.id] = struct{}{}
-	if !x.carried || h.repositories[repository] == reason.InGitWorkTree {
+	if !x.carried || h.checkedOut[repository] {
 		return
 	}
 	h.repositories[repository] = reason.InGitDirectory
-	isCheckout := p == repository.Join("HEAD") || p.Below(repository.Join("refs").Join("heads"))
-	if isCheckout && kind != entry.Dir && repository.Base() == ".git" {
-		h.repositories[repository] = reason.InGitWorkTree
-		h.workTrees = append(h.workTrees, repository.Dir())
+	if kind == entry.Dir || !gitrepo.IsHeadFile(repository, p) {
+		return
+	}
+	h.checkedOut[repository] = true
+	if repository.Base() == ".git" {
+		h.holdWorkTree(repository.Dir())
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
@@ -276,6 +277,14 @@ func (t *Tree) accept(b *batch, q meta.QueuedCommit, result meta.Replayed) error
 func (t *Tree) release(b batch) error {
 	holds, remote := &t.fork.holds, t.Remote()
 	holds.inRepositories(remote, b)
+	if len(holds.checkedOut) > 0 {
+		f, err := t.ws.Open()
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		holds.inWorkTrees(remote, b, gitrepo.NewWorkTrees(f))
+	}
 	for _, x := range b {
 		if !holds.has(x.id) {
 			t.opts.Pulls.RecheckAhead(x.id)

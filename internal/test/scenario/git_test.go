@@ -19,6 +19,38 @@ func TestGitScenarios(t *testing.T) {
 	runScripts(t, "testdata/git/*.txtar")
 }
 
+// A peer may get each save as soon as it is queued. None of them may leave it with files of another commit.
+func TestCheckoutWithoutLeader(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	// The filter stalls Git after it has written the first file, and the hook before it moves HEAD.
+	const slowGit = `mkdir ../../hooks
+		printf '#!/bin/sh\nsleep 0.2' >../../hooks/post-index-change
+		chmod +x ../../hooks/*
+		echo slow filter=slow >../../attributes
+		git -c core.hooksPath="$PWD/../../hooks" -c core.attributesFile="$PWD/../../attributes" \
+			-c filter.slow.smudge='sleep 1; cat' `
+	for _, command := range []string{"switch -q topic", "reset -q --hard topic", "rebase -q topic"} {
+		t.Run(command, func(t *testing.T) {
+			withCluster(t, func(c *cluster) {
+				a, b, ctx := c.node("a"), c.node("b"), t.Context()
+				c.run(`a: write repo/; sh repo "git init -qb main; commit base; commit slow; git switch -qc topic"`,
+					`a: sh repo "echo topic | tee base >slow; git commit -qam topic; git switch -q main"`,
+					"sync", "a: leaderless", "b: leaderless")
+				a.shell(ctx, "repo", slowGit+command)
+				a.flush(ctx)
+				for save := range slices.Chunk(a.saves(), 1) {
+					value(b.engine.Carry(ctx, save))
+					b.awaitInstalled(ctx)
+					b.shell(ctx, "repo", "grep base base; grep slow slow")
+				}
+				c.run("sync", `b: sh repo "grep topic base; git diff --exit-code HEAD"`)
+			})
+		})
+	}
+}
+
 // shell runs a script in a directory of the folder and returns its output.
 func (n *node) shell(ctx context.Context, dir, script string) string {
 	const prelude = `commit() { echo $1 >$1; git add $1; git commit -qm $1; }; `

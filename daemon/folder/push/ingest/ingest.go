@@ -36,6 +36,8 @@ type Options struct {
 	Corrupt func(id.Path, vfs.Stat, id.Digest) (entry.Content, bool)
 	// Hold returns a reason if a file must not be proposed.
 	Hold func(id.Path, vfs.Stat) *reason.Reason
+	// HasLeader reports whether this node knows a leader. Without one, checkouts are held (checkout.go).
+	HasLeader func() bool
 }
 
 // Verdict is the result of Options.Review. The zero Verdict allows the deletions.
@@ -403,7 +405,7 @@ func (in *Ingester) Status() Status {
 			switch {
 			case IsRefusal(it.cause):
 				refused[p] = it.cause
-			case isReadError(it.cause):
+			case isReadError(it.cause), it.cause.Is(reason.GitLocked):
 				s.Unreadable[p] = it.cause
 			case it.cause.Is(reason.DeletionHeld):
 				s.Held[p] = it.cause

@@ -146,10 +146,14 @@ func (p *pass) choosePaths() (paths []id.Path) {
 	if p.recheck {
 		candidates = p.in.items
 	}
+	held, anyDelayed := p.in.holdCheckouts(p.disk.fs, candidates)
 	var finished, unfinished []id.Path
 	filling := map[id.Path]bool{}    // directories with unread small files
 	incomplete := map[id.Path]bool{} // git repositories with unread objects
 	for path, it := range candidates {
+		if held[path] {
+			continue
+		}
 		if it.state != unread && it.state != inRound {
 			finished = append(finished, path)
 			continue
@@ -182,7 +186,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		}
 	}
 	open := p.in.watch.Busy()
-	if isImporting(p.watcher) {
+	if isImporting(p.watcher) || anyDelayed { // The target of a move may be among the paths to come.
 		p.patience = scanPatience
 	} else if anyChanged || p.watcher.Backlog > len(open) {
 		p.patience = eventPatience
