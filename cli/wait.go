@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +33,8 @@ history up to that revision.
 
 With --peers, wait instead until the reachable machines that sync the folder have
 this machine's saves. That also works while too few machines are online to add
-the saves to history. It fails if no such machine is reachable.
+the saves to history. It fails if no such machine is reachable, or if some saves,
+such as a Git commit, cannot be applied there until more machines are back.
 
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
 because the folder is paused, a path is blocked, or there is no room to store a
@@ -112,8 +114,10 @@ func runWait(ctx context.Context, a *app, r api.WaitRequest) error {
 func waitOutcome(f api.WaitFolder, all bool) string {
 	if len(f.Peers) > 0 {
 		outcome := "this machine's saves have reached " + strings.Join(f.Peers, ", ")
-		if len(f.Waiting) > 0 {
-			outcome += "; " + render.Text(f.Waiting...)
+		for _, n := range f.Nodes {
+			if n.Partial && slices.Contains(f.Peers, n.Name) {
+				outcome += "; " + render.Text(&reason.Reason{Code: reason.NodesPartial, Nodes: []string{n.Name}})
+			}
 		}
 		return outcome
 	}

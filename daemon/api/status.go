@@ -388,8 +388,6 @@ type WaitFolder struct {
 	Unsubscribed bool `json:"unsubscribed,omitempty"`
 	// Peers names the machines that have this machine's saves. It is set if the request had Peers.
 	Peers []string `json:"peers,omitempty"`
-	// Waiting has a reason for each of Peers that leaves paths as they are until enough machines are back.
-	Waiting []*reason.Reason `json:"waiting,omitempty"`
 	// Owner names the owner's machine, if someone else shares the folder with this one.
 	Owner string `json:"owner,omitempty"`
 	// Replication describes the history up to Revision. It is set if the request had Copies.

@@ -103,6 +103,9 @@ func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitRes
 			if err := w.waitUnsynced(ctx, f, online, req.Copies, &res); err != nil {
 				return res, err
 			}
+			if names, cause := w.reached(f, online, res.Disconnected); req.Peers && len(names) == 0 {
+				return res, waitFailed(w.folders.Name(f), cause)
+			}
 		}
 	}
 	slices.SortFunc(res.Folders, func(a, b api.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
@@ -138,10 +141,11 @@ func (w *Waiter) checkCutOff(req api.WaitRequest) error {
 	if remote := w.cluster.Superseded(); remote != "" {
 		return api.NewError(summary.Superseded(remote))
 	}
-	if split := w.cluster.Standings.Split(); req.All && split.Is(reason.SplitRecoveredHere) {
+	awaitsOthers := req.All || req.Peers
+	if split := w.cluster.Standings.Split(); awaitsOthers && split.Is(reason.SplitRecoveredHere) {
 		return api.NewError(split)
 	}
-	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && req.All {
+	if upgrade := summary.UpgradeNeeded(w.cluster.connectivity()); upgrade != nil && awaitsOthers {
 		return api.NewError(upgrade)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/exchange"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
@@ -17,11 +18,10 @@ import (
 // waitHandedOver waits until those of the online nodes that sync a folder have this node's saves, and adds
 // the outcome to res. It fails if no such node remains.
 func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engine, online []id.Node, res *api.WaitResult) error {
-	noPeers := waitFailed(w.folders.Name(f), reason.New(reason.NoPeers))
 	w.cluster.Quorum.Poll(ctx, online) // An older heartbeat may lack a folder that a peer has just added.
 	nodes := w.syncing(f, online)
 	if len(nodes) == 0 {
-		return noPeers
+		return waitFailed(w.folders.Name(f), reason.New(reason.NoPeers))
 	}
 	for {
 		// Saves travel through the log or directly, so the wait starts again if the leader changes.
@@ -43,16 +43,31 @@ func (w *Waiter) waitHandedOver(ctx context.Context, f id.Folder, e *folder.Engi
 		}
 	}
 	out := &res.Folders[len(res.Folders)-1]
+	var cause *reason.Reason
+	out.Peers, cause = w.reached(f, nodes, res.Disconnected)
+	if len(out.Peers) == 0 {
+		return waitFailed(w.folders.Name(f), cause)
+	}
+	return nil
+}
+
+// reached names those of the awaited nodes that have this node's saves. If there are none, cause says why.
+func (w *Waiter) reached(f id.Folder, nodes []id.Node, dropped []string) (names []string, cause *reason.Reason) {
+	cause = reason.New(reason.NoPeers)
 	for _, n := range w.syncing(f, nodes) {
-		if name := w.cluster.Members.Name(n); !slices.Contains(res.Disconnected, name) {
-			out.Peers = append(out.Peers, name)
+		name := w.cluster.Members.Name(n)
+		h, _ := w.cluster.Peers.Last(n)
+		st, _ := folderState(h, f)
+		switch skipped := st.Problems.Skipped; {
+		case slices.Contains(dropped, name):
+		case skipped > 0: // A send-only node keeps up without installing anything.
+			cause = &reason.Reason{Code: reason.PeerSkipped, Nodes: []string{name}, Count: skipped}
+		default:
+			names = append(names, name)
 		}
 	}
-	if len(out.Peers) == 0 {
-		return noPeers
-	}
-	slices.Sort(out.Peers)
-	return nil
+	slices.Sort(names)
+	return names, cause
 }
 
 // syncing returns those of nodes whose latest heartbeat lists folder f.
@@ -79,8 +94,7 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	if err != nil {
 		return err
 	}
-	waiting, err := w.checkInstalled(ctx, f, nodes)
-	if err != nil {
+	if err := w.checkInstalled(ctx, f, nodes, dropped); err != nil {
 		return err
 	}
 	info, err := e.Info()
@@ -90,7 +104,7 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	name := w.folders.Name(f)
 	local := api.FolderStatus{AppliedRevision: uint64(info.OnDisk), Only: info.Only, Skipped: info.Skipped}
 	res.Folders = append(res.Folders, api.WaitFolder{
-		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped, Waiting: waiting,
+		Name: name, Revision: uint64(info.OnDisk), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped,
 		Caveat: &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
 	})
 	res.Disconnected = append(res.Disconnected, dropped...)
@@ -98,11 +112,12 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	return nil
 }
 
-// checkInstalled fails if one of the nodes, which have installed all that they can, needs its user for the
-// rest. Otherwise it returns a reason for each on which paths wait for a leader.
-func (w *Waiter) checkInstalled(ctx context.Context, f id.Folder, nodes []id.Node) (waiting []*reason.Reason, err error) {
+// checkInstalled fails if one of the nodes, which have installed all that they can, needs its user or a leader
+// for the rest. It skips those named in dropped. One that has gone offline since is judged by its last heartbeat.
+func (w *Waiter) checkInstalled(ctx context.Context, f id.Folder, nodes []id.Node, dropped []string) error {
 	c := w.cluster
-	nodes = slices.DeleteFunc(w.syncing(f, nodes), func(n id.Node) bool { return !c.connected(n) })
+	wasDropped := func(n id.Node) bool { return slices.Contains(dropped, c.Members.Name(n)) }
+	nodes = slices.DeleteFunc(w.syncing(f, nodes), wasDropped)
 	c.Quorum.Poll(ctx, nodes) // A heartbeat may have listed the problems just before the installs ended.
 	for _, n := range nodes {
 		name := c.Members.Name(n)
@@ -110,13 +125,26 @@ func (w *Waiter) checkInstalled(ctx context.Context, f id.Folder, nodes []id.Nod
 		st, _ := folderState(h, f)
 		peer := peerNode(name, true, st)
 		if obstacles := summary.Obstacles(peer); len(obstacles) > 0 {
-			return nil, waitFailed(w.folders.Name(f), obstacles[0]).WithPaths(peer.Paths)
+			return waitFailed(w.folders.Name(f), obstacles[0]).WithPaths(peer.Paths)
 		}
 		if st.Saves.Waiting > 0 {
-			waiting = append(waiting, &reason.Reason{Code: reason.PathsWaitOnPeer, Nodes: []string{name}, Count: st.Saves.Waiting})
+			return w.pathsWait(f, name, st.Saves)
 		}
 	}
-	return waiting, nil
+	return nil
+}
+
+// pathsWait returns the error for a peer that leaves some paths as they are until there is a leader.
+func (w *Waiter) pathsWait(f id.Folder, peer string, saves peers.SaveState) error {
+	var paths []api.BlockedPath
+	for _, x := range saves.WaitingSample {
+		if x.Reason != "" {
+			paths = append(paths, api.NewBlockedPath(x.Path, x.Reason))
+		}
+	}
+	cause := &reason.Reason{Code: reason.PathsWaitOnPeer, Nodes: []string{peer}, Count: saves.Waiting}
+	hint := &reason.Reason{Code: reason.RestFollows, Cause: summary.QuorumReturn(w.cluster.snapshot())}
+	return waitFailed(w.folders.Name(f), cause).WithPaths(paths).WithHint("%s", render.Text(hint))
 }
 
 // waitTaken waits until each pending node has all that is queued here now, or has gone offline. It returns

@@ -336,6 +336,7 @@ const (
 	SavesNeedQuorum Code = "saves_need_quorum" // Nodes
 	PeerQueueFull   Code = "peer_queue_full"   // Nodes
 	PeerNoRoom      Code = "peer_no_room"      // Nodes
+	RestFollows     Code = "rest_follows"      // Cause
 )
 
 // Reasons why a version that this node has committed is not stored.

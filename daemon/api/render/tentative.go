@@ -40,6 +40,7 @@ var tentativeMessages = table{
 		text: "{count} paths are not updated on {nodes} until enough machines are back",
 		one:  "1 path is not updated on {nodes} until enough machines are back",
 	},
+	reason.RestFollows: {text: "nothing is lost: the other saves have arrived there, and these follow when {cause}"},
 	reason.ExchangeFull: {
 		text: "exchanging saves has stopped, because too many are waiting to be added to history",
 		hint: "nothing is lost: each machine keeps its saves, and they sync when enough machines are back",

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
@@ -286,7 +287,11 @@ func (l *link) describe(st *peers.SaveState) {
 	l.describeContent(st, l.stocker.progress())
 	// These come after Taken, so that they cover those saves.
 	st.Installed = l.engine.InstallState() == folder.Installed
-	st.Waiting = len(l.engine.Tentative().Waiting)
+	waiting := l.engine.Tentative().Waiting
+	st.Waiting = len(waiting)
+	for i, w := range waiting[:min(len(waiting), peers.SampleSize)] {
+		st.WaitingSample[i] = peers.PathProblem{Path: string(w.Path), Reason: api.Message(w.Reason)}
+	}
 }
 
 func (l *link) describeContent(st *peers.SaveState, stock stock) {

@@ -59,9 +59,28 @@ func limitProblems(folders []FolderState) {
 		}
 		p.Error = DisplayText(p.Error)
 		for j, x := range p.Sample {
-			p.Sample[j] = PathProblem{DisplayText(x.Path), DisplayText(x.Reason)}
+			p.Sample[j] = x.forDisplay()
 		}
 	}
+	// The paths that wait for a leader get what room is left.
+	for i := range folders {
+		sample := &folders[i].Saves.WaitingSample
+		if *sample == [SampleSize]PathProblem{} {
+			continue
+		}
+		sampled++
+		if sampled > maxSampledFolders {
+			*sample = [SampleSize]PathProblem{}
+			continue
+		}
+		for j, x := range sample {
+			sample[j] = x.forDisplay()
+		}
+	}
+}
+
+func (x PathProblem) forDisplay() PathProblem {
+	return PathProblem{DisplayText(x.Path), DisplayText(x.Reason)}
 }
 
 // DisplayText replaces unprintable characters and invalid UTF-8 in s, and shortens it to at most

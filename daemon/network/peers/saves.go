@@ -44,6 +44,8 @@ type SaveState struct {
 	Installed bool `json:"installed,omitempty"`
 	// Waiting counts the paths that the node leaves as they are until there is a leader.
 	Waiting int `json:"waiting,omitempty"`
+	// WaitingSample lists the first of them. It is bounded like Problems.Sample.
+	WaitingSample [SampleSize]PathProblem `json:"waiting_sample,omitzero"`
 	// Obstacle is why Taken or Fetched does not advance.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 }

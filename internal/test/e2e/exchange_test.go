@@ -207,9 +207,19 @@ func TestExchangeOfUnpackedVersions(t *testing.T) {
 	checkFile(t, c, "notes", "1")
 }
 
+// A send-only machine installs nothing, so saves have not reached it.
+func TestSavesDoNotReachSendOnlyPeer(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	cluster := startWithOneVoter(t, ctx, "b")
+	a, b := cluster.Nodes[0], cluster.Nodes[1]
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "mode=send")
+	writeFile(t, a, "report", []byte("0"))
+	checkFails(t, ctx, a, 1, []string{`"b" is send-only`}, "wait", "--peers")
+}
+
 // Neither status nor wait --peers hides what the other machine has not installed.
 func TestPeerThatLeavesSavesOut(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	cluster := startWithOneVoter(t, ctx, "b", "c")
@@ -222,9 +232,8 @@ func TestPeerThatLeavesSavesOut(t *testing.T) {
 
 	must(t, os.MkdirAll(treePath(b, "repo/.git"), 0o755))
 	writeFile(t, b, "repo/.git/HEAD", []byte("ref: refs/heads/main\n"))
-	if out := lockstep(t, ctx, b, 0, "wait", "--peers").Stdout; !strings.Contains(out, `1 path is not updated on "c"`) {
-		t.Errorf("wait --peers printed %q", out)
-	}
+	whatWaits := []string{`1 path is not updated on "c"`, "repo/.git: ", `when "a" is back`}
+	checkFails(t, ctx, b, 1, whatWaits, "wait", "--peers")
 	st, err := api.OpStatus.Call(ctx, b.Client(), api.StatusRequest{})
 	must(t, err)
 	if got := st.Folders[0].Tentative; len(got.SyncedWith) > 0 || got.Peers[0].Waiting != 1 {
