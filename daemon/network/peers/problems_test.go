@@ -41,3 +41,18 @@ func TestProblemsAreBoundedAndSanitized(t *testing.T) {
 		t.Error("normalizing twice changed the heartbeat")
 	}
 }
+
+func TestWaitingPathsAreBoundedAndSanitized(t *testing.T) {
+	folders := make([]FolderState, maxSampledFolders+1)
+	folders[0].Problems.Error = "halted"
+	for i := 1; i < len(folders); i++ {
+		folders[i].Saves.WaitingSample[0].Path = "a\x1b"
+	}
+	limitProblems(folders)
+	if got := folders[1].Saves.WaitingSample[0].Path; got != "a\uFFFD" {
+		t.Errorf("the path is %q", got)
+	}
+	if got := folders[maxSampledFolders].Saves.WaitingSample[0].Path; got != "" {
+		t.Errorf("a folder beyond the limit lists %q", got)
+	}
+}

@@ -232,8 +232,12 @@ func TestPeerThatLeavesSavesOut(t *testing.T) {
 
 	must(t, os.MkdirAll(treePath(b, "repo/.git"), 0o755))
 	writeFile(t, b, "repo/.git/HEAD", []byte("ref: refs/heads/main\n"))
-	whatWaits := []string{`1 path is not updated on "c"`, "repo/.git: ", `when "a" is back`}
-	checkFails(t, ctx, b, 1, whatWaits, "wait", "--peers")
+	failure := lockstep(t, ctx, b, 1, "wait", "--peers").Stderr
+	for _, want := range []string{`1 path is not updated on "c"`, "repo/.git: ", `when "a" is back`} {
+		if !strings.Contains(failure, want) {
+			t.Errorf("wait --peers printed %q, without %q", failure, want)
+		}
+	}
 	st, err := api.OpStatus.Call(ctx, b.Client(), api.StatusRequest{})
 	must(t, err)
 	if got := st.Folders[0].Tentative; len(got.SyncedWith) > 0 || got.Peers[0].Waiting != 1 {
