@@ -53,6 +53,9 @@ command fails if another machine has changed the file or the copy since you ran
 --if-unchanged-since. --merge and --tool use the latest versions, and fail if
 either changes before they finish.
 
+If too few machines are online, the files are edited on this machine and sync
+like other edits. --keep both then renames the copy, and --message is not kept.
+
 --tool runs $LOCKSTEP_MERGE_TOOL, $VISUAL or $EDITOR. --tool=COMMAND names an
 editor, one of meld, kdiff3, vimdiff and code, or a command line with
 {base}, {current}, {other} and {merged}. The conflict stays open if the tool
@@ -138,7 +141,13 @@ func submitResolution(ctx context.Context, a *app, svc api.Service, r api.Resolv
 		}
 		return printJSON(a.out.stdout, res)
 	}
-	if res.Revision != 0 {
+	if res.KeptAs != "" {
+		what += "; the copy is now " + printable(res.KeptAs)
+	}
+	switch {
+	case res.Local:
+		what += "; this will be added to history when enough machines are online"
+	case res.Revision != 0:
 		what += fmt.Sprintf(" (revision %d)", res.Revision)
 	}
 	_, err = fmt.Fprintf(a.out.stdout, "resolved %s (%s): %s\n", res.ID, printable(res.Path), what)

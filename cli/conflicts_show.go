@@ -105,7 +105,7 @@ func (s *conflictText) cat(ctx context.Context, svc api.Service, d api.ConflictD
 	}
 	return api.OpCat.Call(ctx, svc, api.CatRequest{
 		Target: api.Target{Folder: d.Folder, Rel: api.RawPath(p)},
-		Rev:    api.Rev{Kind: api.RevNumber, Number: s.side.Revision, Text: fmt.Sprint(s.side.Revision)},
+		Rev:    api.Rev{Kind: api.RevNumber, Number: s.side.Revision, Text: api.FormatRevision(s.side.Revision)},
 	}, start)
 }
 
@@ -163,7 +163,8 @@ func (s *conflictText) load(ctx context.Context, svc api.Service, d api.Conflict
 
 // label returns the side's name for a diff header.
 func (s *conflictText) label() string {
-	return fmt.Sprintf("%s\t%s revision %d by %s", s.name, printable(s.side.Path), s.side.Revision, s.side.Node)
+	revision := api.FormatRevision(s.side.Revision)
+	return fmt.Sprintf("%s\t%s revision %s by %s", s.name, printable(s.side.Path), revision, s.side.Node)
 }
 
 // conflictDiffs compares the base with each side, and the two sides with each other.
@@ -231,7 +232,8 @@ func writeConflict(a *app, d api.ConflictDetail, sides []*conflictText, diffs []
 			if s.side.Kind == "directory" {
 				length = "-"
 			}
-			t.add(s.name, fmt.Sprint(s.side.Revision), formatTime(s.side.Time), truncateRight(merge.Machine(d, s.side.Node), 20), s.side.Kind, length)
+			revision := api.FormatRevision(s.side.Revision)
+			t.add(s.name, revision, formatTime(s.side.Time), truncateRight(merge.Machine(d, s.side.Node), 20), s.side.Kind, length)
 		}
 	}
 	if err := t.print(&sb); err != nil {
@@ -298,7 +300,7 @@ func conflictState(d api.ConflictDetail) string {
 	case "automatic":
 		return "resolved automatically at " + formatTime(d.Time)
 	}
-	return fmt.Sprintf("resolved by %s at revision %d: %s", d.ResolvedBy, d.Resolved, d.Resolution)
+	return fmt.Sprintf("resolved by %s at revision %s: %s", d.ResolvedBy, api.FormatRevision(d.Resolved), d.Resolution)
 }
 
 // writeDiff writes a diff. For a terminal it escapes control characters, so that file contents

@@ -39,7 +39,10 @@ Without --prefer, the command stops and changes nothing if more than 100 files
 differ, or if local files may be old versions that were pruned from history.
 
 A directory that Lockstep may not write, such as a camera's card or a read-only
-volume, needs --mode send.`,
+volume, needs --mode send.
+
+If too few machines are online, a new folder is accepted and starts by itself
+when enough are back.`,
 		Example: `  lockstep folder add ~/Documents --name docs --dry-run`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -100,6 +103,8 @@ func printAdded(a *app, res api.FolderAddResult) error {
 		format = "would join folder %s at %s\n"
 	case res.DryRun:
 		format = "would create folder %s at %s\n"
+	case res.Pending:
+		format = "added folder %s at %s\n"
 	case res.Joined:
 		format = "joined folder %s at %s\n"
 	}
@@ -128,6 +133,9 @@ func printTranslated(w io.Writer, t api.TranslatedRules, dryRun bool) {
 
 // printJoined reports what happens to the existing files of a directory that is added.
 func printJoined(w io.Writer, res api.FolderAddResult) error {
+	if res.Notice != "" {
+		fmt.Fprintln(w, printable(res.Notice))
+	}
 	if res.ReadOnly {
 		fmt.Fprintln(w, "the directory is read-only, so its .lockstep directory is in Lockstep's home; syncing stops while its disk is away")
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -179,12 +182,13 @@ func waitForJoin(ctx context.Context, a *app, home string, res api.JoinResult) e
 func reportPendingFolders(out *printer, home string) (done bool, err error) {
 	pending, err := node.PendingFolders(home)
 	for _, p := range pending {
-		if p.Error == "" {
+		if p.Error == "" && !p.AwaitsQuorum {
 			return false, nil
 		}
 	}
 	for _, p := range pending {
-		fmt.Fprintf(out.messages(), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, oneLine(p.Error))
+		why := cmp.Or(oneLine(p.Error), render.Message(reason.New(reason.NoQuorum)))
+		fmt.Fprintf(out.messages(), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, why)
 	}
 	return true, err
 }

@@ -284,7 +284,9 @@ func writeStatus(w *strings.Builder, st api.Status, colour bool) error {
 	} else {
 		w.WriteString(machines.String() + folders.String())
 	}
-	if len(st.Folders)+len(st.Unsubscribed)+len(st.Mounts) == 0 {
+	awaitsQuorum := func(r *reason.Reason) bool { return r.Is(reason.FolderAwaitsQuorum) }
+	hasPending := slices.ContainsFunc(st.Cluster.Reasons, awaitsQuorum)
+	if len(st.Folders)+len(st.Unsubscribed)+len(st.Mounts) == 0 && !hasPending {
 		fmt.Fprintln(w, "\nno folders: add one with `lockstep folder add PATH`")
 	}
 	if len(st.Unsubscribed) > 0 {

@@ -300,7 +300,7 @@ func (u *upCommand) ready(ctx context.Context) error {
 		if err != nil {
 			return u.explainAddError(err)
 		}
-		createdFolder = !res.Joined
+		createdFolder = !res.Joined && !res.Pending
 		if known && r.Only != "" && u.state.join.Outcome != api.JoinNewMember {
 			fmt.Fprintf(u.app.out.stderr, "warning: --only applies when a folder is added; to change it, run `lockstep folder set %s only=PATTERNS`\n", res.Name)
 		}
@@ -445,6 +445,8 @@ func (u *upReport) printFolder(res api.FolderAddResult, known bool) error {
 	switch {
 	case known:
 		format = "folder %s is synced at %s"
+	case res.Pending:
+		format = "added folder %s at %s"
 	case res.Joined:
 		format = "joined folder %s at %s"
 	}

@@ -65,7 +65,11 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root, name string) ([]ap
 		return nil, err
 	}
 	// A machine that has just joined does not know the folders until it has caught up.
-	if _, err := api.OpStatus.Call(ctx, u.svc, api.StatusRequest{Linearizable: true}); err != nil {
+	_, err = api.OpStatus.Call(ctx, u.svc, api.StatusRequest{Linearizable: true})
+	if api.CodeOf(err) == api.CodeNoQuorum && u.opts.token == "" {
+		return nil, nil // Only a new folder can be added now.
+	}
+	if err != nil {
 		return nil, err
 	}
 	folders, err = api.OpFolders.Call(ctx, u.svc, api.FoldersRequest{})

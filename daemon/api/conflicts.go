@@ -89,6 +89,11 @@ type ResolveResult struct {
 	Revision uint64 `json:"revision"`
 	// OnDisk is true if this node has applied Revision.
 	OnDisk bool `json:"on_disk"`
+	// Local is true if the files were edited on this node, as happens without a quorum. Revision is then a
+	// queued save.
+	Local bool `json:"local,omitempty"`
+	// KeptAs is the new path of the copy, if keeping both took a rename.
+	KeptAs string `json:"kept_as,omitempty"`
 }
 
 // ConflictsRequest lists conflicts.

@@ -14,6 +14,7 @@ func TestAsError(t *testing.T) {
 	paused := reason.Errorf(reason.FolderPaused, "it is paused").WithFolder("docs")
 	const resume = "resume it with `lockstep folder resume docs`"
 	noQuorum := &reason.Reason{Code: reason.CommitNoQuorum, Detail: "tag", Nodes: []string{"b"}}
+	noQuorum.Cause = &reason.Reason{Code: reason.StartVoters, Nodes: noQuorum.Nodes}
 	missing := &reason.Reason{Code: reason.FolderNotLocal, Folder: "docs"}
 	for name, tt := range map[string]struct {
 		err           error
@@ -42,8 +43,10 @@ func TestAsError(t *testing.T) {
 		},
 		"cause": {
 			err:  reason.Because(reason.CommitUnconfirmed, noQuorum).WithDetail("no tag was set"),
-			code: api.CodeNoQuorum, message: "tag: too few machines are online; b must be online to commit",
-			hint: "no tag was set; see `lockstep node ls`", cause: noQuorum,
+			code: api.CodeNoQuorum, message: "tag: too few machines are online",
+			hint: "no tag was set; see `lockstep node ls`; to add to history again, switch on or reconnect \"b\"; " +
+				"if the missing machines are gone for good, `lockstep recover` on a remaining one carries on",
+			cause: noQuorum,
 		},
 		"cause with its advice": {
 			err:  reason.Because(reason.Explained, missing),

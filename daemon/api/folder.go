@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+)
 
 // FolderAddRequest starts syncing a directory.
 type FolderAddRequest struct {
@@ -24,6 +28,11 @@ type FolderAddResult struct {
 	// Joined is true if the folder already existed in the cluster.
 	Joined bool `json:"joined"`
 	DryRun bool `json:"dry_run"`
+	// Pending is true if a new folder starts only when there is a quorum again. ID is then empty, and Notice
+	// puts Cause into words.
+	Pending bool           `json:"pending,omitempty"`
+	Cause   *reason.Reason `json:"cause,omitempty"`
+	Notice  string         `json:"notice,omitempty"`
 	// Mode is "send" or "receive" if the folder syncs in one direction only.
 	Mode string `json:"mode,omitempty"`
 	// ReadOnly is true if the directory cannot be written, so that its marker is kept in the home.

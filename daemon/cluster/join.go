@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
@@ -84,6 +85,12 @@ func ConfirmAdmission(ctx context.Context, ident *transport.Identity, r join.Res
 	return nil
 }
 
+// AdmissionAdvice returns the Quorum.Advice of the member that refused a request with err, or nil.
+func AdmissionAdvice(err error) *reason.Reason {
+	voters := join.VotersOf(err)
+	return summary.VotersNeeded(voters.Online, voters.Offline)
+}
+
 // JoinError adds a reason code to an error from package join.
 func JoinError(dir string, err error) error {
 	switch {
@@ -92,9 +99,9 @@ func JoinError(dir string, err error) error {
 	case errors.Is(err, join.ErrBadToken):
 		return reason.Errorf(reason.TokenMalformed, "join: %w", err)
 	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):
-		return reason.Errorf(reason.JoinUnavailable, "join: %w", err)
+		return reason.Errorf(reason.JoinUnavailable, "join: %w", err).WithVoters(AdmissionAdvice(err))
 	case errors.Is(err, join.ErrUndecided):
-		return reason.Errorf(reason.JoinUndecided, "join: %w", err).WithPath(dir)
+		return reason.Errorf(reason.JoinUndecided, "join: %w", err).WithPath(dir).WithVoters(AdmissionAdvice(err))
 	case VersionCause(err) != nil:
 		return reason.Because(reason.Explained, &reason.Reason{Code: reason.JoinNeedsUpgrade, Cause: VersionCause(err)})
 	case errors.Is(err, transport.ErrIncompatible):

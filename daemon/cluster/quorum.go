@@ -9,6 +9,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/api/summary"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/join"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -153,17 +155,30 @@ var ErrNoQuorum = errors.New("too few machines are online")
 
 // MissingVoters returns the sorted names of the offline voters that could restore the quorum,
 // or nil if there is a quorum.
-func (q *Quorum) MissingVoters() []string {
+func (q *Quorum) MissingVoters() []string { return q.Attendance().Offline }
+
+// Attendance says which voters are online. It is zero if there is a quorum.
+func (q *Quorum) Attendance() (a join.Voters) {
 	rs := q.opts.Raft.Status()
-	if rs.HasQuorum || len(rs.Missing) == 0 {
-		return nil
+	if rs.HasQuorum {
+		return a
 	}
-	var names []string
+	for _, s := range rs.Servers {
+		if s.Voter && s.Online {
+			a.Online++
+		}
+	}
 	for _, x := range rs.Missing {
-		names = append(names, q.opts.Members.Name(x))
+		a.Offline = append(a.Offline, q.opts.Members.Name(x))
 	}
-	slices.Sort(names)
-	return names
+	slices.Sort(a.Offline)
+	return a
+}
+
+// Advice says which voters must come online to form a quorum. It returns nil if enough are online.
+func (q *Quorum) Advice() *reason.Reason {
+	a := q.Attendance()
+	return summary.VotersNeeded(a.Online, a.Offline)
 }
 
 // CommitError converts an error from WaitLeader or from a proposal into a *reason.Error for the
@@ -185,8 +200,17 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	if missing := q.MissingVoters(); len(missing) > 0 {
 		cause.Code = reason.CommitNoQuorum
 		cause.Nodes = missing
+		cause.Cause = q.Advice()
 	}
 	return reason.Because(code, cause).WithDetail(timeoutHint)
+}
+
+// MissingVotersOf returns the Advice with which a request failed, or nil if err has another cause.
+func MissingVotersOf(err error) *reason.Reason {
+	if failure, ok := errors.AsType[*reason.Error](err); ok {
+		return failure.Reason.MissingVoters()
+	}
+	return nil
 }
 
 // HintQueued is the usual timeout hint for CommitError.

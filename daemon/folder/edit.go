@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -50,6 +51,26 @@ func (e *Engine) Edit(ctx context.Context, edits []Edit) error {
 		return nothingChanged(err)
 	}
 	return e.do(ctx, func() error { return e.commitEdits(job, ops, edits) })
+}
+
+// Rename renames a path on the disk as the user would. It needs no quorum, and never replaces anything.
+func (e *Engine) Rename(ctx context.Context, from, to id.Path) error {
+	return e.do(ctx, func() error {
+		if e.reserved.Contains(from) || e.reserved.Contains(to) {
+			return blockedError([]Blocked{{from, reason.New(reason.InTransaction)}})
+		}
+		root, err := e.ws.Open()
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		if err := root.Rename(from, to, vfs.NoReplace); err != nil {
+			return fmt.Errorf("rename %q to %q: %w", from, to, err)
+		}
+		e.watch.Recheck(from) // Some filesystems have no events.
+		e.watch.Recheck(to)
+		return nil
+	})
 }
 
 func nothingChanged(err error) error { return fmt.Errorf("nothing was changed: %w", err) }

@@ -1,10 +1,12 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -30,6 +32,8 @@ type ConflictOptions struct {
 	Quorum  Quorum
 	// Proposer takes the resolutions in folders that this node does not sync.
 	Proposer *propose.Proposer
+	// History supplies the history with the queued saves.
+	History *Service
 }
 
 // ConflictService lists, shows and resolves conflicts. It is safe for concurrent use.
@@ -42,6 +46,7 @@ type ConflictService struct {
 	folders *manager.Manager
 	quorum  Quorum
 	authors authors
+	history *Service
 
 	lastShown shownRevisions
 }
@@ -56,15 +61,16 @@ func NewConflictService(o ConflictOptions) *ConflictService {
 		members: o.Members,
 		folders: o.Folders,
 		quorum:  o.Quorum,
+		history: o.History,
 		authors: authors{proposer: o.Proposer, chunks: o.Chunks, quorum: o.Quorum},
 	}
 }
 
-// shownRevisions remembers the head revision at which each conflict was last shown, so that a
+// shownRevisions remembers the public number of the revision at which each conflict was last shown, so that a
 // resolution cannot overwrite changes the user has not seen.
 type shownRevisions struct {
 	mu sync.Mutex
-	at map[conflictKey]id.Revision
+	at map[conflictKey]uint64
 }
 
 type conflictKey struct {
@@ -76,16 +82,16 @@ type conflictKey struct {
 // skips the check for unseen changes.
 const maxShown = 10000
 
-func (l *shownRevisions) set(k conflictKey, r id.Revision) {
+func (l *shownRevisions) set(k conflictKey, r uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.at == nil || len(l.at) >= maxShown {
-		l.at = make(map[conflictKey]id.Revision)
+		l.at = make(map[conflictKey]uint64)
 	}
 	l.at[k] = r
 }
 
-func (l *shownRevisions) get(k conflictKey) id.Revision {
+func (l *shownRevisions) get(k conflictKey) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.at[k]
@@ -106,13 +112,7 @@ func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest,
 			continue
 		}
 		found = true
-		var all []meta.Conflict
-		err := v.Conflicts(f.ID, func(c meta.Conflict) error {
-			if r.All || c.State == meta.ConflictOpen {
-				all = append(all, c)
-			}
-			return ctx.Err()
-		})
+		all, err := s.list(ctx, v, f.ID, r.All)
 		if err != nil {
 			return err
 		}
@@ -126,6 +126,48 @@ func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest,
 		return reason.Errorf(reason.UnknownFolder, "there is no folder %q", r.Folder)
 	}
 	return nil
+}
+
+// list returns the folder's conflicts in the view committed, oldest first. Those that queued saves resolve
+// count as closed.
+func (s *ConflictService) list(
+	ctx context.Context, committed *meta.View, f id.Folder, withClosed bool,
+) (all []meta.Conflict, err error) {
+	err = committed.Conflicts(f, func(x meta.Conflict) error {
+		if withClosed || x.State == meta.ConflictOpen {
+			all = append(all, x)
+		}
+		return ctx.Err()
+	})
+	if err != nil || len(all) == 0 || !s.quorum.Leader().IsZero() {
+		return all, err
+	}
+	v, err := s.view(f)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	for i := range all {
+		if all[i], _, err = v.Conflict(f, all[i].Number); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(all, func(x meta.Conflict) bool { return !withClosed && x.State != meta.ConflictOpen }), nil
+}
+
+// CountOpen returns how many of a folder's open conflicts in v no queued save resolves.
+func (s *ConflictService) CountOpen(ctx context.Context, v *meta.View, f id.Folder) (int, error) {
+	open, err := s.list(ctx, v, f, false)
+	return len(open), err
+}
+
+// view returns the history, with the folder's queued saves if there is no leader to commit them. The caller
+// must close it.
+func (s *ConflictService) view(f id.Folder) (*meta.View, error) {
+	if s.quorum.Leader().IsZero() {
+		return s.history.view(api.Rev{}, f)
+	}
+	return s.machine.View(), nil
 }
 
 func (s *ConflictService) describe(folder string, c meta.Conflict) api.Conflict {
@@ -143,7 +185,10 @@ func (s *ConflictService) describe(folder string, c meta.Conflict) api.Conflict 
 	return out
 }
 
-func (s *ConflictService) find(v *meta.View, r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+// find returns a committed conflict. One that only queued saves would cause has no lasting number.
+func (s *ConflictService) find(r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+	v := s.machine.View()
+	defer v.Close()
 	f, err := s.folders.ByName(r.Folder)
 	if err != nil {
 		return f, meta.Conflict{}, err
@@ -158,9 +203,16 @@ func (s *ConflictService) find(v *meta.View, r api.ConflictRequest) (meta.Folder
 // ConflictShow returns a conflict with its base, current and other versions, and remembers the
 // revision at which the user saw them.
 func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest) (d api.ConflictDetail, err error) {
-	v := s.machine.View()
+	f, _, err := s.find(r)
+	if err != nil {
+		return d, err
+	}
+	v, err := s.view(f.ID)
+	if err != nil {
+		return d, err
+	}
 	defer v.Close()
-	f, x, err := s.find(v, r)
+	x, _, err := v.Conflict(f.ID, r.Number)
 	if err != nil {
 		return d, err
 	}
@@ -172,14 +224,18 @@ func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest)
 	if err != nil {
 		return d, err
 	}
-	d = api.ConflictDetail{Conflict: s.describe(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
+	// A committed revision stays valid when the quorum returns, so a queued one is used only if a side needs it.
+	shown := max(committedUpTo(v, f.ID, head.Revision), sides.Current.Revision, sides.Other.Revision)
+	d = api.ConflictDetail{Conflict: s.describe(f.Name, x)}
+	d.Revision = publicNumber(v, f.ID, shown)
+	d.Resolved = publicNumber(v, f.ID, x.ResolvedAt)
 	d.ThisMachine = s.members.Name(s.self)
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
 			return d, err
 		}
 	}
-	s.lastShown.set(conflictKey{f.ID, x.Number}, head.Revision)
+	s.lastShown.set(conflictKey{f.ID, x.Number}, d.Revision)
 	return d, nil
 }
 
@@ -192,8 +248,8 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 		return nil, err
 	}
 	out := &api.ConflictSide{
-		Revision: uint64(y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node), Kind: y.Entry.Kind.String(),
-		Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
+		Revision: publicNumber(v, f, y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node),
+		Kind: y.Entry.Kind.String(), Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(y.Path))
 	switch y.Entry.Kind {
@@ -214,7 +270,7 @@ var keepChoices = map[string]meta.Keep{
 
 // ConflictResolve commits the user's resolution of an open conflict. If r.With is set, with
 // supplies the replacement content. It fails if another node has changed the file since the
-// conflict was shown.
+// conflict was shown. Without a quorum, it edits the local files.
 func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
@@ -236,11 +292,12 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 			return res, fmt.Errorf("resolve %s: %w", r.ID(), err)
 		}
 	}
-	if err := s.prepare(ctx, by, r, &cmd); err != nil {
+	if s.resolvesByEditing(ctx, f, e, x, keep) {
+		res, err = s.resolveByEditing(ctx, f, e, r, cmd)
 		return res, namePausedFolder(err, r.Folder)
 	}
-	if f.IsMirror() {
-		return s.resolveByEditing(ctx, e, r, cmd)
+	if err := s.prepare(ctx, by, r, &cmd); err != nil {
+		return res, namePausedFolder(err, r.Folder)
 	}
 	op, requestCtx := "resolve "+r.ID(), ctx
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
@@ -264,25 +321,29 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 
 // findOpen returns the requested conflict, provided it is open.
 func (s *ConflictService) findOpen(r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
-	v := s.machine.View()
-	defer v.Close()
-	f, x, err := s.find(v, r)
+	f, x, err := s.find(r)
 	if err != nil {
 		return f, x, err
 	}
-	switch x.State {
-	case meta.ConflictResolved:
-		return f, x, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.NameInHistory(x.ResolvedBy), x.ResolvedAt, x.Resolution).
-			WithDetail(r.ID())
-	case meta.ConflictAutomatic:
-		return f, x, reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically", r.ID()).
-			WithDetail(r.ID())
-	}
-	return f, x, nil
+	v := s.machine.View()
+	defer v.Close()
+	return f, x, s.checkOpen(v, x, r)
 }
 
-// prepare commits local changes and sets the revision that cmd is based on. A replacement file
-// inherits the mode of the file it replaces.
+func (s *ConflictService) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest) error {
+	switch x.State {
+	case meta.ConflictResolved:
+		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %s: %s",
+			r.ID(), s.members.NameInHistory(x.ResolvedBy), label(v, x.Folder, x.ResolvedAt), x.Resolution).
+			WithDetail(r.ID())
+	case meta.ConflictAutomatic:
+		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically", r.ID()).
+			WithDetail(r.ID())
+	}
+	return nil
+}
+
+// prepare commits local changes, and then calls setBase.
 func (s *ConflictService) prepare(ctx context.Context, by author, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
 	op := "resolve " + r.ID()
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
@@ -299,16 +360,21 @@ func (s *ConflictService) prepare(ctx context.Context, by author, r api.ResolveR
 	if err != nil {
 		return err
 	}
+	return s.setBase(v, x, r, cmd)
+}
+
+// setBase sets the revision that cmd is based on. A replacement file inherits the mode of the file it replaces.
+func (s *ConflictService) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
 	seen, err := v.Head(cmd.Folder)
 	if err != nil {
 		return err
 	}
-	shown := id.Revision(r.IfUnchangedSince)
-	if shown == 0 {
-		shown = s.lastShown.get(conflictKey{cmd.Folder, cmd.Conflict})
-	}
-	if shown != 0 {
-		if seen, err = s.baseCommit(v, x, r, seen, shown); err != nil {
+	if shown := cmp.Or(r.IfUnchangedSince, s.lastShown.get(conflictKey{cmd.Folder, cmd.Conflict})); shown != 0 {
+		rev, err := shownRevision(v, x, r, shown)
+		if err != nil {
+			return err
+		}
+		if seen, err = s.baseCommit(v, x, r, seen, rev); err != nil {
 			return err
 		}
 	}
@@ -326,6 +392,24 @@ func (s *ConflictService) prepare(ctx context.Context, by author, r api.ResolveR
 		}
 	}
 	return nil
+}
+
+// shownRevision returns the revision in v with the public number n. A save that has been committed since it
+// was shown does not qualify, because changes that the user has not seen may now precede it.
+func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64) (id.Revision, error) {
+	if !api.IsQueued(n) {
+		if rev := id.Revision(n); committedUpTo(v, x.Folder, rev) == rev {
+			return rev, nil
+		}
+		return 0, fmt.Errorf("resolve %s: there is no revision %d", r.ID(), n)
+	}
+	for _, c := range v.Queued(x.Folder) {
+		if saveID(c) == n {
+			return c.Revision, nil
+		}
+	}
+	const message = "resolve %s: saves have been added to history since you viewed the conflict"
+	return 0, reason.Errorf(reason.ConflictChanged, message, r.ID()).WithDetail(r.ID())
 }
 
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
@@ -353,7 +437,8 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 		}
 		if r.Strict || commit.Node != s.self {
 			text, _ := api.EncodePath(string(p))
-			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.NameInHistory(commit.Node), at.Revision).
+			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
+				r.ID(), text, s.members.NameInHistory(commit.Node), label(v, x.Folder, at.Revision)).
 				WithDetail(r.ID())
 		}
 		c = head

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
@@ -24,7 +25,7 @@ import (
 )
 
 // FolderAdd starts syncing a directory. It joins the folder with the requested name, or creates
-// it.
+// it. Without a quorum, a new folder becomes pending.
 func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.FolderAddResult, error) {
 	only, err := parseOnly(r.Only)
 	if err != nil {
@@ -40,7 +41,7 @@ func (s *Service) FolderAdd(ctx context.Context, r api.FolderAddRequest) (api.Fo
 }
 
 // add implements FolderAdd. It uses set instead of r.Only. previous is the ID that a pending
-// folder had before the join, and otherwise zero.
+// folder has had so far, and otherwise zero.
 func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Settings, previous id.Folder) (api.FolderAddResult, error) {
 	res := api.FolderAddResult{DryRun: r.DryRun}
 	switch r.Prefer {
@@ -76,6 +77,10 @@ func (s *Service) add(ctx context.Context, r api.FolderAddRequest, set local.Set
 		}
 	}
 	f, joined, err := s.findOrCreate(ctx, name, dir.Own(), previous, r.DryRun)
+	if voters := cluster.MissingVotersOf(err); voters != nil && previous.IsZero() && s.seemsNew(name, set) {
+		p := mappings.Pending{ID: id.NewFolder(), Name: name, Root: root, Settings: set, Prefer: r.Prefer}
+		return postponedResult(p, voters, r.DryRun), s.manager.postpone(p, dir, r.DryRun)
+	}
 	if err != nil {
 		return res, err
 	}

@@ -72,6 +72,8 @@ type Manager struct {
 
 	// pendingMu serializes updates of pending folders. Lock it before changeMu.
 	pendingMu sync.Mutex
+	// postponed tells AddPending that there is a new pending folder.
+	postponed chan struct{}
 
 	// changeMu serializes adding, removing and restarting folders, from the final validation
 	// until the engine is running. It guards claimed and joining, the roots and IDs reserved by
@@ -103,6 +105,7 @@ func NewManager(opts Options) *Manager {
 		recreated: make(chan struct{}),
 		start:     make(chan *runner),
 		stopped:   make(chan struct{}),
+		postponed: make(chan struct{}, 1),
 		claimed:   make(map[string]struct{}),
 		joining:   make(map[id.Folder]struct{}),
 		live:      make(map[id.Folder]*runner),

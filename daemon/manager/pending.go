@@ -8,18 +8,21 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
+	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
-	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Pending returns the folders that this machine synced before it joined the cluster and has yet to
-// add. A folder leaves the list only after its engine is registered, so call this before Engines.
+// Pending returns the folders that this machine has yet to add, because it has joined the cluster or had no
+// quorum. A folder leaves the list only after its engine is registered, so call this before Engines.
 func (m *Manager) Pending() ([]mappings.Pending, error) { return mappings.LoadPending(m.opts.Home) }
 
 // pendingStates returns the heartbeat entries of the pending folders that the cluster has.
@@ -59,43 +62,144 @@ func (m *Manager) updatePending(match func(mappings.Pending) bool, update func(*
 	return true, mappings.SavePending(m.opts.Home, all)
 }
 
-// AddPending adds the pending folders. It retries failures, and returns when none is left to retry
-// or ctx is done.
-func (s *Service) AddPending(ctx context.Context) error {
-	todo, err := s.manager.Pending()
+// seemsNew reports whether adding a directory would create a folder, as far as this node knows. A directory
+// that only receives is meant for a folder that exists.
+func (s *Service) seemsNew(name string, set local.Settings) bool {
+	if s.opts.Quorum.LogEmpty() || folder.Mode(set.Mode) == folder.ModeReceive {
+		return false
+	}
+	_, exists, err := s.manager.lookup(name)
+	return err == nil && !exists
+}
+
+// postpone makes a new folder pending. The caller must have claimed dir.
+//
+// The directory is marked with p.ID, which the cluster never learns. That keeps other folders from
+// overlapping it, and tells it from a bare mount point. If another machine has created a folder of the same
+// name meanwhile, the two are merged as unrelated ones, so that no file is deleted.
+func (m *Manager) postpone(p mappings.Pending, dir rootdir.Dir, dryRun bool) error {
+	m.pendingMu.Lock()
+	defer m.pendingMu.Unlock()
+	all, err := m.Pending()
 	if err != nil {
 		return err
 	}
-	for backoff := minRetry; len(todo) > 0; backoff = min(2*backoff, maxRetry) {
-		var failed []mappings.Pending
-		for _, next := range todo {
-			retry, err := s.tryPending(ctx, next.Root)
+	if i := slices.IndexFunc(all, func(other mappings.Pending) bool { return other.Name == p.Name }); i >= 0 {
+		return alreadyPendingError(all[i])
+	}
+	if err := checkMarker(dir.Own(), p.ID); err != nil {
+		return fmt.Errorf("add folder: %w", err)
+	}
+	if dryRun {
+		return nil
+	}
+	if err := markPending(dir, p.ID); err != nil {
+		return withCleanup(fmt.Errorf("add folder: %w", err), m.abandon(p))
+	}
+	p.AwaitsQuorum = true
+	if err := mappings.SavePending(m.opts.Home, append(all, p)); err != nil {
+		return withCleanup(fmt.Errorf("add folder: %w", err), m.abandon(p))
+	}
+	m.opts.Changed()
+	select {
+	case m.postponed <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+func markPending(dir rootdir.Dir, f id.Folder) error {
+	if err := dir.CreateAnnex(); err != nil {
+		return err
+	}
+	if err := writeMarker(dir.Own(), f); err != nil {
+		return err
+	}
+	return hideFromGit(dir.Own(), f)
+}
+
+func alreadyPendingError(p mappings.Pending) error {
+	return reason.Errorf(reason.PendingAlready, "add folder: %q is already waiting to start at %s", p.Name, p.Root).
+		WithFolder(p.Name)
+}
+
+// postponedResult describes a folder that waits for the given voters, which may be nil.
+func postponedResult(p mappings.Pending, voters *reason.Reason, dryRun bool) api.FolderAddResult {
+	res := api.FolderAddResult{Name: p.Name, Path: p.Root, Mode: p.Settings.Mode, DryRun: dryRun, Pending: true}
+	res.Cause = &reason.Reason{Code: reason.FolderAwaitsQuorum, Folder: p.Name, Cause: voters}
+	res.Notice = api.Message(res.Cause)
+	if voters != nil {
+		res.Notice += "; " + api.Message(voters)
+	}
+	return res
+}
+
+// AddPending adds the pending folders as soon as there is a quorum, and retries failures. It runs until
+// ctx is done.
+func (s *Service) AddPending(ctx context.Context) error {
+	leaderChanged, stop := s.opts.Raft.WatchLeader()
+	defer stop()
+	finished := map[id.Folder]bool{} // These have been added, or need the user.
+	backoff := minRetry
+	for {
+		all, err := s.manager.Pending()
+		if err != nil {
+			return err
+		}
+		var retryAt <-chan time.Time
+		for _, p := range all {
+			if finished[p.ID] || s.awaitsQuorum(p) {
+				continue
+			}
+			retry, err := s.tryPending(ctx, p.Root)
 			if err != nil {
 				return err
 			}
 			if ctx.Err() != nil {
 				return nil
 			}
+			finished[p.ID] = !retry
 			if retry {
-				failed = append(failed, next)
+				retryAt = time.After(backoff)
 			}
 		}
-		todo = failed
-		if ctxutil.Sleep(ctx, backoff) != nil {
+		select {
+		case <-ctx.Done():
 			return nil
+		case <-retryAt:
+			backoff = min(2*backoff, maxRetry)
+		case <-leaderChanged:
+			backoff = minRetry
+		case <-s.manager.postponed:
 		}
 	}
-	return nil
+}
+
+// awaitsQuorum reports whether another attempt to add p would be in vain.
+func (s *Service) awaitsQuorum(p mappings.Pending) bool {
+	return p.AwaitsQuorum && s.opts.Quorum.Leader().IsZero()
 }
 
 // tryPending adds the pending folder at root, or records why that failed. It reports whether another
 // attempt could succeed.
 func (s *Service) tryPending(ctx context.Context, root string) (retry bool, err error) {
 	match := func(p mappings.Pending) bool { return p.Root == root }
+	// A merge can take long, and the status must not blame the quorum for that.
+	_, err = s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
+		p.AwaitsQuorum = false
+		return false, nil
+	})
+	if err != nil {
+		return false, err
+	}
 	_, err = s.manager.updatePending(match, func(p *mappings.Pending) (bool, error) {
 		res, err := s.addPending(ctx, *p)
 		switch {
 		case err == nil || ctx.Err() != nil:
+		case cluster.MissingVotersOf(err) != nil:
+			p.AwaitsQuorum = true
+			p.Error = ""
+			retry = true
 		case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
 			p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer, "%w", err))
 		default:
@@ -147,6 +251,13 @@ func (s *Service) completePending(ctx context.Context, r api.FolderAddRequest, o
 		applyMode(&p.Settings, r.Mode)
 		if r.Only != "" {
 			p.Settings.Only = only
+		}
+		if s.awaitsQuorum(p) {
+			if p != *entry {
+				return false, alreadyPendingError(*entry)
+			}
+			res = postponedResult(p, s.opts.Quorum.Advice(), r.DryRun)
+			return false, nil
 		}
 		res, err = s.merge(ctx, p, r.DryRun)
 		return !r.DryRun, err

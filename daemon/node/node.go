@@ -242,7 +242,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 
 	joinServer := join.NewServer(join.ServerOptions{
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Log: n.log,
-		Compare: n.standings.Answer,
+		Compare: n.standings.Answer, Voters: n.quorum.Attendance,
 	})
 	trimmer := &memory.Trimmer{
 		Home: n.home, MetaStore: n.metaStore, Local: n.local.KV(), Chunks: n.chunks, Release: n.remotes.ReleaseMemory, Log: n.log,

@@ -261,7 +261,7 @@ func (n *node) wireStorage() (err error) {
 	})
 	n.conflicts = history.NewConflictService(history.ConflictOptions{
 		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.role.quorum(),
-		Proposer: n.proposer,
+		Proposer: n.proposer, History: n.history,
 	})
 	n.backup = backup.New(backup.Options{
 		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
@@ -324,7 +324,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Local: n.local, Folders: n.folders, Unstored: n.keepers.Unstored, Alerts: n.alerts.List, Share: n.role.share,
 		Exchange: n.exchange, Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage, Remotes: n.remotes.List, LacksRecords: n.remotes.LacksRecords,
-		Home: string(n.home), CheckNetwork: n.discovery.Check,
+		Home: string(n.home), CheckNetwork: n.discovery.Check, CountConflicts: n.conflicts.CountOpen,
 	}
 	n.reporter = reporter
 	n.observer = status.NewObserver(reporter, n.log)

@@ -129,6 +129,11 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		} else if advice := summary.QuorumAdvice(st); advice != nil {
 			st.Reasons = append(st.Reasons, advice)
 		}
+		for _, r := range c.Notice() {
+			if r.Is(reason.FolderAwaitsQuorum) || r.Is(reason.FolderPendingFailed) {
+				st.Reasons = append(st.Reasons, r)
+			}
+		}
 	default:
 		st.Reasons = append(c.Notice(), c.copyNotices()...)
 	}

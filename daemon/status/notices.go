@@ -190,6 +190,9 @@ func (n *Notices) pendingFolders() (out []*reason.Reason) {
 }
 
 func pendingReason(p mappings.Pending) *reason.Reason {
+	if p.AwaitsQuorum {
+		return &reason.Reason{Code: reason.FolderAwaitsQuorum, Folder: p.Name}
+	}
 	if p.Error != "" {
 		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
 	}

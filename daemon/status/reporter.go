@@ -77,6 +77,8 @@ type Reporter struct {
 	LacksRecords func(meta.Keeper) bool
 	// Unstored is keeper.Service.Unstored.
 	Unstored func(*meta.View, id.Folder, meta.Replication) (int, error)
+	// CountConflicts is history.ConflictService.CountOpen.
+	CountConflicts func(context.Context, *meta.View, id.Folder) (int, error)
 	// Notices describes recent storage incidents. See Notices.Storage.
 	Notices func() []*reason.Reason
 	// Alerts is alerts.Service.List.
@@ -126,6 +128,11 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 		fst, err := r.folderStatus(v, f, e, st.Cluster.HasQuorum)
 		if err != nil {
 			return st, err
+		}
+		if fst.ConflictsOpen > 0 && !st.Cluster.HasQuorum { // Queued saves may resolve some.
+			if fst.ConflictsOpen, err = r.CountConflicts(ctx, v, f); err != nil {
+				return st, err
+			}
 		}
 		copies, err := v.Replication(f)
 		if err != nil {

@@ -46,13 +46,14 @@ func NewWaiter(r *Reporter, flush flushFunc, saves *exchange.Service) *Waiter {
 
 // Wait handles api.OpWait.
 func (w *Waiter) Wait(ctx context.Context, req api.WaitRequest) (res api.WaitResult, err error) {
+	defer func() { err = w.adviseOnVoters(req, err) }()
 	start := time.Now()
 	if req.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, req.Timeout)
 		defer cancel()
 	}
-	if err := w.waitMerged(ctx, req.Folder); err != nil {
+	if err := w.waitMerged(ctx, req); err != nil {
 		return res, err
 	}
 	w.folders.ResumeRemounted(ctx)
@@ -151,9 +152,11 @@ func (w *Waiter) checkCutOff(req api.WaitRequest) error {
 	return nil
 }
 
-// waitMerged waits until the named folder, or every folder if name is empty, is no longer pending
-// after a join. It fails if a merge has failed.
-func (w *Waiter) waitMerged(ctx context.Context, name string) error {
+// waitMerged waits until the requested folder, or every folder if there is none, is no longer pending.
+// It fails if a merge has failed.
+func (w *Waiter) waitMerged(ctx context.Context, req api.WaitRequest) error {
+	name := req.Folder
+	waitsForQuorum := !req.Peers && !req.Attempted
 	for {
 		all, err := w.folders.Pending()
 		all = slices.DeleteFunc(all, func(p mappings.Pending) bool { return name != "" && p.Name != name })
@@ -166,6 +169,9 @@ func (w *Waiter) waitMerged(ctx context.Context, name string) error {
 		for _, p := range all {
 			if p.Error != "" {
 				return api.NewError(pendingReason(p))
+			}
+			if p.AwaitsQuorum && !waitsForQuorum {
+				return waitFailed(p.Name, pendingReason(p))
 			}
 		}
 		if err := ctxutil.Sleep(ctx, peerPollInterval); errors.Is(err, context.DeadlineExceeded) {
@@ -352,6 +358,23 @@ func isExplained(err error) bool {
 	}
 	failure, ok := errors.AsType[*reason.Error](err)
 	return ok && failure.Reason.Code != reason.Failed
+}
+
+// adviseOnVoters says which machines to switch on, if err is a failure that a quorum may prevent.
+func (w *Waiter) adviseOnVoters(req api.WaitRequest, err error) error {
+	failure, ok := errors.AsType[*api.Error](err)
+	if !ok {
+		return err
+	}
+	notHandedOver := req.Peers && failure.Cause.Is(reason.WaitFailed)
+	if failure.Code != api.CodeTimeout && !notHandedOver {
+		return err
+	}
+	voters := summary.QuorumAdvice(w.cluster.connectivity())
+	if voters == nil {
+		return err
+	}
+	return failure.WithHint("%s", render.WithVoters(failure.Hint, voters))
 }
 
 // timeoutError reports what the folder was doing when the wait timed out.

@@ -909,6 +909,8 @@ components:
     FolderAddResult:
       additionalProperties: false
       properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
         dry_run:
           type: boolean
         id:
@@ -919,8 +921,12 @@ components:
           type: string
         name:
           type: string
+        notice:
+          type: string
         path:
           type: string
+        pending:
+          type: boolean
         plan:
           $ref: "#/components/schemas/FolderPlan"
         read_only:
@@ -2797,8 +2803,12 @@ components:
           type: string
         id:
           type: string
+        kept_as:
+          type: string
         kind:
           type: string
+        local:
+          type: boolean
         loser_node:
           type: string
         loser_revision:

@@ -358,6 +358,7 @@ const (
 	PurgePending        Code = "purge_pending"         // Detail
 	FolderRemoved       Code = "folder_removed"        // Folder, Path
 	FolderPending       Code = "folder_pending"        // Folder
+	FolderAwaitsQuorum  Code = "folder_awaits_quorum"  // Folder
 	FolderPendingFailed Code = "folder_pending_failed" // Folder, Detail
 )
 
@@ -464,7 +465,7 @@ const RemovalUnwanted Code = "removal_unwanted" // Nodes (as for NodeRemoved)
 
 // Causes of a command that could not commit. Detail names the attempted action.
 const (
-	CommitNoQuorum Code = "commit_no_quorum" // Detail, Nodes
+	CommitNoQuorum Code = "commit_no_quorum" // Detail, Nodes, Cause
 	CommitTimedOut Code = "commit_timed_out" // Detail
 )
 

@@ -80,6 +80,14 @@ func (e *Error) WithDetail(detail string) *Error {
 	return &c
 }
 
+// WithVoters returns a copy of e, a result of Errorf, whose advice says which machines to switch on.
+// voters is a StartVoters, a StartSomeVoters or nil.
+func (e *Error) WithVoters(voters *Reason) *Error {
+	c := *e
+	c.Reason.Cause = voters
+	return &c
+}
+
 // WithItems returns a copy of e that lists items.
 func (e *Error) WithItems(items []Item) *Error {
 	c := *e

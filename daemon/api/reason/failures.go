@@ -140,6 +140,7 @@ const (
 	InvalidSetting         Code = "invalid_setting"     // Detail
 	FolderOrFileName       Code = "folder_or_file_name" // Folder, Path
 	PendingFilesDiffer     Code = "pending_files_differ"
+	PendingAlready         Code = "pending_already"      // Folder
 	PendingReceiveOnly     Code = "pending_receive_only" // Folder
 	ForgetChanged          Code = "forget_changed"
 	ForgetExcluded         Code = "forget_excluded"

@@ -81,3 +81,13 @@ func (r *Reason) InFolder(name string) *Reason {
 	c.Cause = r.Cause.InFolder(name)
 	return &c
 }
+
+// MissingVoters returns the StartVoters or StartSomeVoters among r and its causes, or nil.
+func (r *Reason) MissingVoters() *Reason {
+	for ; r != nil; r = r.Cause {
+		if r.Code == StartVoters || r.Code == StartSomeVoters {
+			return r
+		}
+	}
+	return nil
+}

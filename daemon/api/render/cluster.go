@@ -2,6 +2,9 @@ package render
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
+// recoverHint follows the names of the machines that a quorum needs.
+const recoverHint = "if the missing machines are gone for good, `lockstep recover` on a remaining one carries on"
+
 // clusterMessages describes the state of this node, the other nodes and the quorum.
 var clusterMessages = table{
 	reason.ClusterSuperseded: {
@@ -91,10 +94,16 @@ var clusterMessages = table{
 		text: "too few machines are online",
 		hint: "machines that reach each other keep syncing, and their saves are added to history when enough are back",
 	},
-	reason.StartVoters:     {text: "to add to history again, switch on or reconnect {nodes:all}"},
-	reason.StartSomeVoters: {text: "to add to history again, switch on or reconnect any {count} of {nodes:all}"},
-	reason.HeadUnknown:     {text: "this machine cannot check for newer revisions because {cause}"},
-	reason.NoLeader:        {text: "this machine cannot reach the rest of the cluster"},
+	reason.StartVoters: {
+		text: "to add to history again, switch on or reconnect {nodes:all}",
+		hint: recoverHint,
+	},
+	reason.StartSomeVoters: {
+		text: "to add to history again, switch on or reconnect any {count} of {nodes:all}",
+		hint: recoverHint,
+	},
+	reason.HeadUnknown: {text: "this machine cannot check for newer revisions because {cause}"},
+	reason.NoLeader:    {text: "this machine cannot reach the rest of the cluster"},
 	reason.NodeRemoved: {
 		text: "this machine was removed from the cluster",
 		one:  "this machine was removed from the cluster by {nodes}",
@@ -134,9 +143,10 @@ var clusterMessages = table{
 		hint: "they can rejoin when they return, unless you run `lockstep node rm NAME`; " +
 			"after a recovery from a bucket, they must join as new machines instead",
 	},
-	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},
+	reason.FolderPending:      {text: "folder {folder:quoted} is being merged into the cluster"},
+	reason.FolderAwaitsQuorum: {text: "folder {folder:quoted} will start syncing when enough machines are back"},
 	reason.FolderPendingFailed: {
-		text: "folder {folder:quoted} has not synced since this machine joined the cluster: {detail:plain}",
+		text: "folder {folder:quoted} has not synced yet: {detail:plain}",
 		hint: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
 	},
 	reason.FolderRestored: {
@@ -195,9 +205,9 @@ var clusterMessages = table{
 	},
 	reason.CopyNotAdmitted: {
 		text: "the other machines cannot be reached, or too few of them are online to admit this one",
-		hint: "switch them on and run the command again; your files are untouched",
+		hint: "your files are untouched; run the command again when they are on",
 	},
 
-	reason.CommitNoQuorum: {text: "{detail:plain}: too few machines are online; {nodes:or} must be online to commit"},
+	reason.CommitNoQuorum: {text: "{detail:plain}: too few machines are online"},
 	reason.CommitTimedOut: {text: "{detail:plain}: the cluster did not commit in time"},
 }

@@ -151,6 +151,7 @@ var folderFailures = table{
 		hint: "if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; " +
 			"otherwise give it another --name",
 	},
+	reason.PendingAlready:         {hint: "to add it differently, run `lockstep folder rm {folder}` first"},
 	reason.PendingReceiveOnly:     {hint: "to send its files, run `lockstep folder rm {folder}` and add it again"},
 	reason.ForgetChanged:          {hint: "try again with that path"},
 	reason.ForgetExcluded:         {hint: "run the command on a machine that syncs it"},
@@ -219,7 +220,7 @@ var clusterFailures = table{
 	reason.TokenMalformed:     {hint: "copy the whole token that `lockstep invite` printed"},
 	reason.TokenIsForShare:    {hint: "accept it with `lockstep share accept TOKEN PATH`"},
 	reason.NoLongerMember:     {hint: "your files are untouched, but changes made here are no longer synced"},
-	reason.CommitNotProposed:  {hint: "nothing was changed; try again when `lockstep status` shows enough machines online"},
+	reason.CommitNotProposed:  {hint: "nothing was changed; try again when enough machines are online"},
 	reason.CommitUnconfirmed:  {hint: "{detail:plain}; see `lockstep node ls`"},
 	reason.NodeRepairing:      {hint: "see `lockstep status` for progress"},
 	reason.NodeStopped:        {hint: "see `lockstep status` for progress"},

@@ -68,9 +68,19 @@ func Hint(r *reason.Reason) string {
 }
 
 // Advice returns the advice for e. Unlike Hint, it does not fall back on the
-// advice for the cause.
+// advice for the cause. If e is due to missing voters, it ends with how to do without them.
 func Advice(e *reason.Error) string {
-	return expand(messages[e.Reason.Code].hint, &e.Reason)
+	advice := expand(messages[e.Reason.Code].hint, &e.Reason)
+	return WithVoters(advice, e.Reason.MissingVoters())
+}
+
+// WithVoters adds to advice which machines to switch on, and what to do if they are gone. Every refusal
+// for lack of a quorum ends like this. voters is a result of summary.VotersNeeded, and may be nil.
+func WithVoters(advice string, voters *reason.Reason) string {
+	if advice == "" || voters == nil {
+		return advice + Text(voters)
+	}
+	return advice + "; " + Text(voters)
 }
 
 var placeholder = regexp.MustCompile(`\{[\w:]+\}`)

@@ -297,7 +297,7 @@ func Problems(st api.Status, now time.Time) []*reason.Reason {
 		}
 	}
 	for _, r := range st.Cluster.Reasons {
-		if r != nil && r.Code == reason.FolderPendingFailed {
+		if r.Is(reason.FolderPendingFailed) || r.Is(reason.FolderAwaitsQuorum) {
 			out.add(*r)
 		}
 	}

@@ -90,6 +90,7 @@ func IsFinal(err error) bool {
 type refusal struct {
 	err     error
 	message string
+	voters  Voters
 }
 
 func (r *refusal) Error() string {
@@ -100,6 +101,14 @@ func (r *refusal) Error() string {
 }
 
 func (r *refusal) Unwrap() error { return r.err }
+
+// VotersOf returns what a refusal says about the voters, which may be nothing. The names are untrusted.
+func VotersOf(err error) Voters {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.voters
+	}
+	return Voters{}
+}
 
 // roundTrip sends w to the first member that accepts a connection. It turns to the others if that
 // member cannot decide the request. If w has a secret, members must begin with the inviter.
@@ -214,7 +223,7 @@ func exchange(ctx context.Context, c *transport.Conn, addr string, w wireRequest
 		return wireResponse{}, fmt.Errorf("join at %s: %w", addr, cause(ctx, err))
 	}
 	if resp.Code != codeOK {
-		return wireResponse{}, &refusal{err: errorOf(resp.Code), message: printable(resp.Message)}
+		return wireResponse{}, &refusal{err: errorOf(resp.Code), message: printable(resp.Message), voters: resp.Voters}
 	}
 	return resp, nil
 }

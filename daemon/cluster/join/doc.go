@@ -40,10 +40,12 @@
 // Every response has the field code, which is "ok" or one of unknown_token, revoked_token,
 // used_token, expired_token, wrong_cluster, unavailable, undecided, busy, bad_request, removed,
 // former_key, inviter_removed, original_running and failed. They correspond to this package's
-// errors, and unknown codes count as failed. A refusal says nothing else about the cluster.
-// The other fields are:
+// errors, and unknown codes count as failed. A refusal tells a stranger nothing else about
+// the cluster. The other fields are:
 //
 //	message   detail for bad_request, up to 512 bytes of printable ASCII
+//	voters    for unavailable and undecided, if the caller's secret or proof is valid:
+//	          online (a number) and offline (the names of the other voters)
 //	name      the assigned node name
 //	nodes     the members: id, name, address, role, admitted_by,
 //	          signature (base64) and added (RFC 3339)

@@ -181,9 +181,17 @@ type wireRequest struct {
 	Standing MemberStatus `json:"standing,omitzero"` // see Compare
 }
 
+// Voters tells a caller with a valid credential why there is no quorum.
+type Voters struct {
+	// Online counts the voters that are online, and Offline names the others.
+	Online  int      `json:"online"`
+	Offline []string `json:"offline"`
+}
+
 type wireResponse struct {
 	Code    string `json:"code"`
 	Message string `json:"message,omitempty"` // human-readable error detail
+	Voters  Voters `json:"voters,omitzero"`
 
 	Name       string     `json:"name,omitempty"`
 	Nodes      []wireNode `json:"nodes,omitempty"`

@@ -62,6 +62,8 @@ type ServerOptions struct {
 	Log      *slog.Logger // nil disables logging
 	// Compare, if set, is told how a caller regards this node, and returns how this node regards it.
 	Compare func(from id.Node, theirs MemberStatus) (MemberStatus, error)
+	// Voters, if set, explains ErrUnavailable and ErrUndecided to a caller that has passed the Prechecker.
+	Voters func() Voters
 }
 
 // Server answers join requests.
@@ -129,7 +131,7 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 		resp, err = s.decide(ctx, node, w)
 	}
 	if err != nil {
-		resp = wireResponse{Code: codeOf(err)}
+		resp = wireResponse{Code: codeOf(err), Voters: resp.Voters}
 		if errors.Is(err, ErrBadRequest) {
 			resp.Message = printable(err.Error())
 		}
@@ -199,6 +201,10 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireR
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && codeOf(err) == "failed" {
 			err = fmt.Errorf("%w: %w", ErrUndecided, err)
+		}
+		lacksQuorum := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUndecided)
+		if lacksQuorum && s.opts.Voters != nil {
+			return wireResponse{Voters: s.opts.Voters()}, err
 		}
 		return wireResponse{}, err
 	}

@@ -268,7 +268,7 @@ func awaitAdmission(ctx context.Context, next *transport.Identity, admit admitFu
 // explainRefusal tells the user why a copy was not admitted.
 func (n *stoppedNode) explainRefusal(err error) error {
 	n.log.Warn("the cluster did not admit this copy", "error", err)
-	why := &reason.Reason{Code: reason.CopyNotAdmitted}
+	why := &reason.Reason{Code: reason.CopyNotAdmitted, Cause: cluster.AdmissionAdvice(err)}
 	switch {
 	case errors.Is(err, join.ErrOriginalRunning):
 		why = &reason.Reason{Code: reason.CopyOriginalRunning, Nodes: []string{n.cfg.Name}}

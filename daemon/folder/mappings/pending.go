@@ -10,9 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Pending is a folder of the previous node that the new node has yet to add.
+// Pending is a folder that the node has yet to add. It is one of the previous node, or a new one that was
+// accepted without a quorum.
 type Pending struct {
-	ID       id.Folder      `json:"id"` // on the previous node
+	ID       id.Folder      `json:"id"` // in the directory's marker until then
 	Name     string         `json:"name"`
 	Root     string         `json:"root"`
 	Settings local.Settings `json:"settings"`
@@ -20,6 +21,8 @@ type Pending struct {
 	Prefer string `json:"prefer,omitempty"`
 	// Error says why the last attempt to add the folder failed.
 	Error string `json:"error,omitempty"`
+	// AwaitsQuorum is true if only a quorum was missing in the last attempt. Error is then empty.
+	AwaitsQuorum bool `json:"awaits_quorum,omitempty"`
 }
 
 // LoadPending returns the folders that the node has yet to add. A missing list counts as empty.

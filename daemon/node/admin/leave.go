@@ -56,7 +56,8 @@ func (s *Service) depart(ctx context.Context, r api.LeaveRequest, res *api.Leave
 	res.Last = alone
 	res.CutOff = !alone && !s.reachesOthers(ctx)
 	if res.CutOff && !r.Force {
-		return reason.Errorf(reason.LeaveCutOff, "%s: too few of the other machines are online", action)
+		return reason.Errorf(reason.LeaveCutOff, "%s: too few of the other machines are online", action).
+			WithVoters(s.opts.Quorum.Advice())
 	}
 	res.Unsent, err = s.sendChanges(ctx)
 	if err != nil {

@@ -120,7 +120,7 @@ func (s *Service) remove(ctx context.Context, action string, r api.NodeRemoveReq
 		}
 	}()
 	if err := setLeaving(true); err != nil {
-		return s.opts.Quorum.CommitError(action, err, "")
+		return s.opts.Quorum.CommitError(action, err, "the machine was not removed")
 	}
 	if !r.Force { // A refusal should not cost the member its vote.
 		if err := s.checkData(ctx, action, r, rec, res); err != nil {

@@ -146,7 +146,7 @@ func checkQuorum(f Facts) []api.Finding {
 		return []api.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:
 		x := problem("saves reach the machines that are online, but not history: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need)
-		return append([]api.Finding{withFix(x, "%s", render.Message(summary.VotersNeeded(n.VotersOnline, n.Offline)))}, awaitingQuorum(f.Folders)...)
+		return append([]api.Finding{withFix(x, "%s", render.Text(summary.VotersNeeded(n.VotersOnline, n.Offline)))}, awaitingQuorum(f.Folders)...)
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []api.Finding{withCommand(withFix(note("this is the only machine, so losing its disk would lose the history"), "add a second and a third machine"), render.CommandInvite)}
 	case n.Voters == 1 && len(f.Members) > 1:

@@ -181,10 +181,11 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	other := filepath.Join(filepath.Dir(a.Tree), "other")
 	must(t, os.Mkdir(other, 0o755))
 	for _, args := range [][]string{
-		{"folder", "add", other}, {"invite"}, {"folder", "rm", folderName, "--everywhere"}, {"tag", "v1", folderName + "@1"},
-		{"status", "--linearizable"},
+		{"folder", "add", other, "--mode", "receive"}, {"invite"}, {"folder", "rm", folderName, "--everywhere"},
+		{"tag", "v1", folderName + "@1"}, {"status", "--linearizable"},
 	} {
-		all.Go(func() { checkFails(t, ctx, a, 4, []string{"must be online to commit", "nothing was changed"}, args...) })
+		words := []string{`switch on or reconnect any 1 of "b" and "c"`, "nothing was changed"}
+		all.Go(func() { checkFails(t, ctx, a, 4, words, args...) })
 	}
 	all.Wait()
 

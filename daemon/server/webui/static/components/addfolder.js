@@ -124,6 +124,10 @@ export function AddFolderDialog({ name = "" }) {
       }
     }
     const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
+    if (result.pending) {
+      notify(`Added ${result.name}: ${result.notice}`);
+      return;
+    }
     const saved = result.saved ? `. The replaced files are in its history, under ${result.saved.path}` : "";
     const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
     const unmatched = result.unmatched ? `. Nothing in it matches ${result.unmatched.join(", ")}; check Paths to sync in its settings` : "";

@@ -188,6 +188,8 @@ function remedy(problem, status) {
       };
     case "mount_unsaved":
       return {};
+    case "folder_awaits_quorum":
+      return { tone: "info" };
     case "exchange_full":
       return { actions: link("#/machines", "Show machines") };
     case "no_quorum":

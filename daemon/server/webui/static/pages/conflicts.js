@@ -53,13 +53,16 @@ function Conflict({ conflict, onResolved }) {
   const content = (side) => (side?.kind === "file" ? versionAt(folder, pathOf(side), side.revision) : undefined);
 
   async function submit(operation, choice) {
+    let result;
     try {
-      await call(operation, { ...request, ...choice, if_unchanged_since: detail.data.conflict.revision });
+      result = await call(operation, { ...request, ...choice, if_unchanged_since: detail.data.conflict.revision });
     } catch (error) {
       detail.reload();
       throw error;
     }
-    notify(`Resolved the conflict in ${display(path)}`);
+    const keptAs = result.kept_as ? `. The copy is now ${result.kept_as}` : "";
+    const queued = result.local ? ". This will be added to history when enough machines are online" : "";
+    notify(`Resolved the conflict in ${display(path)}${keptAs}${queued}`);
     onResolved();
   }
   const resolve = (keep) => () => submit("conflicts/resolve", { keep });

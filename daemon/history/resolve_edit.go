@@ -1,0 +1,200 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// resolvesByEditing reports whether x is resolved by changing the files on this node, which the state machine
+// takes for a resolution when the copy goes. That is all a guest can propose, and all a member can queue.
+func (s *ConflictService) resolvesByEditing(
+	ctx context.Context, f meta.Folder, e *folder.Engine, x meta.Conflict, keep meta.Keep,
+) bool {
+	if f.IsMirror() {
+		return true
+	}
+	// Without a copy on disk, the only edit that closes a conflict is to give the file the other content.
+	editCloses := !x.Hidden || keep == meta.KeepLoser
+	return editCloses && e != nil && e.SendsEdits() && s.quorum.Unreachable(ctx)
+}
+
+// resolveByEditing carries out cmd as the user would by hand.
+func (s *ConflictService) resolveByEditing(
+	ctx context.Context, f meta.Folder, e *folder.Engine, r api.ResolveRequest, cmd meta.ResolveCmd,
+) (res api.ResolveResult, err error) {
+	if err := s.saveEdits(ctx, f, e); err != nil {
+		return res, err
+	}
+	plan, err := s.planEdits(f, r, cmd)
+	if err != nil {
+		return res, err
+	}
+	if err := plan.apply(ctx, e); err != nil {
+		return res, fmt.Errorf("resolve %s: %w", r.ID(), err)
+	}
+	if err := s.saveEdits(ctx, f, e); err != nil {
+		return res, err
+	}
+
+	v, err := s.history.queuedView(f.ID)
+	if err != nil {
+		return res, err
+	}
+	defer v.Close()
+	x, _, err := v.Conflict(f.ID, cmd.Conflict)
+	if err != nil {
+		return res, err
+	}
+	head, err := v.Head(f.ID)
+	if err != nil {
+		return res, err
+	}
+	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: publicNumber(v, f.ID, head.Revision)}
+	res.OnDisk = true
+	res.Local = api.IsQueued(res.Revision)
+	if cmd.Keep == meta.KeepBoth {
+		res.KeptAs = displayPath(plan.moveTo)
+	}
+	return res, nil
+}
+
+// saveEdits queues the local changes. A guest that reaches the owner also waits for their commit.
+func (s *ConflictService) saveEdits(ctx context.Context, f meta.Folder, e *folder.Engine) error {
+	if err := e.Capture(ctx); err != nil {
+		return err
+	}
+	if f.IsMirror() && !s.quorum.Leader().IsZero() {
+		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		defer cancel()
+		_ = e.Flush(ctx) // Otherwise the edits stay queued, and the status shows that.
+	}
+	return nil
+}
+
+// editPlan is a resolution in terms of files.
+type editPlan struct {
+	edits []folder.Edit
+	// moveTo, if set, is where the copy at moveFrom goes after the edits.
+	moveFrom, moveTo id.Path
+}
+
+func (p *editPlan) apply(ctx context.Context, e *folder.Engine) error {
+	if len(p.edits) > 0 {
+		if err := e.Edit(ctx, p.edits); err != nil {
+			return err
+		}
+	}
+	if p.moveTo == "" {
+		return nil
+	}
+	return e.Rename(ctx, p.moveFrom, p.moveTo)
+}
+
+// replace plans to put value, which may be absent, in the place of old and all that it contains.
+func (p *editPlan) replace(t *history.Tree, at id.Path, old meta.Version, value entry.Entry) {
+	if !old.Entry.Exists() && !value.Exists() {
+		return
+	}
+	p.edits = append(p.edits, folder.Edit{Path: at, Old: old.Entry, New: value})
+	if old.Entry.Kind == entry.Dir {
+		p.removeChildren(t, at, old.ID)
+	}
+}
+
+func (p *editPlan) removeChildren(t *history.Tree, at id.Path, dir entry.ID) {
+	for _, child := range slices.Collect(t.Children(dir)) {
+		x := t.Head(child)
+		p.edits = append(p.edits, folder.Edit{Path: at.Join(x.Name), Old: x.Entry})
+		if x.Kind == entry.Dir {
+			p.removeChildren(t, at.Join(x.Name), child)
+		}
+	}
+}
+
+// planEdits translates cmd into changes to the files as they are after the queued saves.
+func (s *ConflictService) planEdits(f meta.Folder, r api.ResolveRequest, cmd meta.ResolveCmd) (*editPlan, error) {
+	v, err := s.history.queuedView(f.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	x, _, err := v.Conflict(f.ID, cmd.Conflict)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkOpen(v, x, r.ConflictRequest); err != nil {
+		return nil, err
+	}
+	if err := s.setBase(v, x, r, &cmd); err != nil {
+		return nil, err
+	}
+	sides, err := v.Sides(x)
+	if err != nil {
+		return nil, err
+	}
+	current, other := sides.Current, sides.Other
+	hasCopy := !x.Hidden && x.CopyPath != ""
+	keepsOther := cmd.Keep == meta.KeepLoser || cmd.Keep == meta.KeepBoth
+	refuse := func(why string) error {
+		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: %s", r.ID(), why).WithDetail(r.ID())
+	}
+	switch {
+	case !hasCopy && f.IsMirror():
+		const message = "resolve %s: only the owner can resolve a conflict that has no copy"
+		return nil, reason.Errorf(reason.OnlyOwner, message, r.ID())
+	case keepsOther && other.Purged:
+		return nil, refuse("the other version was purged; keep the current one")
+	case isInside(x.CopyPath, x.Path), isInside(x.Path, x.CopyPath):
+		return nil, refuse("one side is inside the other; move it out and try again")
+	}
+
+	t := v.Entries(f.ID)
+	plan := &editPlan{moveFrom: x.CopyPath}
+	switch {
+	case cmd.Keep == meta.KeepBoth:
+		plan.moveTo = ordinaryPath(t, x.CopyPath, t.Head(x.CopyID).Entry)
+	case cmd.Keep == meta.KeepLoser && other.Entry.Kind == entry.Dir:
+		plan.replace(t, x.Path, current, entry.Entry{})
+		plan.moveTo = x.Path
+	case cmd.Keep == meta.KeepLoser:
+		plan.replace(t, x.Path, current, other.Entry)
+	case cmd.Keep == meta.KeepWith:
+		plan.replace(t, x.Path, current, cmd.Entry)
+	}
+	if hasCopy && plan.moveTo == "" {
+		plan.replace(t, x.CopyPath, other, entry.Entry{})
+	}
+	return plan, t.Err()
+}
+
+func isInside(p, dir id.Path) bool { return strings.HasPrefix(string(p), string(dir)+"/") }
+
+// ordinaryPath returns a free path for the conflict copy at p, such as "plan (other).txt".
+func ordinaryPath(t *history.Tree, p id.Path, loser entry.Entry) id.Path {
+	name := rules.OriginalName(loser.Name)
+	ext := path.Ext(name)
+	if loser.Kind == entry.Dir || ext == name {
+		ext = ""
+	}
+	stem := strings.TrimSuffix(name, ext)
+	free := entry.Location{Parent: loser.Parent, Name: stem + " (other)" + ext}
+	for n := 2; ; n++ {
+		if _, taken := t.Child(free); !taken {
+			return p.Dir().Join(free.Name)
+		}
+		free.Name = fmt.Sprintf("%s (other %d)%s", stem, n, ext)
+	}
+}

@@ -1,0 +1,191 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/test/harness"
+)
+
+// stopOnlyVoter stops the desktop, and waits until the laptop has noticed.
+func stopOnlyVoter(t *testing.T, ctx context.Context, desktop, laptop *harness.Node) {
+	t.Helper()
+	must(t, desktop.Stop(ctx))
+	waitNotice(t, ctx, laptop, "to add to history again")
+}
+
+func TestResolveConflictsWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	desktop, laptop := c.Nodes[0], c.Nodes[1]
+	files := []string{"current", "other", "both.txt", "merged", "stale"}
+	writeAll := func(n *harness.Node, text string) {
+		for _, p := range files {
+			writeFile(t, n, p, []byte(text))
+		}
+	}
+	const base, ours, theirs = "1\n2\n3\n4\n5\n", "desktop\n2\n3\n4\n5\n", "1\n2\n3\n4\nlaptop\n"
+	writeAll(desktop, base)
+	waitSynced(t, ctx, c, desktop)
+	must(t, laptop.Stop(ctx))
+	writeAll(desktop, ours)
+	writeAll(laptop, theirs)
+	for p, n := range map[string]*harness.Node{"kept": desktop, "replaced": laptop} {
+		writeFile(t, n, p+"/dir/file", []byte("inside"))
+	}
+	writeFile(t, laptop, "kept", []byte("file"))
+	writeFile(t, desktop, "replaced", []byte("file"))
+	lockstep(t, ctx, desktop, 0, "wait", folderName)
+	must(t, laptop.Start(ctx))
+	lockstep(t, ctx, laptop, 0, "wait", folderName, "--linearizable")
+	waitIdle(t, ctx, c)
+	ids := map[string]string{}
+	for _, x := range conflicts(t, ctx, laptop) {
+		ids[x.Path] = x.ID
+	}
+	show := func(p string) api.ConflictDetail {
+		return decode[api.ConflictDetail](t, lockstep(t, ctx, laptop, 0, "conflicts", "show", ids[p], "--json").Stdout)
+	}
+	want := map[string]string{
+		"current": ours, "other": theirs, "both.txt": ours, "both (other).txt": theirs,
+		"merged": "desktop\n2\nlater\n4\nlaptop\n", "stale": theirs,
+	}
+	for p, side := range map[string]*api.ConflictSide{"kept": show("kept").Current, "replaced": show("replaced").Other} {
+		if side.Kind == "file" {
+			want[p] = "file"
+		} else {
+			want[p+"/dir/file"] = "inside"
+		}
+	}
+	seen := fmt.Sprint(show("stale").Revision)
+	stopOnlyVoter(t, ctx, desktop, laptop)
+
+	// A merge must include queued edits, and must not replace those that it has not seen.
+	for _, p := range []string{"merged", "stale"} {
+		writeFile(t, laptop, p, []byte("desktop\n2\nlater\n4\n5\n"))
+		waitSave(t, ctx, laptop, p, "modify", "")
+	}
+	resolve := func(code int, p string, args ...string) {
+		t.Helper()
+		lockstep(t, ctx, laptop, code, append([]string{"conflicts", "resolve", ids[p]}, args...)...)
+	}
+	resolve(0, "current", "--keep", "current")
+	resolve(1, "current", "--keep", "other")
+	resolve(0, "other", "--keep", "other")
+	resolve(0, "both.txt", "--keep", "both")
+	resolve(0, "merged", "--merge")
+	resolve(1, "stale", "--merge", "--if-unchanged-since", seen)
+	resolve(0, "stale", "--keep", "other")
+	resolve(0, "kept", "--keep", "current")
+	resolve(0, "replaced", "--keep", "other")
+
+	checkResolved := func(n *harness.Node) {
+		t.Helper()
+		for p, text := range want {
+			if got, err := os.ReadFile(treePath(n, p)); err != nil || string(got) != text {
+				t.Errorf("%s on %s is %q, want %q; %v", p, n.Name, got, text, err)
+			}
+		}
+		if copies, _ := filepath.Glob(treePath(n, "*(conflict*")); len(copies) > 0 {
+			t.Errorf("%s still has %q", n.Name, copies)
+		}
+		st, err := n.Folder(ctx, folderName)
+		must(t, err)
+		if open := conflicts(t, ctx, n); len(open) > 0 || st.ConflictsOpen > 0 {
+			t.Errorf("%s counts %d open conflicts, and lists %+v", n.Name, st.ConflictsOpen, open)
+		}
+	}
+	checkResolved(laptop)
+	must(t, desktop.Start(ctx))
+	waitSynced(t, ctx, c, laptop)
+	checkResolved(laptop)
+	checkResolved(desktop)
+}
+
+func TestAddFolderWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	desktop, laptop := c.Nodes[0], c.Nodes[1]
+	newDir := func(name string) string {
+		dir := filepath.Join(filepath.Dir(laptop.Tree), name)
+		must(t, os.MkdirAll(dir, 0o755))
+		must(t, os.WriteFile(filepath.Join(dir, "file"), []byte(name), 0o644))
+		return dir
+	}
+	photos, music, dropped := newDir("photos"), newDir("music"), newDir("dropped")
+	stopOnlyVoter(t, ctx, desktop, laptop)
+
+	var adds sync.WaitGroup // Each waits several seconds for a leader.
+	for _, args := range [][]string{{"folder", "add", photos}, {"up", music}, {"folder", "add", dropped}} {
+		adds.Go(func() {
+			r, err := laptop.Run(ctx, args...)
+			if err != nil || r.Code != 0 || !strings.Contains(r.Stdout, `switch on or reconnect "a"`) {
+				t.Errorf("%q: %+v, %v", args, r, err)
+			}
+		})
+	}
+	adds.Wait()
+	lockstep(t, ctx, laptop, 0, "folder", "rm", "dropped")
+	checkFails(t, ctx, laptop, 1, []string{"folder rm photos"}, "folder", "add", dropped, "--name", "photos")
+	checkFails(t, ctx, laptop, 1, []string{"nested"}, "folder", "add", newDir("photos/inner"))
+
+	must(t, laptop.Kill())
+	must(t, laptop.Start(ctx))
+	lockstep(t, ctx, laptop, 0, "up", photos)
+	waitNotice(t, ctx, laptop, `folder "photos" will start syncing`)
+	checkFails(t, ctx, laptop, 1, []string{"will start syncing"}, "wait", "--peers")
+
+	must(t, desktop.Start(ctx))
+	lockstep(t, ctx, laptop, 0, "wait", "--timeout", "1m")
+	lockstep(t, ctx, desktop, 0, "status", "--linearizable")
+	for _, name := range []string{"photos", "music"} {
+		if got := lockstep(t, ctx, desktop, 0, "cat", name+":file@head").Stdout; got != name {
+			t.Errorf("%s:file is %q", name, got)
+		}
+	}
+	lockstep(t, ctx, laptop, 1, "ls", "dropped:")
+}
+
+func TestRefusalsWithoutQuorumSayWhatToDo(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	desktop, laptop := c.Nodes[0], c.Nodes[1]
+	invite, err := api.OpInvite.Call(ctx, laptop.Client(), api.InviteRequest{Role: "auto"})
+	must(t, err)
+	newcomer, err := c.NewNode("c")
+	must(t, err)
+	stopOnlyVoter(t, ctx, desktop, laptop)
+	writeFile(t, laptop, "plan", []byte("queued"))
+	waitSave(t, ctx, laptop, "plan", "create", "queued")
+
+	var all sync.WaitGroup // Each waits several seconds for a leader.
+	check := func(n *harness.Node, args ...string) {
+		all.Go(func() {
+			r, err := n.Run(ctx, args...)
+			said := strings.Join(strings.Fields(r.Stdout+r.Stderr), " ")
+			namesVoter := strings.Contains(said, `switch on or reconnect "a"`)
+			if err != nil || r.Code == 0 || !namesVoter || !strings.Contains(said, "`lockstep recover`") {
+				t.Errorf("%q: exit %d, %v: %s", args, r.Code, err, said)
+			}
+		})
+	}
+	check(newcomer, "join", invite.Token, "--name", "c", "--listen", "127.0.0.1:0")
+	for _, command := range []string{
+		"invite", "doctor", "node rm a --force --yes", "node set a vote=never", "leave --yes", "tag v1 " + folderName,
+		"share add " + folderName + " friend", "folder set " + folderName + " merge=text", "status --linearizable",
+		"wait --timeout 1s", "wait --peers", "wait --linearizable",
+	} {
+		check(laptop, strings.Fields(command)...)
+	}
+	all.Wait()
+}
