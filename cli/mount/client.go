@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -78,6 +79,7 @@ type client struct {
 	service  api.Service
 	folder   string
 	spoolDir string
+	trashDir string
 	log      *slog.Logger
 	announce func(*reason.Reason)
 	listed   listedPages
@@ -92,11 +94,15 @@ type client struct {
 	problemTime time.Time
 	// unsaved says where data has been kept. It is reported whenever there is no other problem.
 	unsaved *reason.Reason
+	// pinned is a failure that no program was told of, so it hides all others. pinnedBy is the draft that it is
+	// about, or nil if it lasts.
+	pinned   *reason.Reason
+	pinnedBy *draft
 }
 
 func newClient(o Options) *client {
 	c := &client{
-		service: o.Service, folder: o.Folder, spoolDir: o.SpoolDir, log: o.Log,
+		service: o.Service, folder: o.Folder, spoolDir: o.SpoolDir, trashDir: o.TrashDir, log: o.Log,
 		patience: restartPatience, announce: o.Problem,
 	}
 	if remote, ok := o.Service.(*api.Client); ok {
@@ -197,7 +203,7 @@ func (c *client) answered(path string, err error) {
 	isProblem := code == reason.DriveUnavailable || code == reason.DriveNoSpace || code == reason.DrivePurged
 	if !isProblem && c.hasPassed(path) {
 		c.problem = nil
-		c.announce(c.unsaved)
+		c.announce(cmp.Or(c.pinned, c.unsaved))
 	}
 	c.mu.Unlock()
 	if isProblem {
@@ -228,7 +234,7 @@ func (c *client) report(problem *reason.Reason) {
 	}
 	c.problem = problem
 	c.log.Warn("a request failed", "reason", api.Message(problem))
-	c.announce(problem)
+	c.announce(cmp.Or(c.pinned, problem))
 }
 
 // reportUnsaved announces where data has been kept.
@@ -238,7 +244,7 @@ func (c *client) reportUnsaved(unsaved *reason.Reason) {
 	c.problem = nil
 	c.unsaved = unsaved
 	c.log.Warn("data was not saved", "reason", api.Message(unsaved))
-	c.announce(unsaved)
+	c.announce(cmp.Or(c.pinned, unsaved))
 }
 
 // stat describes one path of a tree.

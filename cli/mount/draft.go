@@ -18,13 +18,19 @@ import (
 )
 
 // draft is a file's content in a spool file. That has the whole content, so it is of use to the user if
-// it is never saved. Only the holder of the node's lock may use it.
+// it is never saved. The exception is in incomplete.go. Only the holder of the node's lock may use it.
 type draft struct {
 	// replaces, if set, is the base of the next save: the version that a program read before it truncated the file.
 	replaces *api.DriveEntry
 	// shown has the attributes that programs see. It is guarded by volume.mu.
 	shown api.DriveEntry
 
+	// gaps are the parts that have yet to be downloaded from origin.
+	gaps   []span
+	origin api.DriveEntry
+
+	// name is that of the spool outside the trash. No other draft has it.
+	name  string
 	spool string
 	// file is the open spool, or nil.
 	file *os.File
@@ -44,10 +50,11 @@ func newDraft(c *client, filePath string, base api.DriveEntry, size int64) (*dra
 	if err != nil {
 		return nil, fmt.Errorf("create a spool file: %w", err)
 	}
-	d := &draft{shown: base, spool: file.Name(), file: file}
+	d := &draft{shown: base, origin: base, spool: file.Name(), file: file}
+	d.name = filepath.Base(d.spool) + "-" + spoolSuffix(filePath)
 	err = d.download(c, filePath, base, size)
 	if err == nil {
-		err = d.moveTo(filepath.Join(writing, filepath.Base(d.spool)+"-"+spoolSuffix(filePath)))
+		err = d.moveTo(filepath.Join(writing, d.name))
 	}
 	if err != nil {
 		if discardErr := d.discard(); discardErr != nil {
@@ -100,7 +107,10 @@ func (d *draft) fileUnder(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return d.moveTo(filepath.Join(dir, filepath.Base(d.spool)))
+	if d.isIncomplete() {
+		return d.moveTo(filepath.Join(dir, d.name+incompleteSuffix))
+	}
+	return d.moveTo(filepath.Join(dir, d.name))
 }
 
 // open opens the spool, unless it is open.
@@ -145,6 +155,7 @@ func (d *draft) write(data []byte, offset int64) (int, error) {
 	n, err := d.file.Write(data)
 	if n > 0 {
 		d.size = max(d.size, offset+int64(n))
+		d.gaps = without(d.gaps, span{offset, offset + int64(n)})
 	}
 	return n, err
 }
@@ -157,6 +168,7 @@ func (d *draft) truncate(size int64) error {
 		return err
 	}
 	d.size = size
+	d.gaps = without(d.gaps, span{size, wholeFile})
 	return nil
 }
 

@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync/atomic"
@@ -181,7 +182,10 @@ func (h *handle) Read(ctx context.Context, dest []byte, offset int64) (fuse.Read
 	dest = dest[:min(int64(len(dest)), s.shown.Size-offset)]
 	var err error
 	if s.draft != nil {
-		err = s.draft.read(dest, offset)
+		err = s.draft.fill(ctx, n.volume.client, s.path, span{offset, offset + int64(len(dest))})
+		if err == nil {
+			err = s.draft.read(dest, offset)
+		}
 	} else {
 		err = h.ahead.read(ctx, n.volume.client, s.entry, s.path, dest, offset)
 	}
@@ -191,22 +195,37 @@ func (h *handle) Read(ctx context.Context, dest []byte, offset int64) (fuse.Read
 	return fuse.ReadResultData(dest), 0
 }
 
-// Write implements fs.FileWriter. The first write downloads the file and fails if it cannot, because
-// many programs ignore an error from close.
+// Write implements fs.FileWriter.
 func (h *handle) Write(ctx context.Context, data []byte, offset int64) (uint32, syscall.Errno) {
+	count, err := h.write(ctx, data, offset)
+	if count < len(data) && isWriteback(ctx) {
+		// The kernel does not write the rest of a page, as a program would.
+		err = cmp.Or[error](err, syscall.ENOSPC)
+		h.node.volume.reportLost(h.node.snapshot().path, err)
+	}
+	return uint32(count), toErrno(err)
+}
+
+// write downloads the file if this is the first write. A program's write fails if that does, because many
+// programs ignore an error from close.
+func (h *handle) write(ctx context.Context, data []byte, offset int64) (int, error) {
 	n := h.node
+	mustKeep := isWriteback(ctx)
 	if n.snapshot().draft == nil {
 		// The download may outlast the request, which data must not.
 		err := n.await(ctx, func() error {
 			_, err := n.ensureDraft(wholeFile)
+			if err != nil && mustKeep {
+				return n.startIncomplete(err)
+			}
 			return err
 		})
 		if err != nil {
-			return 0, toErrno(err)
+			return 0, err
 		}
 	}
 	if err := n.lock(ctx); err != nil {
-		return 0, toErrno(err)
+		return 0, err
 	}
 	defer n.unlock()
 	h.written.Store(true)
@@ -218,7 +237,7 @@ func (h *handle) Write(ctx context.Context, data []byte, offset int64) (uint32, 
 		}
 		return err
 	})
-	return uint32(count), toErrno(err)
+	return count, err
 }
 
 // Flush implements fs.FileFlusher. The kernel calls it whenever a descriptor is closed.

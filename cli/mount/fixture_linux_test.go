@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	fusefs "github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
@@ -27,6 +26,7 @@ import (
 type mounted struct {
 	t                          *testing.T
 	home, synced, point, spool string
+	trash                      string
 	daemon                     *api.Client
 	stopDaemon                 func()
 	root                       *folderRoot
@@ -54,17 +54,23 @@ func newMounted(t *testing.T) *mounted {
 	_, err = api.OpFolderAdd.Call(t.Context(), m.daemon, api.FolderAddRequest{Path: api.RawPath(m.synced), Name: "docs"})
 	m.must(err)
 	m.wait()
+	m.trash = t.TempDir()
+	m.mount()
+	t.Cleanup(m.unmount)
+	return m
+}
 
-	o := Options{Service: m, Folder: "docs", SpoolDir: m.spool, Problem: m.problem.Store}
+func (m *mounted) mount() {
+	t := m.t
+	var err error
+	o := Options{Service: m, Folder: "docs", SpoolDir: m.spool, TrashDir: m.trash, Problem: m.problem.Store}
 	m.root = NewFolderRoot(t.Context(), o).(*folderRoot)
 	options := FUSEOptions()
 	options.DirectMount = true
-	m.server, err = fusefs.Mount(m.point, m.root, options)
+	m.server, err = serveAt(m.point, m.root, options)
 	if err != nil {
 		t.Skipf("cannot mount: %v", err)
 	}
-	t.Cleanup(m.unmount)
-	return m
 }
 
 // Do implements api.Service.

@@ -16,10 +16,18 @@ import (
 )
 
 // setAside marks the draft of the locked n as saved or ignored, if it is, so that it does not count as
-// unsaved work if the mount is killed.
+// unsaved work if the mount is killed. If n is in the trash, it gets its place there.
 func (n *node) setAside() {
+	if place := n.placeInTrash(); place != "" {
+		if err := n.storeAt(place); err != nil {
+			n.volume.log.Warn("cannot store a part of the trash", "error", err)
+		}
+		return
+	}
 	s := n.snapshot()
-	kind, ok := map[nodeState]string{saved: mounts.SavedName, ignored: mounts.IgnoredName}[s.state]
+	// A removed file is nobody's work either, and must leave the trash even if it is still open.
+	kinds := map[nodeState]string{saved: mounts.SavedName, removed: mounts.SavedName, ignored: mounts.IgnoredName}
+	kind, ok := kinds[s.state]
 	if !ok || s.draft == nil {
 		return
 	}
@@ -34,7 +42,37 @@ func (n *node) markUnsaved() error {
 	if s.state == ignored {
 		return nil
 	}
+	if s.draft.isIncomplete() {
+		return s.draft.fileUnder(filepath.Join(n.volume.spoolDir, mounts.UnsavedName))
+	}
 	return s.draft.fileUnder(filepath.Join(n.volume.spoolDir, mounts.WritingName))
+}
+
+// stopIgnoring handles the failure to save the locked and held n, after a rename has taken it out of an ignored
+// directory. Its files become ordinary unsaved ones, because no program hears of that failure.
+func (n *node) stopIgnoring() {
+	v := n.volume
+	s := n.snapshot()
+	if s.state != ignored {
+		return
+	}
+	if s.draft != nil {
+		v.mu.Lock()
+		n.setState(edited)
+		v.mu.Unlock()
+		if err := n.markUnsaved(); err != nil {
+			v.log.Warn("cannot move a spool file", "error", err)
+		}
+		n.tidy()
+		return
+	}
+	n.drop()
+	go s.parent.invalidate(s.name) // The kernel may hold a lock that this needs.
+	for _, child := range n.heldChildren() {
+		child.lockPatiently()
+		child.stopIgnoring()
+		child.unlock()
+	}
 }
 
 // newKeptDir creates a directory for files that are kept now. kind is mounts.UnsavedName or mounts.IgnoredName.
@@ -102,7 +140,11 @@ func (r *folderRoot) Close() error {
 		n.writers = 0
 		v.mu.Unlock()
 		n.tidy()
-		if n.snapshot().draft != nil {
+		switch d := n.snapshot().draft; {
+		case d == nil:
+		case d.isIncomplete():
+			n.abandonDraft() // It is filed as unsaved.
+		case d.spool != n.placeInTrash():
 			left = append(left, n)
 		}
 		n.unlock()

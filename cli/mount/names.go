@@ -4,6 +4,7 @@ package mount
 
 import (
 	"context"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -39,7 +40,11 @@ func (n *node) add(ctx context.Context, name string, entry api.DriveEntry, out *
 	v.mu.Lock()
 	child := n.newChild(name, entry)
 	v.mu.Unlock()
-	if err := child.await(ctx, func() error { return child.saveAs(n, name, nil) }); err != nil {
+	err := child.await(ctx, func() error {
+		defer child.setAside()
+		return child.saveAs(n, name, nil)
+	})
+	if err != nil {
 		return nil, toErrno(err)
 	}
 	return child.describe(out), 0
@@ -99,6 +104,7 @@ func (n *node) removeFromFolder() error {
 // drop records that the locked n has lost its name.
 func (n *node) drop() {
 	v := n.volume
+	defer clearPlace(n.placeInTrash())
 	v.mu.Lock()
 	n.setState(removed)
 	if v.directories[n.entry.ID] == n {
@@ -170,6 +176,7 @@ func (r renaming) run() error {
 	if r.source.snapshot().entry.ID == "" {
 		move = r.moveHeld
 	}
+	oldPlace := r.source.placeInTrash()
 	if err := move(); err != nil {
 		return err
 	}
@@ -180,6 +187,8 @@ func (r renaming) run() error {
 	if r.source.snapshot().state == saved {
 		r.source.saveHeld()
 	}
+	r.source.setAsideBelow()
+	clearPlace(oldPlace)
 	return nil
 }
 
@@ -274,6 +283,9 @@ func (r renaming) hasArrived(source snapshot, to string) (api.DriveEntry, bool) 
 func (r renaming) moveOutOfFolder() error {
 	n := r.source
 	v := n.volume
+	if dir := r.parent.placeInTrash(); dir != "" {
+		return r.moveToTrash(filepath.Join(dir, r.name))
+	}
 	if n.IsDir() {
 		return syscall.EXDEV // mv then copies it.
 	}

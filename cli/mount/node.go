@@ -132,7 +132,10 @@ func NewFolderRoot(ctx context.Context, o Options) fs.InodeEmbedder {
 }
 
 // OnAdd implements fs.NodeOnAdder.
-func (r *folderRoot) OnAdd(context.Context) { go r.volume.watch(r.lifetime) }
+func (r *folderRoot) OnAdd(context.Context) {
+	r.volume.loadTrash()
+	go r.volume.watch(r.lifetime)
+}
 
 // newReadOnlyTree returns a directory with a state of the folder that never changes, for fs.Inode.NewInode.
 // salt must differ between the trees of a mount. modTime is that of the directory itself.

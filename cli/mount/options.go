@@ -16,6 +16,9 @@ type Options struct {
 	// SpoolDir holds what has been written but not saved, and belongs to this mount alone. Every file that
 	// is there after the mount has ended has data that the folder lacks.
 	SpoolDir string
+	// TrashDir has the file manager's trash from one mount to the next. It is on the disk of SpoolDir, and no
+	// other mount may use it meanwhile. If it is empty, the trash is like any ignored directory.
+	TrashDir string
 	// Log may be nil.
 	Log *slog.Logger
 	// Problem, if set, is told what is wrong whenever that changes, and gets nil when nothing is.

@@ -64,7 +64,10 @@ type runner struct {
 func (r *runner) serve(interrupt context.Context, ready func(api.Mount)) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(interrupt)) // Open files outlast an interrupt.
 	defer cancel()
-	root := r.newRoot(ctx)
+	root, err := r.newRoot(ctx)
+	if err != nil {
+		return err
+	}
 	server, err := r.mount(root)
 	if err != nil {
 		return err
@@ -88,15 +91,20 @@ func (r *runner) serve(interrupt context.Context, ready func(api.Mount)) error {
 	return nil
 }
 
-func (r *runner) newRoot(ctx context.Context) fs.InodeEmbedder {
+func (r *runner) newRoot(ctx context.Context) (fs.InodeEmbedder, error) {
 	o := Options{
 		Service: r.spec.Service, Folder: r.spec.Folder, SpoolDir: r.claim.SpoolDir(), Log: r.log,
 		Problem: func(problem *reason.Reason) { r.report(ctx, problem) },
 	}
 	if r.spec.History {
-		return NewHistoryRoot(ctx, o)
+		return NewHistoryRoot(ctx, o), nil
 	}
-	return NewFolderRoot(ctx, o)
+	trash, err := r.claim.ClaimTrash()
+	if err != nil {
+		return nil, err
+	}
+	o.TrashDir = trash
+	return NewFolderRoot(ctx, o), nil
 }
 
 func (r *runner) mount(root fs.InodeEmbedder) (*fuse.Server, error) {
@@ -107,7 +115,7 @@ func (r *runner) mount(root fs.InodeEmbedder) (*fuse.Server, error) {
 	if r.spec.History {
 		options.Options = append(options.Options, readOnlyOption)
 	}
-	server, err := fs.Mount(r.spec.Dir, root, options)
+	server, err := serveAt(r.spec.Dir, root, options)
 	if err != nil {
 		return nil, api.Errorf(api.CodeFailed, "cannot mount at %s: %w", r.spec.Dir, err).
 			WithHint("check that you own the directory and may use FUSE, or %s", useWebDAV)

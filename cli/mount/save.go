@@ -229,6 +229,9 @@ func (n *node) saveAs(parent *node, name string, base *api.DriveEntry) error {
 		change.Target = s.entry.Target
 		change.Mode = nil
 	default:
+		if err := s.draft.complete(v.client, s.path); err != nil {
+			return err
+		}
 		if err := s.draft.open(); err != nil {
 			return err
 		}
@@ -299,6 +302,9 @@ func (n *node) settle() error {
 		return nil
 	}
 	err := n.save()
+	if err != nil && n.snapshot().draft.isIncomplete() {
+		return err // completeLater tries again.
+	}
 	if err != nil {
 		n.keep(err)
 	}
@@ -331,6 +337,7 @@ func (n *node) saveHeld() {
 		if s := child.snapshot(); s.state == ignored && s.parent == n {
 			if err := child.saveAs(n, s.name, &api.DriveEntry{}); err != nil {
 				n.volume.report(failureReason(s.path, err))
+				child.stopIgnoring()
 			}
 		}
 		child.tidy()

@@ -27,6 +27,8 @@ type Claim struct {
 	mu      sync.Mutex // guards the fields below
 	problem *os.File
 	written []byte
+	// trashLock is nil until ClaimTrash.
+	trashLock *flock.Flock
 }
 
 // NewClaim records a mount in home. It counts as running until Close is called or the process ends.
@@ -99,5 +101,9 @@ func (c *Claim) Close() error {
 	if c.problem != nil {
 		_ = c.problem.Close() // Nobody reads it any more.
 	}
-	return c.lock.Close()
+	var err error
+	if c.trashLock != nil { // First, so that it is free once the mount counts as ended.
+		err = c.trashLock.Close()
+	}
+	return errors.Join(err, c.lock.Close())
 }

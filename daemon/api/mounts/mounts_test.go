@@ -152,3 +152,40 @@ func TestIgnoredFilesAreKeptButAreNoProblem(t *testing.T) {
 		t.Errorf("got %+v", st.Mounts[0])
 	}
 }
+
+func TestTrashPassesToTheNextMount(t *testing.T) {
+	home := t.TempDir()
+	trashOf := func(c *mounts.Claim) string {
+		dir, err := c.ClaimTrash()
+		must(t, err)
+		return dir
+	}
+	first := claim(t, home, t.TempDir())
+	letter := filepath.Join(trashOf(first), "letter")
+	must(t, os.WriteFile(letter, nil, 0o600))
+	if trashOf(claim(t, home, t.TempDir())) == filepath.Dir(letter) {
+		t.Error("two running mounts share a trash")
+	}
+	must(t, first.Close())
+	mounts.Tidy(home)
+	_, err := os.Stat(filepath.Join(trashOf(claim(t, home, t.TempDir())), "letter"))
+	must(t, err)
+}
+
+func TestWritesToMappedMemoryAreProblems(t *testing.T) {
+	for _, code := range []reason.Code{reason.MountIncomplete, reason.MountWriteLost} {
+		home := t.TempDir()
+		c := claim(t, home, t.TempDir())
+		problem := &reason.Reason{Code: code, Folder: "docs", Path: "big"}
+		if code == reason.MountIncomplete {
+			problem.Detail = spool(t, c, mounts.UnsavedName, "big.incomplete")
+		}
+		_, err := c.SetProblem(problem)
+		must(t, err)
+		var st api.Status
+		summary.AddMounts(&st, mounts.List(home))
+		if len(st.Problems) != 1 || st.Problems[0].Code != code {
+			t.Errorf("with %s, the problems are %v", code, st.Problems)
+		}
+	}
+}

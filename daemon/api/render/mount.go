@@ -23,4 +23,13 @@ var mountMessages = table{
 		text: "{path} was not saved, and its data is kept in {detail}: {cause}",
 		hint: "copy that file back into the folder, and then delete it",
 	},
+	reason.MountIncomplete: {
+		text: "a change to {path} in a mount of {folder:quoted} is waiting for the rest of that file: {cause}",
+		hint: "keep the folder mounted, and the file is saved once it can be downloaded; " +
+			"to give up the change, delete {detail}, which has only the changed parts",
+	},
+	reason.MountWriteLost: {
+		text: "a change that a program made to {path} in a mount of {folder:quoted} was lost: {cause}",
+		hint: "check that file and make the change again; then mount the folder again to clear this message",
+	},
 }

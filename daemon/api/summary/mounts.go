@@ -7,7 +7,8 @@ import (
 
 // Kept describes the files that a mount has left in the home directory, unless m.Cause names the only one.
 func Kept(m api.Mount) (out []*reason.Reason) {
-	isNamed := m.Unsaved == 1 && m.Cause.Is(reason.MountNotSaved)
+	namesFile := m.Cause.Is(reason.MountNotSaved) || m.Cause.Is(reason.MountIncomplete)
+	isNamed := m.Unsaved == 1 && namesFile
 	if m.Unsaved > 0 && !isNamed {
 		out = append(out, unsaved(m))
 	}
@@ -37,7 +38,11 @@ func AddMounts(st *api.Status, mounts []api.Mount) {
 // mountProblems leaves out failed reads and ignored files, which lose nothing and are routine.
 func mountProblems(mounts []api.Mount) (out reasonList) {
 	for _, m := range mounts {
-		if problem := unsaved(m); problem != nil {
+		if m.Cause.Is(reason.MountIncomplete) || m.Cause.Is(reason.MountWriteLost) {
+			out = append(out, m.Cause)
+		}
+		isNamed := m.Unsaved == 1 && m.Cause.Is(reason.MountIncomplete)
+		if problem := unsaved(m); problem != nil && !isNamed {
 			out = append(out, problem)
 		}
 	}

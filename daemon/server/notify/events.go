@@ -88,7 +88,7 @@ func conditions(st api.Status) (out []event) {
 		switch p.Code {
 		case reason.Halted, reason.NodeRemoved, reason.ClusterSuperseded, reason.Corruption, reason.FolderPendingFailed,
 			reason.SplitRecoveredHere, reason.SplitRecoveredThere, reason.UpgradeThisNode, reason.UpgradeOtherNodes, reason.HistoryFillsDisk, reason.HistoryCrowdsDisk,
-			reason.MountUnsaved:
+			reason.MountUnsaved, reason.MountIncomplete, reason.MountWriteLost:
 			out = append(out, event{Message: render.Text(p), Folder: p.Folder, Cause: p})
 		case reason.FolderProblem:
 			c := p.Cause

@@ -187,6 +187,8 @@ function remedy(problem, status) {
           "on one of your machines, and invite the others from there",
       };
     case "mount_unsaved":
+    case "mount_incomplete":
+    case "mount_write_lost":
       return {};
     case "folder_awaits_quorum":
       return { tone: "info" };
