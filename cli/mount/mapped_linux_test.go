@@ -30,7 +30,8 @@ func (m *mounted) zeroThroughMapping(name string, offset int, prepare func()) {
 	file := m.open(name, os.O_RDWR)
 	content, err := io.ReadAll(file)
 	m.must(err)
-	memory, err := syscall.Mmap(int(file.Fd()), 0, len(content), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	const access = syscall.PROT_READ | syscall.PROT_WRITE
+	memory, err := syscall.Mmap(int(file.Fd()), 0, len(content), access, syscall.MAP_SHARED)
 	m.must(err)
 	m.must(file.Close())
 	prepare()

@@ -30,7 +30,7 @@ type trashItem struct {
 	place string
 }
 
-// moveToTrash renames what the daemon has to a place in the trash. The folder loses nothing until the disk has all of it.
+// moveToTrash renames what the daemon has to a place in the trash. The folder keeps it until the disk has all of it.
 func (r renaming) moveToTrash(place string) error {
 	n := r.source
 	v := n.volume
