@@ -168,7 +168,10 @@ func newFolderPauseCommand(a *app) *cobra.Command {
 		Short: "Pause syncing a folder on this machine",
 		Long: `Stop sending and receiving a folder's changes on this machine until you run
 "lockstep folder resume". The folder stays paused across restarts. Other
-machines keep syncing.`,
+machines keep syncing.
+
+Transfers that are under way stop too, including those of history and those to
+guests and buckets. Files that only this machine has wait until you resume.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], true) },
 	}

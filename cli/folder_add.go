@@ -270,9 +270,9 @@ func confirmMerge(ctx context.Context, a *app, svc api.Service, r api.FolderAddR
 		return false, nil
 	}
 	r.DryRun = true
-	bar := a.out.progress("comparing files")
+	stop := a.out.syncProgress(ctx, svc, "comparing files", r.Name)
 	res, err := api.OpFolderAdd.Call(ctx, svc, r)
-	bar.stop()
+	stop()
 	if err != nil {
 		return false, err
 	}

@@ -129,6 +129,9 @@ func (p position) advance(detail string, left int64) position {
 // bytes.
 func syncActivity(st api.Status, folder string) (detail string, left int64) {
 	var all []string
+	if progress := summary.ReceivingLog(st.Cluster); progress != nil {
+		all = append(all, render.Text(progress))
+	}
 	for _, f := range st.Folders {
 		selected := folder == "" || f.Name == folder
 		if !selected || f.State == api.StateIdle {

@@ -573,8 +573,8 @@ const upPollInterval = 200 * time.Millisecond
 // detachedSyncWait is how long up --detach waits to report the outcome of the initial sync.
 const detachedSyncWait = 2 * time.Second
 
-// folderDiscoveryTimeout limits how long a new node waits to learn of the cluster's folders. There may be
-// none.
+// folderDiscoveryTimeout limits how long a new node waits to learn of the cluster's folders once no more
+// metadata arrives. There may be none.
 const folderDiscoveryTimeout = time.Minute
 
 // waitForOtherFolders polls until a newly joined node learns of the cluster's folders, and lists them.
@@ -587,6 +587,10 @@ func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc api.Serv
 		}
 		if err := u.printOtherFolders(ctx, a, svc); err != nil {
 			return nil // the daemon is stopping and reports its own error
+		}
+		st, err := api.OpStatus.Call(ctx, svc, api.StatusRequest{})
+		if err == nil && summary.ReceivingLog(st.Cluster) != nil {
+			end = a.env.now().Add(folderDiscoveryTimeout)
 		}
 	}
 	return nil

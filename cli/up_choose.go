@@ -65,6 +65,7 @@ func (u *upCommand) foldersToOffer(ctx context.Context, root, name string) ([]ap
 		return nil, err
 	}
 	// A machine that has just joined does not know the folders until it has caught up.
+	defer u.app.out.syncProgress(ctx, u.svc, "looking for folders", "")()
 	_, err = api.OpStatus.Call(ctx, u.svc, api.StatusRequest{Linearizable: true})
 	if api.CodeOf(err) == api.CodeNoQuorum && u.opts.token == "" {
 		return nil, nil // Only a new folder can be added now.

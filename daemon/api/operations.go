@@ -59,7 +59,7 @@ var (
 	})
 	// OpFolderAdd needs an existing directory. Only the web API creates it.
 	OpFolderAdd = unary[FolderAddRequest, FolderAddResult](Operation{
-		Name: "folder/add", Timeout: scanTimeout, Web: true,
+		Name: "folder/add", Timeout: storeTimeout, Web: true,
 		Summary: "Start syncing a directory, creating it if its parent exists",
 	})
 	OpFolderRemove = unary[FolderRemoveRequest, FolderRemoveResult](Operation{

@@ -360,6 +360,14 @@ func (r WaitRequest) Validate() error {
 	return nil
 }
 
+// timeout lets a node that has just joined receive all metadata first. The daemon gives up if that stalls.
+func (r StatusRequest) timeout(declared time.Duration) time.Duration {
+	if r.Linearizable {
+		return storeTimeout
+	}
+	return declared
+}
+
 func (r WaitRequest) timeout(declared time.Duration) time.Duration { return r.Timeout + declared }
 
 // WaitResult describes a successful wait.

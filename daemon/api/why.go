@@ -49,6 +49,8 @@ type WhyHolder struct {
 	Name     string     `json:"name"`
 	Online   bool       `json:"online"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
+	// Paused is true if the machine has paused the folder, and so sends nothing.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // WhyResult explains the sync state of a path and its descendants.

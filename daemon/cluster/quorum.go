@@ -68,10 +68,11 @@ const (
 	pollTimeout = 3 * time.Second
 )
 
-// CommitContext limits the wait for a command that can take long to apply. The context ends after
-// CommitTimeout, unless this node is then applying what has been committed.
+// CommitContext limits the wait for a command that can take long to arrive or to apply. The context
+// ends after CommitTimeout, unless this node is then receiving or applying what has been committed.
 func (q *Quorum) CommitContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	return ctxutil.WithIdleTimeout(ctx, CommitTimeout, q.opts.Raft.Applying)
+	catchingUp := func() bool { return q.opts.Raft.Arriving() > 0 || q.opts.Raft.Applying() }
+	return ctxutil.WithIdleTimeout(ctx, CommitTimeout, catchingUp)
 }
 
 // WaitLeader waits until a leader is known. It returns ErrNoQuorum if ctx is done or too few
@@ -230,7 +231,7 @@ func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (api.Freshnes
 	if !linearizable {
 		return f, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
+	ctx, cancel := q.CommitContext(ctx)
 	defer cancel()
 	if err := q.WaitLeader(ctx); err != nil {
 		return f, q.CommitError("contact the cluster", err, "")

@@ -176,7 +176,7 @@ func alreadyAddedError(name, root string) error {
 // root belongs to another folder. It catches up with the leader first, so that nodes adding the
 // same name share one folder.
 func (s *Service) findOrCreate(ctx context.Context, name, root string, previous id.Folder, dryRun bool) (f id.Folder, joined bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	ctx, cancel := s.opts.Quorum.CommitContext(ctx)
 	defer cancel()
 	find := func() (id.Folder, bool, error) {
 		v := s.machine.View()
@@ -327,7 +327,7 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopte
 	parts := slices.Collect(slices.Chunk(creates, meta.MaxChanges))
 	complete := len(parts) - 1
 	parts = slices.AppendSeq(parts, slices.Chunk(deletes, meta.MaxChanges))
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	ctx, cancel := s.opts.Quorum.CommitContext(ctx)
 	defer cancel()
 	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) meta.Command {
 		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: api.Message(reason.New(reason.SavedBeforeJoining)), Changes: parts[i]}

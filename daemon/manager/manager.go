@@ -246,6 +246,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.opts.Peers.SetPaused(f, set.Paused)
 	wake, unwatch := m.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
 	cancel := func() {
@@ -342,6 +343,7 @@ func (m *Manager) close(f id.Folder) {
 		r.cancel()
 		<-r.done
 		r.engine.End(errRemoved)
+		m.opts.Peers.SetPaused(f, false) // Nothing could resume it any more.
 		m.opts.Changed()
 	}
 }

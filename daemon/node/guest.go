@@ -33,7 +33,7 @@ func (n *node) guestRole(share *guest.Share) role {
 		sender: func(toLeader propose.Sender) propose.Sender {
 			sender = guest.NewSender(guest.SenderOptions{
 				Share: share, Self: n.self, Machine: n.machine, Local: toLeader, Apply: apply, Log: n.log,
-				Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks},
+				Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks}, Pauses: n.peers,
 			})
 			return sender
 		},

@@ -136,9 +136,15 @@ func (c *ClusterReporter) snapshot() api.ClusterStatus {
 		}
 	default:
 		st.Reasons = append(c.Notice(), c.copyNotices()...)
+		if arrived := c.Raft.Arriving(); st.Stale && arrived >= longCatchUp {
+			st.Reasons = append(st.Reasons, &reason.Reason{Code: reason.ReceivingLog, Bytes: arrived})
+		}
 	}
 	return st
 }
+
+// longCatchUp is the amount of metadata, in bytes, from which its arrival is worth a notice.
+const longCatchUp = 64 << 10
 
 func (c *ClusterReporter) member(rec meta.NodeRecord) api.ClusterMember {
 	m := api.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}

@@ -382,6 +382,10 @@ func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c api.ClusterStatus, s
 		w.Holders = []api.WhyHolder{{Name: st.Share.Owner, Online: !st.Share.IsOutOfTouch()}}
 	case x.Step == folder.Missing:
 		w.Holders = r.Cluster.holders(rec.ID, x.Head.Revision, author)
+		for i, h := range w.Holders {
+			isPaused := func(n api.FolderNode) bool { return n.Name == h.Name && n.Paused }
+			w.Holders[i].Paused = slices.ContainsFunc(st.Nodes, isPaused)
+		}
 	}
 	return w, nil
 }

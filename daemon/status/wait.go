@@ -387,6 +387,9 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	if err == nil && st.State != api.StateIdle {
 		timeout = waitTimedOut(name, summary.Folder(st, c, time.Now())[0])
 	}
+	if paused := summary.PausedSources(st); paused != nil {
+		return waitTimedOut(name, paused)
+	}
 	if t := st.Tentative; t != nil && t.Saves() > 0 {
 		return waitTimedOut(name, summary.AwaitingHistory(t.Saves(), c)).WithHint("%s", render.Hint(reason.New(reason.NotInHistoryYet)))
 	}

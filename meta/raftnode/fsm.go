@@ -46,7 +46,7 @@ type fsm struct {
 	durable atomic.Uint64
 	// restored is the index of the most recently restored snapshot.
 	restored atomic.Uint64
-	// applying is true while the state machine executes entries.
+	// applying is true while the state machine executes entries or restores a snapshot.
 	applying atomic.Bool
 
 	// mu guards the fields below. snapshotErr is the result of the last Snapshot call. It is
@@ -173,6 +173,8 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 	if !ok {
 		return errForeign
 	}
+	f.applying.Store(true)
+	defer f.applying.Store(false)
 	if err := f.restore(o.snap); err != nil {
 		return err
 	}

@@ -138,6 +138,8 @@ type LogBackend interface {
 // Node is this daemon's member of the Raft group. All methods are safe for
 // concurrent use.
 type Node struct {
+	intake intake
+
 	self    id.Node
 	opts    Options
 	timings Timings
@@ -284,7 +286,7 @@ func newNode(o Options) (*Node, error) {
 	n.logs.restored = n.fsm.restored.Load
 	t := o.Transport
 	if t == nil {
-		t = newNetworkTransport(o.Stream, newRaftLogger(n.log))
+		t = newNetworkTransport(o.Stream, &n.intake, newRaftLogger(n.log))
 	}
 	n.trans = newInterceptor(t, n.filterRequest, n.alreadyApplied)
 	n.quiet = &quietTransport{Transport: n.trans, node: n}

@@ -72,8 +72,8 @@ func (n *Node) Status() Status {
 // AppliedIndex returns the last log index that the state machine has applied here.
 func (n *Node) AppliedIndex() uint64 { return n.m.AppliedIndex() }
 
-// Applying reports whether the state machine is executing committed entries. One entry can take a
-// minute if it changes a million paths.
+// Applying reports whether the state machine is executing committed entries or restoring a snapshot. One
+// entry can take a minute if it changes a million paths.
 func (n *Node) Applying() bool { return n.fsm.applying.Load() }
 
 // WaitApplied blocks until the state machine has applied index. The index must come from some

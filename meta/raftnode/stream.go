@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,6 +18,7 @@ import (
 // also closes all connections on Close, which Raft's transport does not.
 type trackedStream struct {
 	raft.StreamLayer
+	intake *intake
 
 	mu    sync.Mutex                // guards the fields below and trackedConn.large
 	conns map[*trackedConn]struct{} // nil after Close
@@ -28,8 +31,8 @@ const maxLarge = 4
 
 var errTooManyLarge = fmt.Errorf("bad message: more than %d large requests at once", maxLarge)
 
-func trackStream(s raft.StreamLayer) *trackedStream {
-	return &trackedStream{StreamLayer: s, conns: map[*trackedConn]struct{}{}, large: map[any]int{}}
+func trackStream(s raft.StreamLayer, in *intake) *trackedStream {
+	return &trackedStream{StreamLayer: s, intake: in, conns: map[*trackedConn]struct{}{}, large: map[any]int{}}
 }
 
 // Accept implements net.Listener.
@@ -75,7 +78,7 @@ func (s *trackedStream) track(c net.Conn, err error, dialled bool) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	t := &trackedConn{Conn: c, from: sender(c), stream: s, validator: newStreamValidator(dialled)}
+	t := &trackedConn{Conn: c, from: sender(c), stream: s, dialled: dialled, validator: newStreamValidator(dialled)}
 	s.mu.Lock()
 	open := s.conns != nil
 	if open {
@@ -104,11 +107,16 @@ func (s *trackedStream) Close() error {
 
 type trackedConn struct {
 	net.Conn
-	from      any // see sender
-	stream    *trackedStream
-	validator *streamValidator // used only by Read
-	err       error            // sticky validation error
-	large     bool             // a large request has been read, at least in part, and not yet answered
+	from       any // see sender
+	stream     *trackedStream
+	validator  *streamValidator // used only by Read
+	err        error            // sticky validation error
+	large      bool             // a large request has been read, at least in part, and not yet answered
+	dialled    bool
+	unanswered atomic.Int64 // bytes read since the last write
+
+	deadlineMu                  sync.Mutex
+	readDeadline, writeDeadline time.Time // zero if there is none
 }
 
 // Read implements net.Conn. It returns only validated bytes, and fails permanently at the first
@@ -120,6 +128,9 @@ func (c *trackedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n, c.err = c.validator.check(p[:n]); c.err != nil {
 		return n, c.err
+	}
+	if !c.dialled && n > 0 && c.unanswered.Add(int64(n)) > heartbeatSize {
+		c.stream.intake.add(n)
 	}
 	if c.validator.large() && !c.acquireLarge() {
 		c.err = errTooManyLarge
@@ -134,7 +145,58 @@ func (c *trackedConn) Write(p []byte) (int, error) {
 	c.stream.mu.Lock()
 	c.releaseLarge()
 	c.stream.mu.Unlock()
-	return c.Conn.Write(p)
+	c.unanswered.Store(0)
+	written := 0
+	for piece := range slices.Chunk(p, writePiece) {
+		n, err := c.Conn.Write(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
+		if n == writePiece {
+			c.extendDeadlines()
+		}
+	}
+	return written, nil
+}
+
+// writePiece is the number of bytes that a request must send to get more time.
+const writePiece = 32 << 10
+
+// extendDeadlines gives a request that is making progress another rpcTimeout. Raft sets one deadline for
+// all of it, and would send a batch that is too large for the line again and again.
+func (c *trackedConn) extendDeadlines() {
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
+	next := time.Now().Add(rpcTimeout)
+	// The next read or write reports a broken connection.
+	if !c.readDeadline.IsZero() && c.readDeadline.Before(next) {
+		_ = c.Conn.SetReadDeadline(next)
+	}
+	if !c.writeDeadline.IsZero() && c.writeDeadline.Before(next) {
+		_ = c.Conn.SetWriteDeadline(next)
+	}
+}
+
+// SetDeadline implements net.Conn.
+func (c *trackedConn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+// SetReadDeadline implements net.Conn.
+func (c *trackedConn) SetReadDeadline(t time.Time) error {
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
+	c.readDeadline = t
+	return c.Conn.SetReadDeadline(t)
+}
+
+// SetWriteDeadline implements net.Conn.
+func (c *trackedConn) SetWriteDeadline(t time.Time) error {
+	c.deadlineMu.Lock()
+	defer c.deadlineMu.Unlock()
+	c.writeDeadline = t
+	return c.Conn.SetWriteDeadline(t)
 }
 
 // acquireLarge takes one of the peer's large-request slots, unless c already has one. It

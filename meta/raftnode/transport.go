@@ -20,8 +20,8 @@ type Transport interface {
 }
 
 const (
-	// rpcTimeout is the I/O timeout of a Raft request. It is enough for the largest
-	// AppendEntries request at 1 Mbit/s. The stream layer detects dead connections much sooner.
+	// rpcTimeout is the I/O timeout of a Raft request. It starts again whenever a part of
+	// the request has been sent. The stream layer detects dead connections much sooner.
 	rpcTimeout = 90 * time.Second
 	// maxPool is the number of idle raft connections kept to a peer.
 	maxPool = 3
@@ -29,9 +29,9 @@ const (
 
 // newNetworkTransport returns a Raft transport over a stream layer whose addresses are node
 // IDs.
-func newNetworkTransport(stream raft.StreamLayer, log *raftLogger) Transport {
+func newNetworkTransport(stream raft.StreamLayer, in *intake, log *raftLogger) Transport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:                  trackStream(stream),
+		Stream:                  trackStream(stream, in),
 		MaxPool:                 maxPool,
 		Timeout:                 rpcTimeout,
 		Logger:                  log,

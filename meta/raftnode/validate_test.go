@@ -126,7 +126,7 @@ func TestHostileRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trans := newNetworkTransport(&tcpStream{l, nil}, newRaftLogger(slog.New(slog.DiscardHandler)))
+	trans := newNetworkTransport(&tcpStream{l, nil}, new(intake), newRaftLogger(slog.New(slog.DiscardHandler)))
 	refused := errors.New("refused")
 	i := newInterceptor(trans, func(any) (any, error) { return nil, refused }, nil)
 	defer func() {
@@ -182,7 +182,7 @@ func TestHostileResponses(t *testing.T) {
 			go func() { _, _ = io.Copy(io.Discard, remote) }()
 			_, _ = remote.Write(m)
 		}()
-		trans := newNetworkTransport(singleConnStream{c: local, done: make(chan struct{})}, newRaftLogger(slog.New(slog.DiscardHandler)))
+		trans := newNetworkTransport(singleConnStream{c: local, done: make(chan struct{})}, new(intake), newRaftLogger(slog.New(slog.DiscardHandler)))
 		took := allocated(func() {
 			err := trans.RequestVote("x", "x", &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
 			if err == nil || !strings.Contains(err.Error(), "bad message") {
@@ -220,7 +220,7 @@ func (nodeConn) Node() id.Node { return id.Node{7} }
 // the connection frees a slot.
 func TestLargeRequestLimit(t *testing.T) {
 	t.Parallel()
-	s := trackStream(nil)
+	s := trackStream(nil, new(intake))
 	large := validRequests()[1]
 	open := func() (*trackedConn, error) {
 		local, remote := net.Pipe()
@@ -271,7 +271,7 @@ func TestRejectedSnapshotIsDrained(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen []string
-	i := newInterceptor(newNetworkTransport(&tcpStream{l, nil}, newRaftLogger(slog.New(slog.DiscardHandler))), func(c any) (any, error) {
+	i := newInterceptor(newNetworkTransport(&tcpStream{l, nil}, new(intake), newRaftLogger(slog.New(slog.DiscardHandler))), func(c any) (any, error) {
 		seen = append(seen, fmt.Sprintf("%T", c))
 		return nil, errors.New("refused")
 	}, nil)
@@ -321,7 +321,7 @@ func TestConnectionLimit(t *testing.T) {
 	other, _ := net.Pipe()
 	a.conns <- other
 	close(a.conns)
-	s := trackStream(a)
+	s := trackStream(a, new(intake))
 	for range maxConnsPerPeer {
 		if _, err := s.Accept(); err != nil {
 			t.Fatal(err)

@@ -88,7 +88,10 @@ const (
 	BytesDone Code = "bytes_done" // Bytes, TotalBytes
 	TimeLeft  Code = "time_left"  // Seconds, Rate
 	NoSources Code = "no_sources" // Nodes that are offline
-	Sources   Code = "sources"    // Nodes
+
+	SourcesPaused Code = "sources_paused" // Nodes, Folder
+	ReceivingLog  Code = "receiving_log"  // Bytes
+	Sources       Code = "sources"        // Nodes
 
 	// These name a file that is using the network. They have Path, Nodes, and perhaps FileDeleted as Since.
 	FetchingFile    Code = "fetching_file"

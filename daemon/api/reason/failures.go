@@ -55,6 +55,8 @@ const (
 	AuthorIsSelf           Code = "author_is_self"
 	AuthorOnline           Code = "author_online"  // Detail
 	AuthorOffline          Code = "author_offline" // Detail
+
+	ContentOnPausedMachine Code = "content_on_paused_machine" // Nodes, Folder
 )
 
 // Failures of commands that prune, purge, verify, back up or use a bucket.

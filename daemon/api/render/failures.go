@@ -54,6 +54,8 @@ var historyFailures = table{
 	reason.AuthorIsSelf:           {hint: "this machine committed this version; run `lockstep verify` to check for corruption"},
 	reason.AuthorOnline:           {hint: "{detail:plain} committed this version and is online; try again shortly, or run the command on that machine"},
 	reason.AuthorOffline:          {hint: "{detail:plain} committed this version; start that machine and try again"},
+
+	reason.ContentOnPausedMachine: {hint: "run `lockstep folder resume {folder}` on {nodes:or} and try again"},
 }
 
 // storageFailures has the advice for failures of commands that prune, purge, verify, back up or use a bucket.

@@ -48,6 +48,11 @@ var folderMessages = table{
 	reason.TimeLeft:  {text: "about {seconds} to go at {rate}"},
 	reason.NoSources: {text: "no other machine with this folder is online, so downloads wait for {nodes:or}"},
 	reason.Sources:   {text: "downloading from {nodes}"},
+	reason.SourcesPaused: {
+		text: "downloads wait because the folder is paused on {nodes}",
+		hint: "run `lockstep folder resume {folder}` there",
+	},
+	reason.ReceivingLog: {text: "receiving the list of files and their history from the other machines ({bytes} so far)"},
 
 	reason.FetchingFile:    {text: "now downloading {path}"},
 	reason.FetchingHistory: {text: "copying the history of {path} from {nodes}"},

@@ -13,7 +13,9 @@ var guestMessages = table{
 		one:  "sending 1 local change to the owner",
 	},
 	reason.OwnerUnreachable: {text: "{nodes} cannot be reached (last contact {time:date})"},
-	reason.OwnerUnavailable: {text: "{nodes} cannot take changes until more of the owner's machines are online"},
+	reason.OwnerUnavailable: {
+		text: "{nodes} cannot take changes until more of the owner's machines are online, or the owner resumes the folder",
+	},
 	reason.OwnerOutOfSpace: {
 		text: "the owner's machine is out of disk space",
 		hint: "ask the owner to free some space; your changes stay on this machine and are then sent automatically",

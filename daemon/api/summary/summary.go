@@ -35,6 +35,7 @@ func Folder(f api.FolderStatus, c api.ClusterStatus, now time.Time) []*reason.Re
 // Stable is like Folder but omits ages and transfer progress, so its
 // result changes only when the folder's state does.
 func Stable(f api.FolderStatus, c api.ClusterStatus) []*reason.Reason {
+	waitsForResume := PausedSources(f) != nil // That depends on f.Sources.
 	c.Nodes = slices.Clone(c.Nodes)
 	for i := range c.Nodes {
 		c.Nodes[i].LastSeen = nil
@@ -47,7 +48,9 @@ func Stable(f api.FolderStatus, c api.ClusterStatus) []*reason.Reason {
 	f.ReceiveRate = 0
 	f.Sources = nil
 	f.Transfers = nil
-	return Folder(f, c, time.Time{})
+	return slices.DeleteFunc(Folder(f, c, time.Time{}), func(r *reason.Reason) bool {
+		return r.Is(reason.SourcesPaused) && !waitsForResume
+	})
 }
 
 // reasonList collects reasons and skips those that do not apply.
@@ -146,6 +149,9 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 		out.add(reason.Reason{Code: reason.BytesLeft, Bytes: f.PendingBytes})
 		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)
 	}
+	if paused := PausedSources(f); paused != nil {
+		return append(out, paused)
+	}
 	out.addNodes(reason.Sources, f.Sources)
 	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n api.FolderNode) bool { return n.Online && !n.Self }) {
 		var offline []string
@@ -157,6 +163,23 @@ func receiving(f api.FolderStatus, c api.ClusterStatus) (out reasonList) {
 		out.addNodes(reason.NoSources, offline)
 	}
 	return out
+}
+
+// PausedSources names the paused machines that the downloads of f may wait for. It returns nil if there are
+// none, or if another machine is delivering.
+func PausedSources(f api.FolderStatus) *reason.Reason {
+	var paused []string
+	for _, n := range f.Nodes {
+		if n.Paused && n.Online && !n.Self {
+			paused = append(paused, n.Name)
+		}
+	}
+	downloads := f.PendingFiles - len(f.Blocked) - len(f.AwaitingClose)
+	othersDeliver := slices.ContainsFunc(f.Sources, func(name string) bool { return !slices.Contains(paused, name) })
+	if len(paused) == 0 || downloads <= 0 || othersDeliver {
+		return nil
+	}
+	return &reason.Reason{Code: reason.SourcesPaused, Nodes: paused, Folder: f.Name}
 }
 
 func offlineNode(name string, seen *time.Time, now time.Time) reason.Reason {
@@ -195,6 +218,16 @@ func conditions(f api.FolderStatus) (out reasonList) {
 	}
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
 	return out
+}
+
+// ReceivingLog returns the progress of a node that is receiving much metadata, as after joining, or nil.
+func ReceivingLog(c api.ClusterStatus) *reason.Reason {
+	for _, r := range c.Reasons {
+		if r.Is(reason.ReceivingLog) {
+			return r
+		}
+	}
+	return nil
 }
 
 // QuorumCause explains why a cluster without a quorum cannot commit.

@@ -23,6 +23,9 @@ func Path(w api.WhyPath, now time.Time) []*reason.Reason {
 		if !h.Online {
 			out.add(offlineNode(h.Name, h.LastSeen, now))
 		}
+		if h.Paused {
+			out.addNodes(reason.PausedOnNodes, []string{h.Name})
+		}
 	}
 	if w.SizeBytes > 0 && step.Code != reason.PathStaged {
 		out.add(reason.Reason{Code: reason.BytesDone, Bytes: w.DoneBytes, TotalBytes: w.SizeBytes})

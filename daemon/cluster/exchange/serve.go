@@ -21,8 +21,12 @@ func (s *Service) Saves(to id.Node, r peers.SavesRequest) (peers.SaveBatch, erro
 	if !s.opts.Allowed(to) {
 		return peers.SaveBatch{}, errNotAllowed
 	}
-	if s.opts.Engines()[r.Folder] == nil {
+	engine := s.opts.Engines()[r.Folder]
+	if engine == nil {
 		return peers.SaveBatch{}, errors.New("this machine does not sync the folder")
+	}
+	if engine.Paused() {
+		return peers.SaveBatch{}, peers.ErrPaused
 	}
 	source := s.exchanger(r.Folder).link(to)
 	b := batcher{sign: s.sign, peerHas: func(c meta.CommitCmd) bool { return source.cameFrom(r.Run, c) }}

@@ -16,6 +16,9 @@ func (s *Service) Announce(to id.Node, folders []peers.FolderState) []peers.Fold
 	}
 	for i := range folders {
 		f := &folders[i]
+		if f.Paused { // Peers would ask for the saves in vain.
+			continue
+		}
 		extent := s.opts.Proposer.Extent(f.Folder)
 		if isStarting := extent.Durable == 0 && extent.Last > 0; isStarting {
 			continue

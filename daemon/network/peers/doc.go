@@ -19,6 +19,8 @@
 // their turn at the caller, which keeps about a second of data outstanding at each
 // peer. A node also delays its background uploads while it serves other pulls.
 //
+// A node that has paused a folder neither pulls nor serves its objects; see [Peers.SetPaused].
+//
 // Bandwidth limits apply only to objects. Objects that are stored uncompressed
 // are compressed in transit if the link is slow enough for that to save time.
 //
@@ -38,10 +40,10 @@
 // The connection's key identifies the caller; the host name is ignored. Sizes in
 // brackets are in bytes, and integers are big-endian. An error is a line of text
 // with status 400 (malformed), 403 (not a member, or another node's proposal),
-// 404 (unknown to an older peer), 409 (declined), 413 (too large) or 429 (too
-// many requests).
+// 404 (unknown to an older peer), 409 (declined), 413 (too large), 423 (the folder
+// is paused) or 429 (too many requests).
 //
-// /v1/objects?folder=HEX fetches objects. The folder is used only for accounting.
+// /v1/objects?folder=HEX fetches objects. The folder is used only for accounting and pausing.
 //
 //	request:  count[2], then for each object: kind[1] id[32]
 //	response: for each object, in any order: state[1] index[2] length[4] data
@@ -98,6 +100,6 @@
 //	/v1/saves response               512 saves, 256 KiB plus one save
 //	concurrent requests per member   32
 //	data buffered by all pulls       16 MiB
-//	time to send a request           30 seconds
+//	time to send a request           30 seconds, and 1 for each 4 KiB
 //	time to read 64 KiB of response  2 minutes
 package peers

@@ -135,7 +135,8 @@ const (
 // without closing the channel.
 func (p *Peers) Watch() (ch <-chan struct{}, cancel func()) { return p.watch(allChanges) }
 
-// WatchPresence is like Watch, but ignores new folder states, which every commit causes.
+// WatchPresence is like Watch, but ignores new folder states, which every commit causes. It does report
+// that a folder was paused or resumed, here or on a peer.
 func (p *Peers) WatchPresence() (ch <-chan struct{}, cancel func()) { return p.watch(presenceChanges) }
 
 func (p *Peers) watch(i interest) (ch <-chan struct{}, cancel func()) {
@@ -195,6 +196,7 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 	}
 	newFolders := !slices.Equal(l.last.Folders, h.Folders)
 	newLeader := l.last.Raft.Leader != h.Raft.Leader || l.last.Raft.Term != h.Raft.Term
+	newPauses := !samePauses(l.last, h)
 	l.last = h
 	l.seen = time.Now()
 	l.stalled = false
@@ -202,7 +204,7 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 	l.online = p.alive(l)
 	presenceChanged := l.online != wasOnline || l.online != wasAlive
 	switch {
-	case presenceChanged, newLeader:
+	case presenceChanged, newLeader, newPauses:
 		p.notify()
 	case newFolders:
 		p.notifyFolders()
@@ -286,8 +288,8 @@ func (p *Peers) refreshLinks() (all []*link) {
 	return all
 }
 
-// candidates returns the online peers that are not in backoff. Preferred peers and those that
-// have applied the folder's head come first.
+// candidates returns the online peers that are not in backoff and have not paused the folder. Preferred
+// peers and those that have applied the folder's head come first.
 func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 	now := time.Now()
 	head := p.backend.Head(folder)
@@ -299,6 +301,9 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		}
 		c := candidate{link: l, rank: 2, slow: !p.transport.Link(n).Responsive()}
 		at, syncs := l.last.folder(folder)
+		if at.Paused {
+			continue
+		}
 		firstChoice := len(prefer) > 0 && n == prefer[0]
 		c.behind = syncs && at.Applied < head && !firstChoice
 		c.suspended = c.behind && at.Suspended()

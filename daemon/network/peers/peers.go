@@ -137,8 +137,9 @@ type Peers struct {
 	traffic  map[id.Folder]*counters
 	watchers map[chan struct{}]interest
 	awaited  map[id.Folder]id.Revision // see FolderState.Awaited
-	round    *round                    // ended and replaced by Kick
-	hurry    chan struct{}             // closed and replaced by Hurry
+	pauses   map[id.Folder]pauseState
+	round    *round        // ended and replaced by Kick
+	hurry    chan struct{} // closed and replaced by Hurry
 }
 
 // New returns a Peers. Call Run to start it. Pull uses a peer only after a heartbeat has been
@@ -154,6 +155,7 @@ func New(o Options) *Peers {
 		traffic:  make(map[id.Folder]*counters),
 		watchers: make(map[chan struct{}]interest),
 		awaited:  make(map[id.Folder]id.Revision),
+		pauses:   make(map[id.Folder]pauseState),
 		soon:     make(chan struct{}, 1),
 		hurry:    make(chan struct{}),
 		run:      rand.Uint64(),

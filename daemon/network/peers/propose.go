@@ -98,7 +98,7 @@ func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body
 }
 
 func (p *Peers) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data []byte) (meta.Outcome, id.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout+sendTime(int64(len(data))))
 	defer cancel()
 	c := p.counters(lane)
 	c.sent.Add(uint64(len(data)) + requestOverhead)

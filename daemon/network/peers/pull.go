@@ -26,7 +26,7 @@ const (
 // Pull downloads objects from online peers, trying those in prefer first. If a peer fails, does
 // not have an object or sends corrupt data, it tries another. Buckets come last, because
 // reading them costs money. missing lists, in ascending order, the indexes of the objects that
-// nobody provided.
+// nobody provided. Nothing is provided by, or to, a node that has paused the folder.
 //
 // Pull calls got once for each verified object, possibly concurrently. got must not retain
 // data. If got returns an error or ctx is canceled, Pull waits for running calls of got and
@@ -47,6 +47,38 @@ func (p *Peers) PullObjects(ctx context.Context, folder id.Folder, prefer []id.N
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
+	unpaused, cancel := p.UntilPaused(ctx, folder)
+	defer cancel()
+	delivered := make([]atomic.Bool, len(want))
+	if unpaused.Err() == nil {
+		missing, err = p.pullFromAny(unpaused, folder, prefer, want, func(i int, o Object) error {
+			err := got(i, o)
+			delivered[i].Store(err == nil)
+			return err
+		})
+		interrupted := errors.Is(err, ErrPaused) || errors.Is(err, context.Canceled)
+		if !interrupted || unpaused.Err() == nil {
+			return missing, err
+		}
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+
+	// The folder is paused, so no peer has said that it lacks the rest.
+	noteAnswers(ctx, nil)
+	for i := range want {
+		if !delivered[i].Load() {
+			missing = append(missing, i)
+		}
+	}
+	return missing, nil
+}
+
+// pullFromAny tries each kind of source in turn.
+func (p *Peers) pullFromAny(
+	ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(int, Object) error,
+) (missing []int, err error) {
 	if p.origin != nil {
 		return p.pullFromOrigin(ctx, folder, want, got)
 	}
@@ -207,6 +239,7 @@ func (l *pull) run(ctx context.Context) {
 				return
 			}
 		case <-tick.C:
+			l.stopPausedRequests()
 			l.hedge()
 			l.noteQueued(ctx)
 		case <-done:
@@ -330,6 +363,8 @@ func (l *pull) handleResult(f *request, canceled bool) {
 			l.peers.succeeded(c.link)
 		}
 	case errors.Is(f.err, errSuperseded): // not the peer's fault
+	case errors.Is(f.err, ErrPaused): // Without a backoff, the peer goes on serving other folders.
+		c.dead = true
 	default:
 		l.peers.log.Debug("pull failed", "node", c.link.node, "err", f.err)
 		c.failures++

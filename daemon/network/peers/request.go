@@ -68,6 +68,9 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	watchdog.Stop()
 	l.meter.sent.Add(uint64(len(body)) + requestOverhead)
 	l.meter.received.Add(requestOverhead)
+	if resp.StatusCode == http.StatusLocked {
+		return ErrPaused
+	}
 	if resp.StatusCode != http.StatusOK {
 		return statusError(resp)
 	}

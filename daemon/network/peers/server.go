@@ -38,6 +38,13 @@ const (
 	frameBuffer = 128 << 10
 )
 
+// minSendRate, in bytes per second, is the slowest line over which a large request must still get through.
+// It can be low, because the transport notices a dead connection by itself.
+const minSendRate = 4 << 10
+
+// sendTime returns the time that is allowed for a request body of size bytes, on top of its timeout.
+func sendTime(size int64) time.Duration { return time.Duration(size/minSendRate) * time.Second }
+
 type nodeKey struct{}
 
 // serve handles requests from peers until ctx is canceled.
@@ -127,7 +134,7 @@ func (p *Peers) admit(next http.Handler) http.Handler {
 		}
 		defer release()
 		control := http.NewResponseController(w)
-		_ = control.SetReadDeadline(time.Now().Add(requestTimeout))
+		_ = control.SetReadDeadline(time.Now().Add(requestTimeout + sendTime(min(r.ContentLength, maxProposal))))
 		_ = control.SetWriteDeadline(time.Now().Add(requestTimeout))
 		next.ServeHTTP(w, r)
 	})
@@ -264,6 +271,13 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	ctx, cancel := p.UntilPaused(r.Context(), folder)
+	defer cancel()
+	if ctx.Err() != nil {
+		http.Error(w, ErrPaused.Error(), http.StatusLocked)
+		return
+	}
+	r = r.WithContext(ctx)
 	c := p.counters(folder)
 	c.received.Add(uint64(len(data)) + requestOverhead)
 	c.sent.Add(requestOverhead)
@@ -289,7 +303,7 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	for i := range want {
-		// Stop if the peer is removed from the cluster during the response.
+		// Stop if the folder is paused, or the peer is removed from the cluster, during the response.
 		if r.Context().Err() != nil || !p.transport.IsMember(caller(r)) {
 			panic(http.ErrAbortHandler)
 		}

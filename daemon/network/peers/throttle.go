@@ -117,6 +117,9 @@ func (p pacedWriter) Write(b []byte) (n int, err error) {
 		piece = p.up.piece
 	}
 	for n < len(b) {
+		if p.ctx.Err() != nil {
+			return n, context.Cause(p.ctx)
+		}
 		part := b[n:min(n+piece, len(b))]
 		if err := p.up.wait(p.ctx, len(part)); err != nil {
 			return n, err

@@ -25,6 +25,9 @@ const admittedAfter = 5 * time.Second
 
 // SenderOptions holds the dependencies of a Sender. All are required.
 type SenderOptions struct {
+	// Pauses holds back uploads while the folder is paused.
+	Pauses Pauses
+
 	Share    *Share
 	Self     id.Node
 	Machine  *meta.Machine
@@ -192,12 +195,18 @@ func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
 	}
 	pause := backoff{least: minRetry, most: maxRetry}
 	for failures := 1; ; failures++ {
+		if err := s.opts.Pauses.AwaitResumed(ctx, save.Folder); err != nil {
+			return err
+		}
 		now, err := s.share.until(ctx, func(now state) bool { return now.standing == current })
 		if err != nil {
 			return err
 		}
 		admitted := time.AfterFunc(admittedAfter, func() { s.share.setOwnerFull(false) })
-		err = s.send(ctx, now.client, save)
+		unpaused, cancel := s.opts.Pauses.UntilPaused(ctx, save.Folder)
+		err = s.send(unpaused, now.client, save)
+		interrupted := unpaused.Err() != nil
+		cancel()
 		admitted.Stop()
 		s.share.setOwnerFull(errors.Is(err, transfer.ErrNoSpace))
 		if err == nil {
@@ -205,6 +214,8 @@ func (s *Sender) deliver(ctx context.Context, body meta.Body) error {
 		}
 		refusal, refused := errors.AsType[*protocol.Refusal](err)
 		switch {
+		case interrupted && ctx.Err() == nil: // by a pause, which is not the member's fault
+			continue
 		case refused && !concernsShare(refusal.Code):
 			return s.refuse(ctx, save, refusal.Code)
 		case refused:
@@ -274,4 +285,10 @@ func (s *Sender) awaitRevision(ctx context.Context, revision uint64) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// Pauses tells when a folder is paused on this machine. *peers.Peers implements it.
+type Pauses interface {
+	AwaitResumed(ctx context.Context, f id.Folder) error
+	UntilPaused(ctx context.Context, f id.Folder) (context.Context, context.CancelFunc)
 }

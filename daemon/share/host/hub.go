@@ -93,6 +93,8 @@ func (s *Server) runHub(ctx context.Context) {
 	defer stopApplied()
 	records, stopRecords := s.opts.Machine.WatchRecords()
 	defer stopRecords()
+	pauses, stopPauses := s.opts.Peers.WatchPresence()
+	defer stopPauses()
 	var marks map[id.Folder]folderMark
 	addresses := s.opts.Addresses.Changed()
 	expiry := s.checkGuests()
@@ -106,6 +108,7 @@ func (s *Server) runHub(ctx context.Context) {
 		case <-addresses:
 			addresses = s.opts.Addresses.Changed()
 		case <-records:
+		case <-pauses:
 		case <-expiry:
 		case <-s.recheck:
 		}
@@ -142,7 +145,7 @@ func (s *Server) checkGuests() <-chan time.Time {
 	defer v.Close()
 	var next time.Time
 	for key, g := range s.guests {
-		share, err := s.activeShare(v, key)
+		share, err := s.servedShare(v, key)
 		if err != nil {
 			g.end(err)
 			delete(s.guests, key)

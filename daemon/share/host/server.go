@@ -146,6 +146,16 @@ func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
 	return share, s.checkNotEnded(share)
 }
 
+// servedShare is like activeShare, but also fails while the folder is paused here. That is no refusal,
+// so the guest keeps its saves and tries the other members.
+func (s *Server) servedShare(v *meta.View, key id.Node) (meta.Share, error) {
+	share, err := s.activeShare(v, key)
+	if err == nil && s.opts.Peers.Paused(share.Folder) {
+		return share, peers.ErrPaused
+	}
+	return share, err
+}
+
 // checkNotEnded returns the refusal for a share that has ended.
 func (s *Server) checkNotEnded(share meta.Share) error {
 	switch share.State(s.now()) {
@@ -192,7 +202,7 @@ func (s *Server) lookUp(key id.Node) (*guest, meta.Share, error) {
 	defer s.mu.Unlock()
 	v := s.opts.Machine.View()
 	defer v.Close()
-	share, err := s.activeShare(v, key)
+	share, err := s.servedShare(v, key)
 	if err != nil {
 		return nil, share, err
 	}

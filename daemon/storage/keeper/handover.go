@@ -206,7 +206,7 @@ func (s *Service) hasUnheld(ctx context.Context, v *meta.View, f id.Folder, r me
 // If they have confirmed that before, those that do not answer now are skipped.
 func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool {
 	others := s.opts.Members.Nodes()
-	if !confirmed && slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.Online(m) }) {
+	if !confirmed && slices.ContainsFunc(others, func(m id.Node) bool { return !s.opts.Peers.CanAsk(m, f) }) {
 		return false
 	}
 	v := s.opts.Machine.View()
@@ -222,7 +222,7 @@ func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confi
 			continue
 		}
 		return !s.opts.Chunks.Detached(want.Kind, want.ID) && !slices.ContainsFunc(others, func(m id.Node) bool {
-			if !s.opts.Peers.Online(m) {
+			if !s.opts.Peers.CanAsk(m, f) {
 				return !confirmed
 			}
 			has, err := s.opts.Peers.Has(ctx, m, []peers.Want{want})

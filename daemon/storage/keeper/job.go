@@ -63,7 +63,7 @@ type observation struct {
 	proposing bool
 	// request is a new request, or nil.
 	request *request
-	// peerConnected is true if a member has come online since the last step.
+	// peerConnected is true if a member has come online or has resumed the folder since the last step.
 	peerConnected bool
 }
 

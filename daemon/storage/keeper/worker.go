@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,7 +51,13 @@ type worker struct {
 
 	// Only the loop uses these.
 	jobs   map[id.Folder]*job
-	online map[id.Node]bool
+	canAsk map[source]bool
+}
+
+// source is a member that may supply the versions of a folder.
+type source struct {
+	member id.Node
+	folder id.Folder
 }
 
 func newWorker(c Config, o Options, shared coordinator) *worker {
@@ -76,7 +83,7 @@ func newWorker(c Config, o Options, shared coordinator) *worker {
 		dataLost: make(chan struct{}, 1),
 		stopped:  make(chan struct{}),
 		jobs:     map[id.Folder]*job{},
-		online:   map[id.Node]bool{},
+		canAsk:   map[source]bool{},
 	}
 }
 
@@ -123,7 +130,6 @@ func (w *worker) voidOnLoss(ctx context.Context) error {
 
 // stepAll gives each folder a turn, and returns the delay until one of them has more to do.
 func (w *worker) stepAll(ctx context.Context) (time.Duration, error) {
-	peerConnected := w.updateOnline()
 	view := w.machine.View()
 	folders, err := view.Folders()
 	if err := errors.Join(err, view.Close()); err != nil {
@@ -136,7 +142,7 @@ func (w *worker) stepAll(ctx context.Context) (time.Duration, error) {
 			j = &job{folder: f.ID}
 			w.jobs[f.ID] = j
 		}
-		o, err := w.observe(j, peerConnected)
+		o, err := w.observe(j, w.updateSources(f.ID))
 		if err != nil {
 			return 0, err
 		}
@@ -145,16 +151,17 @@ func (w *worker) stepAll(ctx context.Context) (time.Duration, error) {
 	return delay, nil
 }
 
-// updateOnline reports whether a member has come online since the last call.
-func (w *worker) updateOnline() (connected bool) {
-	for _, member := range w.members.Nodes() {
-		online := w.peers.Online(member)
-		if online && !w.online[member] {
-			connected = true
+// updateSources reports whether a member has come online or has resumed f since the last call. That
+// includes this node, which supplies its buckets.
+func (w *worker) updateSources(f id.Folder) (returned bool) {
+	for _, member := range slices.Concat(w.members.Nodes(), []id.Node{w.members.Self()}) {
+		canAsk := w.peers.CanAsk(member, f)
+		if canAsk && !w.canAsk[source{member, f}] {
+			returned = true
 		}
-		w.online[member] = online
+		w.canAsk[source{member, f}] = canAsk
 	}
-	return connected
+	return returned
 }
 
 // observe reads what the next step of j depends on.

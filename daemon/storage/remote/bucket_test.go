@@ -24,6 +24,7 @@ func TestWithBucket(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *prefix){
 		"attach":         testAttach,
 		"upload":         testUpload,
+		"paused":         testPaused,
 		"onlyCopy":       testOnlyCopy,
 		"takeover":       testTakeover,
 		"ahead":          testAhead,
@@ -116,6 +117,26 @@ func testUpload(t *testing.T, p *prefix) {
 	call(a, api.OpRemoteRemove, api.RemoteRemoveRequest{Name: remoteName})
 	a.checkNoRemotes()
 	p.checkSize(500 * kib)
+}
+
+func testPaused(t *testing.T, p *prefix) {
+	a := newCluster(t)
+	saved := a.save("photo", 900*kib)
+	call(a, api.OpFolderPause, api.FolderPauseRequest{Name: folderName, Paused: true})
+	p.create(a)
+	a.await("a snapshot", func(r api.Remote) bool { return !r.Saved.IsZero() })
+	size := 0
+	for _, data := range p.objects() {
+		size += len(data)
+	}
+	if size >= len(saved.data) {
+		t.Errorf("the bucket has %d bytes although the folder is paused", size)
+	}
+
+	call(a, api.OpFolderPause, api.FolderPauseRequest{Name: folderName})
+	a.wait(2)
+	a.stop()
+	p.restore(true).checkReads(saved)
 }
 
 func testOnlyCopy(t *testing.T, p *prefix) {

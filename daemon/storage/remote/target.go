@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/storage/bucket"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -141,10 +142,14 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 			}
 			return err
 		})
+		paused := errors.Is(err, peers.ErrPaused) // The keeper tries the batch again after the pause.
 		for i, c := range batch {
-			if failed[c.Position] {
+			if paused || failed[c.Position] {
 				missing = append(missing, i)
 			}
+		}
+		if paused {
+			return nil
 		}
 		return err
 	})
@@ -192,6 +197,9 @@ func (t *target) prepare(ctx context.Context, v *meta.View, f folder, after id.R
 		}
 		return nil
 	})
+	if errors.Is(err, peers.ErrPaused) && !all && after >= required {
+		err = errBacklog // Other folders need the snapshot.
+	}
 	return len(failed), err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -44,6 +45,7 @@ type uploader struct {
 }
 
 // upload puts the versions in span, and returns those that no node could supply. It does not flush the bucket.
+// It fails with peers.ErrPaused instead of transferring anything while the folder is paused.
 // After each full window it calls between with the version in progress, and stops if that fails.
 func (t *target) upload(ctx context.Context, v *meta.View, f id.Folder, span meta.Span, between func(meta.Position) error) (failed map[meta.Position]bool, err error) {
 	u := uploader{
@@ -76,11 +78,17 @@ func unusable(err error) bool {
 
 func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Object, length int) error {
 	if ids := []id.Digest{o.ID}; o.Kind == chunks.Node && !u.Chunks.HasKind(o.Kind, ids)[0] { // Walk reads it next.
+		if err := u.checkNotPaused(); err != nil {
+			return err
+		}
 		if err := fetch.PullNodes(ctx, u.Chunks, u.Peers, u.folder, nil, fetch.Nodes(version.ID, chunks.File{}, ids...)); err != nil {
 			return err
 		}
 	}
 	if has, err := u.repo.Reuse(o); has || err != nil {
+		return err
+	}
+	if err := u.checkNotPaused(); err != nil {
 		return err
 	}
 	if u.users[o] == nil {
@@ -102,10 +110,21 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 	return u.between(version)
 }
 
+func (u *uploader) checkNotPaused() error {
+	if !u.Peers.Paused(u.folder) {
+		return nil
+	}
+	name := u.Folders.Name(u.folder)
+	return reason.Errorf(reason.FolderPaused, "upload the history of %q: %w", name, peers.ErrPaused).WithFolder(name)
+}
+
 func objectOf(w peers.Want) bucket.Object { return bucket.Object{Kind: w.Kind, ID: w.ID} }
 
 // put passes an object to the bucket. That blocks while earlier uploads are using the network.
 func (u *uploader) put(ctx context.Context, w peers.Want, data []byte, zstd bool) error {
+	if err := u.checkNotPaused(); err != nil {
+		return err
+	}
 	u.last = w.Entry
 	defer u.Peers.BeginUpload(u.folder, u.bucket, w.Entry)()
 	return u.repo.Put(ctx, objectOf(w), data, zstd)

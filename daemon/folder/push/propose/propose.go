@@ -32,7 +32,7 @@ const (
 	// sendTimeout limits one attempt. It is longer than a typical election.
 	sendTimeout = 10 * time.Second
 	// minSendRate, in bytes per second, extends it for large proposals on slow links.
-	minSendRate = 64 << 10
+	minSendRate = 4 << 10
 	// minBackoff and maxBackoff bound the delay between attempts. maxBackoff adds to the
 	// latency of the first commit after an outage.
 	minBackoff = 10 * time.Millisecond

@@ -134,7 +134,9 @@ export function AddFolderDialog({ name = "" }) {
     notify(`Added ${result.name}${unmatched}${translated(result.stignore)}${saved}${next}`);
   }
 
-  const existing = useStore(live).status?.unsubscribed ?? [];
+  const { status } = useStore(live);
+  const existing = status?.unsubscribed ?? [];
+  const catchingUp = status?.cluster.reasons?.some((reason) => reason.code === "receiving_log");
   const choices = { "": "A new folder", ...Object.fromEntries(existing.map((name) => [name, name])) };
   const chooser = html`<${Field}
     label="Which folder is this?"
@@ -170,6 +172,7 @@ export function AddFolderDialog({ name = "" }) {
       help="To sync only part of the folder here, list it, as in /letters,/photos/2026. To leave out a directory, write *,!/videos."
     />`;
   return html`<${Dialog} title="Add a folder" submit=${merge ? "Merge" : "Add"} action=${add}>
+    ${catchingUp && html`<p class="muted" role="status">This machine has not heard of every folder yet: ${status.cluster.notice}</p>`}
     ${merge ? html`<${MergePlan} ...${merge} />` : form}
     ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
   <//>`;

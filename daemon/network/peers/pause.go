@@ -1,0 +1,124 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// ErrPaused is the reason why a transfer has ended if one of its two machines has paused the folder.
+var ErrPaused = errors.New("the folder is paused")
+
+// pauseState says whether a folder is paused on this node. Each change replaces it.
+type pauseState struct {
+	paused bool
+	// lasts ends when the state is replaced.
+	lasts context.Context
+	end   context.CancelFunc
+}
+
+func newPauseState(paused bool) pauseState {
+	lasts, end := context.WithCancel(context.Background())
+	return pauseState{paused: paused, lasts: lasts, end: end}
+}
+
+// SetPaused pauses or resumes the transfers of a folder's objects, to and from this node. Pausing also
+// ends those that are under way. To pulls, it is as if all sources were offline.
+func (p *Peers) SetPaused(folder id.Folder, paused bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.pauseLocked(folder)
+	if old.paused == paused {
+		return
+	}
+	p.pauses[folder] = newPauseState(paused)
+	old.end()
+	p.notify()
+}
+
+func (p *Peers) pause(folder id.Folder) pauseState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pauseLocked(folder)
+}
+
+func (p *Peers) pauseLocked(folder id.Folder) pauseState {
+	state, ok := p.pauses[folder]
+	if !ok {
+		state = newPauseState(false)
+		p.pauses[folder] = state
+	}
+	return state
+}
+
+// Paused reports whether a folder is paused on this node.
+func (p *Peers) Paused(folder id.Folder) bool { return p.pause(folder).paused }
+
+// PausedOn reports whether a folder is paused on a member, as of its last heartbeat.
+func (p *Peers) PausedOn(node id.Node, folder id.Folder) bool {
+	if node == p.transport.Self() {
+		return p.Paused(folder)
+	}
+	last, _ := p.Last(node)
+	state, _ := last.folder(folder)
+	return state.Paused
+}
+
+// CanAsk reports whether a member is online, and neither it nor this node has paused the folder.
+func (p *Peers) CanAsk(node id.Node, folder id.Folder) bool {
+	return p.Online(node) && !p.Paused(folder) && !p.PausedOn(node, folder)
+}
+
+// UntilPaused returns a context that ends, with the cause ErrPaused, once a folder is paused on this node.
+func (p *Peers) UntilPaused(ctx context.Context, folder id.Folder) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	state := p.pause(folder)
+	if state.paused {
+		cancel(ErrPaused)
+	}
+	stop := context.AfterFunc(state.lasts, func() { cancel(ErrPaused) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// AwaitResumed waits while a folder is paused on this node.
+func (p *Peers) AwaitResumed(ctx context.Context, folder id.Folder) error {
+	state := p.pause(folder)
+	if !state.paused {
+		return nil
+	}
+	select {
+	case <-state.lasts.Done():
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// pausedFolders returns the folders that the sender has paused.
+func (h Heartbeat) pausedFolders() map[id.Folder]bool {
+	paused := map[id.Folder]bool{}
+	for _, state := range h.Folders {
+		if state.Paused {
+			paused[state.Folder] = true
+		}
+	}
+	return paused
+}
+
+// samePauses reports whether two heartbeats have the same folders paused.
+func samePauses(a, b Heartbeat) bool { return maps.Equal(a.pausedFolders(), b.pausedFolders()) }
+
+// stopPausedRequests ends the requests to peers that have paused the folder. Such a peer stops writing,
+// but its kernel would go on sending the megabytes that it has buffered.
+func (l *pull) stopPausedRequests() {
+	for f := range l.requests {
+		if l.peers.PausedOn(l.members[f.member].link.node, l.folder) {
+			f.stop(ErrPaused)
+		}
+	}
+}

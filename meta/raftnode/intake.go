@@ -1,0 +1,44 @@
+package raftnode
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// heartbeatSize is more than a request without entries takes, in bytes.
+	heartbeatSize = 1 << 10
+	// intakeGap is the silence after which a transfer of the log counts as over.
+	intakeGap = 15 * time.Second
+)
+
+// intake measures the entries and snapshots that are arriving. The applied index does not show that,
+// because on a slow line a single request takes minutes. It is safe for concurrent use.
+type intake struct {
+	mu    sync.Mutex
+	bytes int64
+	last  time.Time
+}
+
+func (i *intake) add(n int) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if time.Since(i.last) > intakeGap {
+		i.bytes = 0
+	}
+	i.bytes += int64(n)
+	i.last = time.Now()
+}
+
+func (i *intake) current() int64 {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if time.Since(i.last) > intakeGap {
+		return 0
+	}
+	return i.bytes
+}
+
+// Arriving returns how many bytes of entries and snapshots the leader has sent since it last sent none
+// for a while. It is zero if nothing but heartbeats has arrived lately.
+func (n *Node) Arriving() int64 { return n.intake.current() }
