@@ -364,7 +364,11 @@ func TestGuestStartsOverWhenTheOwnerLosesHistory(t *testing.T) {
 	g := newGuestFixture(t).join(owner.invite("friend", true))
 	g.wait()
 	// The owner's disk has no part in this, so that it cannot supply what its history loses.
-	g.must(api.OpFolderPause.Call(g.ctx, owner.n.api(), api.FolderPauseRequest{Name: "docs", Paused: true}))
+	setMode := func(mode string) {
+		request := api.FolderSetRequest{Name: "docs", Set: map[string]string{"mode": mode}}
+		g.must(api.OpFolderSet.Call(g.ctx, owner.n.api(), request))
+	}
+	setMode("send")
 	ownerHome, backup := string(owner.n.home), filepath.Join(t.TempDir(), "backup")
 	owner.whileStopped(func() { owner.must(os.CopyFS(backup, os.DirFS(ownerHome))) })
 	putFile(t, g.root, "lost", "acknowledged")
@@ -378,7 +382,7 @@ func TestGuestStartsOverWhenTheOwnerLosesHistory(t *testing.T) {
 		owner.must(os.Rename(backup, ownerHome))
 	})
 	waitUntil(t, "the guest has started over", func() bool { return g.tryWait() == nil })
-	g.must(api.OpFolderPause.Call(g.ctx, owner.n.api(), api.FolderPauseRequest{Name: "docs"}))
+	setMode("both")
 	owner.settle()
 	for _, root := range []string{g.root, owner.root} {
 		wantFile(t, root, "lost", "acknowledged")

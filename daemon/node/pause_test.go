@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/render"
 )
 
 func setPaused(t *testing.T, svc api.Service, paused bool) {
@@ -41,14 +42,14 @@ func TestPeersWaitForAPausedMachine(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(theirRoot, "photo")); !errors.Is(err, os.ErrNotExist) {
 			t.Fatalf("the paused machine has sent the file (%v)", err)
 		}
-		return strings.Contains(st.Folders[0].Summary, "downloads wait because the folder is paused on n0")
+		return strings.Contains(st.Folders[0].Summary, `downloads wait because the folder is paused on "n0"`)
 	})
 	waitUntil(t, "why names the paused machine", func() bool {
 		why, err := api.OpWhy.Call(ctx, b.api(), api.WhyRequest{Target: docs("photo")})
-		return err == nil && strings.Contains(why.WhyPath.Summary, "paused on n0")
+		return err == nil && strings.Contains(render.Text(why.Explanation...), `paused on "n0"`)
 	})
 	_, err := b.waiter.Wait(ctx, api.WaitRequest{Timeout: 300 * time.Millisecond})
-	wantText(t, err, "paused on n0")
+	wantText(t, err, `paused on "n0"`)
 
 	setPaused(t, a.api(), false)
 	if _, err := b.waiter.Wait(ctx, api.WaitRequest{Copies: 2}); err != nil {

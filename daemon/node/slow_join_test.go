@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 )
 
-// thinLine forwards connections to target, and lets about 40 KiB a second come back over each.
+// thinLine forwards connections to target, and lets about 20 KiB a second come back over each.
 func thinLine(t *testing.T, target func() string) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -41,7 +41,7 @@ func thinLine(t *testing.T, target func() string) (address string) {
 		for buf := make([]byte, 4096); err == nil; {
 			var n int
 			n, err = far.Read(buf)
-			time.Sleep(time.Duration(n) * time.Second / (40 << 10))
+			time.Sleep(time.Duration(n) * time.Second / (20 << 10))
 			if _, err := near.Write(buf[:n]); err != nil {
 				return
 			}
@@ -83,10 +83,10 @@ func TestJoinWaitsWhileMetadataArrives(t *testing.T) {
 	}
 
 	// b can reach a only over the line, and a cannot dial b.
-	listen := make(chan string, 1)
-	line := thinLine(t, sync.OnceValue(func() string { return <-listen }))
+	created := make(chan *node, 1)
+	line := thinLine(t, sync.OnceValue(func() string { return (<-created).transport.ListenAddr().String() }))
 	must(nil, Init(InitOptions{Home: homeA, Name: "a", Listen: testutil.PrivateLoopback(), Advertise: line}))
-	defer startNode(t, ctx, homeA, func(n *node) { listen <- n.transport.ListenAddr().String() })()
+	defer startNode(t, ctx, homeA, func(n *node) { created <- n })()
 	a, b := api.NewClient(homeA), api.NewClient(homeB)
 	must(api.OpFolderAdd.Call(ctx, a, api.FolderAddRequest{Path: api.RawPath(root)}))
 	must(api.OpWait.Call(ctx, a, api.WaitRequest{Timeout: time.Minute}))

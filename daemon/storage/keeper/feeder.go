@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -55,7 +56,7 @@ func isSuspended(e *folder.Engine) bool {
 // call, which is never if there is nothing to do. After an error, the caller must discard j's progress.
 func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Duration, error) {
 	engine := f.folders.Engine(j.folder)
-	suspended := isSuspended(engine)
+	suspended := isSuspended(engine) || failpoint.Hit("keeper/suspended") != nil
 	requested := j.request != nil
 	onHold := suspended && !requested
 	if onHold || !j.hasWork(head) {

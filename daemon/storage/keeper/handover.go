@@ -148,7 +148,25 @@ func (s *Service) HandOver(ctx context.Context, member id.Node) (risk Risk, err 
 			}
 		}
 	}
+	if risk.Cause == nil {
+		risk.Cause = s.checkNotPaused(risk.Folders)
+	}
 	return risk, err
+}
+
+// checkNotPaused names an online member that has paused one of the folders, and so copies none of it.
+func (s *Service) checkNotPaused(folders []string) error {
+	return s.eachFolder(id.Folder{}, func(f meta.Folder, _ meta.Replication) error {
+		if !slices.Contains(folders, f.Name) {
+			return nil
+		}
+		for _, m := range s.opts.Members.Records() {
+			if s.opts.Peers.Online(m.ID) && s.opts.Peers.PausedOn(m.ID, f.ID) {
+				return fmt.Errorf("%s is paused on %s; resume it there and try again", f.Name, m.Name)
+			}
+		}
+		return nil
+	})
 }
 
 // hasSoleCopy reports whether member may have a version up to r.Head that no other keeper holds.

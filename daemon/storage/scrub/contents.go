@@ -225,9 +225,10 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 	return nil
 }
 
-// pullNodes implements chunks.Fetch.
+// pullNodes implements chunks.Fetch. Like a repair it names no folder, so that a pause does not make
+// a manifest look lost.
 func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
-	return fetch.PullNodes(ctx, c.chunks, c.peers, c.folder.ID, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
+	return fetch.PullNodes(ctx, c.chunks, c.peers, id.Folder{}, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
 }
 
 // missing yields the objects of f that are not stored locally, stopping at the first missing

@@ -319,7 +319,7 @@ func TestRemoveNodeWithUncommittedLocalChanges(t *testing.T) {
 	c := startCluster(t, ctx, 2)
 	remaining, leaving := c.Nodes[0], c.Nodes[1]
 	tagged := writeTagged(t, ctx, leaving)
-	lockstep(t, ctx, remaining, 0, "folder", "pause", folderName)
+	lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "mode=receive")
 	writeFile(t, remaining, "f3", []byte("overwritten"))
 	must(t, os.Remove(treePath(remaining, "f4")))
 	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))

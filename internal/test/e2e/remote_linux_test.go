@@ -356,8 +356,8 @@ func TestRemoteSnapshotDuringBacklog(t *testing.T) {
 		r.run(a, "remote", "rm", "offsite", "--force")
 		r.commit(a, "file", seed, 40<<20)
 		runGC(t, r.ctx, a)
-		restartAll(t, r.ctx, r.Cluster, "LOCKSTEP_FAILPOINTS=bucket/snapshot=kill@2")
-		r.run(a, "folder", "pause", folderName) // Only the snapshot uploads.
+		// Only the snapshot uploads.
+		restartAll(t, r.ctx, r.Cluster, "LOCKSTEP_FAILPOINTS=bucket/snapshot=kill@2,keeper/suspended=error")
 		r.add(a, "attached", "LOCKSTEP_RECOVERY_KEY="+key)
 		must(t, errors.Join(waitExit(r.ctx, a), a.Kill()))
 	}
@@ -368,7 +368,6 @@ func TestRemoteSnapshotDuringBacklog(t *testing.T) {
 		t.Error("the older version was not recovered")
 	}
 	must(t, errors.Join(n.Stop(r.ctx), a.Start(r.ctx)))
-	r.run(a, "folder", "resume", folderName)
 	r.run(a, "wait", folderName, "--copies", "2")
 
 	t.Log("retention keeps the newest revision that the bucket has")
