@@ -123,7 +123,7 @@ func testPaused(t *testing.T, p *prefix) {
 	a := newCluster(t)
 	saved := a.save("photo", 900*kib)
 	call(a, api.OpFolderPause, api.FolderPauseRequest{Name: folderName, Paused: true})
-	p.create(a)
+	p.key = p.add(a, "", "created").Key
 	a.await("a snapshot", func(r api.Remote) bool { return !r.Saved.IsZero() })
 	size := 0
 	for _, data := range p.objects() {
