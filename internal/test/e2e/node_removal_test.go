@@ -311,18 +311,25 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 }
 
 // If the remaining node has uncommitted edits or deletions, only the departing node has the
-// committed versions. The removal must fetch them.
+// committed versions. The removal must fetch them, which it cannot while the folder is paused.
 func TestRemoveNodeWithUncommittedLocalChanges(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	ctx := testContext(t, 3*time.Minute)
 	c := startCluster(t, ctx, 2)
 	remaining, leaving := c.Nodes[0], c.Nodes[1]
+	must(t, remaining.Stop(ctx))
+	// Its keeper stores only when it is asked to.
+	must(t, remaining.Start(ctx, "LOCKSTEP_FAILPOINTS=keeper/suspended=error,keeper/arrival=error"))
 	tagged := writeTagged(t, ctx, leaving)
-	lockstep(t, ctx, remaining, 0, "folder", "set", folderName, "mode=receive")
+	lockstep(t, ctx, remaining, 0, "wait", folderName)
+	lockstep(t, ctx, remaining, 0, "folder", "pause", folderName)
 	writeFile(t, remaining, "f3", []byte("overwritten"))
 	must(t, os.Remove(treePath(remaining, "f4")))
 	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
+	checkFails(t, ctx, remaining, 1, []string{"is paused on", "resume"}, "node", "rm", leaving.Name)
+	lockstep(t, ctx, remaining, 0, "folder", "resume", folderName)
+	lockstep(t, ctx, remaining, 0, "wait", folderName)
 	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name)
 	must(t, leaving.Kill())
 	checkRestore(t, ctx, remaining, "then", tagged)
