@@ -14,7 +14,8 @@ import (
 
 func setPaused(t *testing.T, svc api.Service, paused bool) {
 	t.Helper()
-	if _, err := api.OpFolderPause.Call(t.Context(), svc, api.FolderPauseRequest{Name: "docs", Paused: paused}); err != nil {
+	request := api.FolderPauseRequest{Name: "docs", Paused: paused}
+	if _, err := api.OpFolderPause.Call(t.Context(), svc, request); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -52,7 +52,9 @@ var folderMessages = table{
 		text: "downloads wait because the folder is paused on {nodes}",
 		hint: "run `lockstep folder resume {folder}` there",
 	},
-	reason.ReceivingLog: {text: "receiving the list of files and their history from the other machines ({bytes} so far)"},
+	reason.ReceivingLog: {
+		text: "receiving the list of files and their history from the other machines ({bytes} so far)",
+	},
 
 	reason.FetchingFile:    {text: "now downloading {path}"},
 	reason.FetchingHistory: {text: "copying the history of {path} from {nodes}"},

@@ -14,7 +14,8 @@ var guestMessages = table{
 	},
 	reason.OwnerUnreachable: {text: "{nodes} cannot be reached (last contact {time:date})"},
 	reason.OwnerUnavailable: {
-		text: "{nodes} cannot take changes until more of the owner's machines are online, or the owner resumes the folder",
+		text: "{nodes} cannot take changes until more of the owner's machines are online, " +
+			"or the owner resumes the folder",
 	},
 	reason.OwnerOutOfSpace: {
 		text: "the owner's machine is out of disk space",
