@@ -149,7 +149,8 @@ func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err er
 		return nil
 	})
 	if err == nil && c.Queued != "" && text == "head" { // Only committed revisions are searched.
-		_, err = api.OpLog.Call(b.ctx, b.svc, api.LogRequest{Target: api.Target{Folder: c.Folder}, Before: api.FirstQueued - 1, Limit: 1}, func(e api.LogEntry) error {
+		newest := api.LogRequest{Target: api.Target{Folder: c.Folder}, Before: api.FirstQueued - 1, Limit: 1, Steps: true}
+		_, err = api.OpLog.Call(b.ctx, b.svc, newest, func(e api.LogEntry) error {
 			c.LogCommit = *e.Commit
 			return nil
 		})
@@ -166,7 +167,7 @@ var errStopLog = errors.New("reached the oldest requested revision")
 
 // retainedRevisions lists the retained revisions from good to bad inclusive, oldest first.
 func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error) {
-	r := api.LogRequest{Target: api.Target{Folder: b.res.Folder}}
+	r := api.LogRequest{Target: api.Target{Folder: b.res.Folder}, Steps: true}
 	_, err = api.OpLog.Call(b.ctx, b.svc, r, func(e api.LogEntry) error {
 		if e.Commit.Revision <= bad {
 			revs = append(revs, e.Commit.Revision)

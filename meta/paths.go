@@ -147,9 +147,11 @@ func (v *View) HistoryUpTo(f id.Folder, p id.Path, newest id.Revision, fn func(V
 
 // Lineage calls fn with p and its earlier paths, newest first, each with the inclusive range of
 // revisions in which it applies; see [history.Paths.Lineage].
-func (v *View) Lineage(f id.Folder, p id.Path, fn func(p id.Path, newest, oldest id.Revision) error) error {
+func (v *View) Lineage(
+	f id.Folder, p id.Path, isSave func(id.Revision) bool, fn func(p id.Path, newest, oldest id.Revision) error,
+) error {
 	t := v.paths(f)
-	return drain(t, t.Lineage(p), func(s history.Segment) error { return fn(s.Path, s.Last, s.First) })
+	return drain(t, t.Lineage(p, isSave), func(s history.Segment) error { return fn(s.Path, s.Last, s.First) })
 }
 
 // Log calls fn for each change at or below root, from revision newest down to oldest. It reads and

@@ -263,7 +263,8 @@ func (w *randomWorld) checkHistory(v *View, p id.Path) {
 	}
 	// Lineage must lead to the current entry for as long as that has been live.
 	current := w.snapshots[retained[0]][p].ID
-	w.ok(v.Lineage(w.folder, p, func(q id.Path, _, oldest id.Revision) error {
+	noSaves := func(id.Revision) bool { return false }
+	w.ok(v.Lineage(w.folder, p, noSaves, func(q id.Path, _, oldest id.Revision) error {
 		for ; retained[0] >= oldest && w.snapshots[retained[0]].pathOf(current) != ""; retained = retained[1:] {
 			w.equal("Lineage", q, w.snapshots[retained[0]].pathOf(current))
 		}

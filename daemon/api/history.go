@@ -189,6 +189,9 @@ type LogRequest struct {
 	Through uint64 `json:"through,omitempty"`
 	// Sample is the maximum length of LogCommit.Sample, up to MaxLogSample.
 	Sample int `json:"sample,omitempty"`
+	// Steps lists every revision. Otherwise the steps by which a program has saved a file are one entry, and
+	// a folder or directory omits the changes to scratch files, such as an editor's swap file. Match implies it.
+	Steps bool `json:"steps,omitempty"`
 }
 
 // MaxLogSample is the largest valid LogRequest.Sample.

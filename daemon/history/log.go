@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,13 +9,14 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // log emits the commits of a folder, or the versions of a file or directory, newest first. It
-// follows renames and omits pruned revisions.
+// follows renames, omits pruned revisions, and joins the steps of a save.
 func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEntry) error) (api.Freshness, error) {
 	if r.Sample < 0 || r.Sample > api.MaxLogSample {
 		return api.Freshness{}, reason.Errorf(reason.InvalidSampleSize, "invalid sample size %d", r.Sample).WithCount(api.MaxLogSample)
@@ -46,6 +48,7 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 		}
 		return emit(e)
 	}}
+	l.saves = saves.NewFinder(v, f.ID, v.Entries(f.ID))
 	k, err := lastKind(v, f.ID, p)
 	switch {
 	case err != nil:
@@ -58,7 +61,7 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 	default:
 		err = l.listPath(p, l.listFile)
 	}
-	return fresh, ignoreStop(err)
+	return fresh, cmp.Or(ignoreStop(err), l.saves.Err())
 }
 
 // logQuery holds the state of one Log call.
@@ -66,6 +69,7 @@ type logQuery struct {
 	s         *reader
 	v         *meta.View
 	f         meta.Folder
+	saves     *saves.Finder
 	match     patterns
 	req       api.LogRequest
 	remaining int
@@ -113,15 +117,10 @@ func (l *logQuery) listCommits() error {
 			continue
 		}
 		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, time.Time{}, func(c meta.Commit) error {
-			return l.emit(c, func() (api.LogEntry, error) {
-				x := l.s.logCommit(l.v, c)
-				if c.Revision == run.Last+1 && i >= 0 {
-					x.PrunedBefore = uint64(run.Last - run.First + 1)
-				}
-				var err error
-				x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample)
-				return api.LogEntry{Commit: x}, err
-			})
+			if c.Revision == run.Last+1 && i >= 0 {
+				return l.emitCommit(c, uint64(run.Last-run.First+1))
+			}
+			return l.emitCommit(c, 0)
 		})
 		if err != nil {
 			return err
@@ -129,6 +128,75 @@ func (l *logQuery) listCommits() error {
 		newest = run.First - 1
 	}
 	return nil
+}
+
+// joinsSteps reports whether the log shows saves, and not their steps.
+func (l *logQuery) joinsSteps() bool { return !l.req.Steps && len(l.req.Match) == 0 }
+
+// saveAt returns the save as part of which the log shows revision r, or nil.
+func (l *logQuery) saveAt(r id.Revision) *saves.Save {
+	if !l.joinsSteps() {
+		return nil
+	}
+	return l.saves.Of(r)
+}
+
+// completesSave reports whether revision r stands for a save.
+func (l *logQuery) completesSave(r id.Revision) bool {
+	save := l.saveAt(r)
+	return save != nil && save.Revision == r
+}
+
+// emitCommit emits c, which follows a run of prunedBefore pruned revisions, unless it is only a step.
+func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
+	save := l.saveAt(c.Revision)
+	isStep := save != nil && save.Revision != c.Revision
+	isScratch := l.joinsSteps() && l.saves.OnlyScratch(c)
+	isMinor := isStep || isScratch
+	if isMinor && prunedBefore == 0 { // The gap is worth showing.
+		return nil
+	}
+	return l.emit(c, func() (api.LogEntry, error) {
+		x := l.s.logCommit(l.v, c)
+		x.PrunedBefore = prunedBefore
+		var err error
+		if save == nil || isStep {
+			x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample)
+			return api.LogEntry{Commit: x}, err
+		}
+		x.Changes = 1
+		old, saved, err := l.versionsOf(save)
+		if l.req.Sample > 0 {
+			x.Sample = []api.PathChange{pathChange(l.v, l.f.ID, l.f.ID, old, saved, "")}
+		}
+		return api.LogEntry{Commit: x}, err
+	})
+}
+
+// versionsOf returns the file before and after a save.
+func (l *logQuery) versionsOf(save *saves.Save) (old, saved meta.Version, err error) {
+	old, err = previousVersion(l.v, l.f.ID, save.Path, save.Ended.Revision)
+	if err != nil {
+		return old, saved, err
+	}
+	saved, _, err = l.v.At(l.f.ID, save.Path, save.Revision)
+	saved.Entry.Attributes = save.After.Attributes
+	return old, saved, err
+}
+
+// emitStep emits a whole save for the version that completes it, and nothing for its other versions.
+func (l *logQuery) emitStep(save *saves.Save, x meta.Version) error {
+	if x.Revision != save.Revision || x.Path != save.Path {
+		return nil
+	}
+	c, err := l.commit(x.Revision)
+	if err != nil {
+		return err
+	}
+	return l.emit(c, func() (api.LogEntry, error) {
+		old, saved, err := l.versionsOf(save)
+		return api.LogEntry{Version: l.s.logVersion(l.v, c, saved, old)}, err
+	})
 }
 
 func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
@@ -238,7 +306,7 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 	if err != nil {
 		return err
 	}
-	return l.v.Lineage(l.f.ID, p, func(p id.Path, newest, oldest id.Revision) error {
+	return l.v.Lineage(l.f.ID, p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
 		switch {
 		case newest < first:
 			return errStop
@@ -257,6 +325,9 @@ func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
 		if x.Revision < oldest {
 			return errSegmentEnd
 		}
+		if save := l.saveAt(x.Revision); save != nil && save.Path == p {
+			return l.emitStep(save, x)
+		}
 		return l.emitVersion(x)
 	})
 	if errors.Is(err, errSegmentEnd) {
@@ -269,7 +340,11 @@ func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
 func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 	matches := func(p id.Path) bool { return p.Within(dir) && l.match.match(p, dir) }
 	return l.v.Log(l.f.ID, dir, newest, oldest, meta.MaxChanges, func(before, after meta.Version) error {
+		if save := l.saveAt(after.Revision); save != nil && save.Path.Within(dir) {
+			return l.emitStep(save, after)
+		}
 		switch {
+		case l.joinsSteps() && onlyScratch(before, after):
 		case matches(after.Path):
 			return l.emitVersion(after)
 		case matches(before.Path):
@@ -277,6 +352,21 @@ func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
 		}
 		return nil
 	})
+}
+
+// onlyScratch reports whether all of the versions that exist are scratch files, and there is one.
+func onlyScratch(versions ...meta.Version) bool {
+	found := false
+	for _, x := range versions {
+		if !x.Entry.Exists() {
+			continue
+		}
+		if !saves.IsScratch(x.Entry.At(entry.Location{Name: x.Path.Base()})) {
+			return false
+		}
+		found = true
+	}
+	return found
 }
 
 func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version) *api.LogVersion {

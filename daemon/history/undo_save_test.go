@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,9 +27,16 @@ func TestUndoOfSeveralRevisions(t *testing.T) {
 		{"older source, just edited", "put g 3; 1m; put g 2; del g, put f 2", "f", "f=1 g=2"},
 		{"new file deleted", "put g 2; del g", "", "f=1 g=2"},
 		{"backup deleted", vim + "; del f~", "f", "f=1"},
+		{"backup deleted, by folder", vim + "; del f~", "", "f=1"},
 		{"backup deleted, by revision", vim + "; del f~", "@5", "f=1"},
 		{"backup kept", vim, "f", "f=1"},
 		{"backup ignored", "del f; put f 2", "f", "f=1"},
+		{"new file from a draft", "put g.tmp 2; mv g.tmp g", "", "f=1"},
+		{"new file renamed", "put g 2; mv g h", "", "f=1 g=2"},
+		{"older file moved in", "put g 2; 1m; del f; mv g f", "f", "g=2"},
+		{"other file deleted", "put g 3; put f 2; del g", "", "f=2 g=3"},
+		{"backup replaced", "put f~ 0; 1m; del f, put f~ 1; put f 2", "", "f=1 f~=0"},
+		{"swap file, by its name", "put .f.swp 2; del .f.swp", ".f.swp", ".f.swp=2 f=1"},
 		{"renamed for good", "mv f g; put f 2", "f", "g=1"},
 		{"made again later", "del f; 1m; put f 2", "f", ""},
 		{"slow deletion", "dir d, dir d/e, put d/a 1, put d/e/b 2; del d/a; 50s; del d/e/b; 50s; del d/e; del d", "", "d/ d/a=1 d/e/ d/e/b=2 f=1"},
@@ -37,23 +45,101 @@ func TestUndoOfSeveralRevisions(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			fx := newFixture(t)
 			fx.Commit("put f 1")
-			for step := range strings.SplitSeq(c.history, "; ") {
-				if pause, err := time.ParseDuration(step); err == nil {
-					fx.Now = fx.Now.Add(pause)
-					continue
-				}
-				cmd := fx.PlanLines(strings.Split(step, ", ")...)
-				cmd.Message = api.ThroughMount
-				fx.Do(cmd)
-			}
-			plan, err := fx.planUndo(c.undo)
-			if err != nil {
-				t.Fatal(err)
-			}
-			fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginTransaction, Changes: plan.changes(entry.TimeOf(fx.Now))})
-			if got := formatFiles(fx.files()); got != c.want {
-				t.Errorf("got %q, want %q", got, c.want)
-			}
+			fx.commitSteps(api.ThroughMount, c.history)
+			fx.wantAfterUndo(c.undo, c.want)
 		})
 	}
+}
+
+// commitSteps commits a revision for each step that is not a pause.
+func (fx *fixture) commitSteps(message, steps string) {
+	for step := range strings.SplitSeq(steps, "; ") {
+		if pause, err := time.ParseDuration(step); err == nil {
+			fx.Now = fx.Now.Add(pause)
+			continue
+		}
+		cmd := fx.PlanLines(strings.Split(step, ", ")...)
+		cmd.Message = message
+		fx.Do(cmd)
+	}
+}
+
+func (fx *fixture) wantAfterUndo(arg, want string) {
+	fx.T.Helper()
+	plan, err := fx.planUndo(arg)
+	if err != nil {
+		fx.T.Fatal(err)
+	}
+	changes := plan.changes(entry.TimeOf(fx.Now))
+	fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginTransaction, Changes: changes})
+	if got := formatFiles(fx.files()); got != want {
+		fx.T.Errorf("after undoing %q: got %q, want %q", arg, got, want)
+	}
+}
+
+func TestSaveIsOneChange(t *testing.T) {
+	t.Parallel()
+	// Each program saves d/f, whose content was OLD, as NEW.
+	for name, steps := range map[string]string{
+		"KeeWeb":           "put d/f.tmp NEW; del d/f.tmp, put d/f NEW",
+		"KeePass":          "put d/f.tmp NEW; del d/f; mv d/f.tmp d/f",
+		"slow draft":       "put d/f.tmp 0; 5m; put d/f.tmp NEW; del d/f; mv d/f.tmp d/f",
+		"any draft name":   "put d/x NEW; del d/f; mv d/x d/f",
+		"any backup name":  "mv d/f d/x; put d/f NEW; del d/x",
+		"backup by a copy": "put d/f~ OLD; put d/f NEW; del d/f~",
+		"draft by a copy":  "put d/x NEW; put d/f NEW; del d/x",
+		"draft directory":  "dir d/x; put d/x/f NEW; del d/x/f, put d/f NEW; del d/x",
+		"Excel":            "put d/~$f me; 1m; put d/A1 NEW; mv d/f d/B2.tmp; mv d/A1 d/f; del d/B2.tmp; 1m; del d/~$f",
+		"LibreOffice":      "put d/.~lock.f# me; put d/lu1.tmp NEW; del d/lu1.tmp, put d/f NEW; del d/.~lock.f#",
+		"vim":              "put d/.f.swp a; mv d/f d/f~; put d/f NEW; put d/.f.swp b; del d/f~; 1m; del d/.f.swp",
+		"emacs":            "put d/.#f me; put d/#f# a; mv d/f d/f~; put d/f NEW; del d/#f#; del d/.#f; del d/f~",
+	} {
+		for _, target := range []string{"d/f", "d", ""} {
+			t.Run(name+" "+target, func(t *testing.T) {
+				fx := newFixture(t)
+				fx.Commit("put d/f 1")
+				for _, contents := range []string{"12", "23", "34"} {
+					fx.commitSteps(api.ThroughMount, strings.NewReplacer("OLD", contents[:1], "NEW", contents[1:]).Replace(steps))
+				}
+				want := "modify d/f, modify d/f, modify d/f, revision 1"
+				if got := fx.summarizeLog(target); got != want {
+					t.Errorf("the log is %q, want %q", got, want)
+				}
+				fx.wantAfterUndo(target, "d/ d/f=3")
+			})
+		}
+	}
+}
+
+func TestScratchFilesOfASyncedDirectory(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.commitSteps("", "put f 1; put .f.swp a; put f 2, put .f.swp b; del .f.swp")
+	var revisions []uint64
+	for _, steps := range []bool{false, true} {
+		for _, e := range fx.entries(api.LogRequest{Target: docs(""), Steps: steps}) {
+			revisions = append(revisions, e.Commit.Revision)
+		}
+	}
+	if want := []uint64{3, 1, 4, 3, 2, 1}; !slices.Equal(revisions, want) {
+		t.Errorf("the logs without and with steps have %v, want %v", revisions, want)
+	}
+	fx.wantAfterUndo("", "f=1")
+}
+
+// summarizeLog lists the changes to path, with one item for those of the first revision.
+func (fx *fixture) summarizeLog(path string) string {
+	var items []string
+	for _, e := range fx.entries(api.LogRequest{Target: docs(path), Sample: 5}) {
+		if e.Commit != nil && e.Commit.Revision > 1 {
+			for _, c := range e.Commit.Sample {
+				items = append(items, c.Action+" "+c.Path)
+			}
+		} else if e.Version != nil && e.Version.Revision > 1 {
+			items = append(items, e.Version.Action+" "+e.Version.Path)
+		} else {
+			return strings.Join(append(items, "revision 1"), ", ")
+		}
+	}
+	return strings.Join(items, ", ")
 }

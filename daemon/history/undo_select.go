@@ -46,10 +46,14 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 		return nil, reason.Errorf(reason.NotInHistory, "revision %s changed no files in %s", label(u.view, u.folder.ID, r), u.name(p)).
 			WithDetail(u.name(p))
 	}
-	return u.wholeSave(changes)
+	if others := withoutScratch(p, changes); len(others) > 0 {
+		changes = others
+	}
+	return u.wholeSave(p, changes)
 }
 
-// last returns the last change within p. Moving with a parent directory is not a change of p.
+// last returns the last change within p, apart from scratch files. Moving with a parent directory is not a
+// change of p.
 func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 	asked := p
 	for newest := u.head; newest > 0; {
@@ -64,8 +68,8 @@ func (u undoSelector) last(p id.Path) ([]pastChange, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(changes) > 0 {
-			if changes, err = u.wholeSave(changes); err != nil {
+		if changes = withoutScratch(p, changes); len(changes) > 0 {
+			if changes, err = u.wholeSave(p, changes); err != nil {
 				return nil, err
 			}
 			return u.wholeDeletion(p, changes)
@@ -115,7 +119,7 @@ func (u undoSelector) wholeDeletion(p id.Path, changes []pastChange) ([]pastChan
 		if err != nil {
 			return nil, err
 		}
-		earlier = slices.DeleteFunc(earlier, elsewhere)
+		earlier = slices.DeleteFunc(withoutScratch(p, earlier), elsewhere)
 		if slices.ContainsFunc(earlier, func(c pastChange) bool { return !c.deletes() }) {
 			break
 		}

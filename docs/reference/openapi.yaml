@@ -2069,6 +2069,8 @@ components:
         since:
           format: date-time
           type: string
+        steps:
+          type: boolean
         target:
           $ref: "#/components/schemas/Target"
         through:

@@ -197,7 +197,8 @@ type Segment struct {
 
 // Lineage yields the segments that make up the log of p, newest first. It follows an entry back
 // through its moves. Where the entry was created, it continues with the previous one at that path.
-func (t Paths) Lineage(p id.Path) iter.Seq[Segment] {
+// It does the same at a move for whose revision isSave returns true.
+func (t Paths) Lineage(p id.Path, isSave func(id.Revision) bool) iter.Seq[Segment] {
 	return func(yield func(Segment) bool) {
 		for p, last := p, t.head; ; {
 			var from id.Path
@@ -209,7 +210,9 @@ func (t Paths) Lineage(p id.Path) iter.Seq[Segment] {
 				if !yield(Segment{p, before + 1, last}) {
 					return
 				}
-				if last, from = before, t.origin(p, s); from != "" {
+				last = before
+				if origin := t.origin(p, s); origin != "" && !isSave(s.first) {
+					from = origin
 					break
 				}
 			}

@@ -231,6 +231,32 @@ func (t *Tree) ChildAt(l entry.Location, r id.Revision) (entry.ID, bool) {
 	return entry.ID{}, false
 }
 
+// PreviousChild returns the last entry that was live at a location before revision r, and the revision at
+// which it left, which is r if it was still there. That is 0 if there is no such entry.
+func (t *Tree) PreviousChild(l entry.Location, r id.Revision) (entry.ID, id.Revision) {
+	left := r
+	b := t.binding(l, r-1)
+	if b.state == 0 && b.revision != 0 {
+		left = b.revision
+		b = t.binding(l, left-1)
+	}
+	if b.state != entry.Live {
+		return entry.ID{}, 0
+	}
+	return b.id, left
+}
+
+// NameAt returns the name that an entry had in dir at revision r, even if that is pruned, or "". It takes two
+// seeks for each name that the directory has ever had.
+func (t *Tree) NameAt(dir, i entry.ID, r id.Revision) string {
+	for name := t.nextName(dir, ""); name != ""; name = t.nextName(dir, name+successor) {
+		if child, ok := t.ChildAt(entry.Location{Parent: dir, Name: name}, r); ok && child == i {
+			return name
+		}
+	}
+	return ""
+}
+
 // Child returns the live entry at a location.
 func (t *Tree) Child(l entry.Location) (entry.ID, bool) { return t.ChildAt(l, t.head) }
 

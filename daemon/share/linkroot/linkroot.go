@@ -1,29 +1,20 @@
 // Package linkroot finds the file or directory that a link shows.
 //
 // A link follows its entry, and not a path, so a file that later takes the path stays private. The exception is
-// an editor that saves in several commits: it renames the file to a backup, writes a new one, and deletes the
-// backup. That has the same result as overwriting the file, so the link passes to the new entry.
+// a program that saves in several commits, and leaves a new entry under the old name. That has the same result as
+// overwriting the file, so the link passes to the new entry. Package saves decides what a save is.
 package linkroot
 
 import (
-	"strings"
-	"time"
-
+	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-const (
-	// saveTime and saveRevisions limit how far apart the steps of one save can be.
-	saveTime      = time.Minute
-	saveRevisions = 256
-	// maxSaves limits the saves that one search follows.
-	maxSaves = 100_000
-	// backupSuffix marks the backups that editors keep.
-	backupSuffix = "~"
-)
+// maxSaves limits the saves that one search follows.
+const maxSaves = 100_000
 
 // Open returns the state of its folder that a share shows. The caller must close it before v.
 func Open(v *meta.View, s meta.Share) *history.Tree {
@@ -49,22 +40,27 @@ func Find(v *meta.View, t *history.Tree, s meta.Share, from entry.ID) (history.R
 	if s.Root == entry.Root {
 		return history.Record{Version: entry.Version{State: entry.Live, Entry: entry.Entry{Kind: entry.Dir}}}, true
 	}
-	f := finder{view: v, tree: t, share: s}
+	f := &finder{saves: saves.NewFinder(v, s.Folder, t), tree: t, share: s}
 	root := f.follow(from)
-	if !root.IsLive() && from != s.Root { // The editor may have given up, and put its backup back.
+	// An earlier result is only good while it stands. The editor may have given up, and put its backup back. And
+	// the rename by which a draft became the file would look like one to a backup.
+	stands := root.IsLive() && root.ID == from
+	if !stands && from != s.Root {
 		root = f.follow(s.Root)
 	}
 	return root, root.IsLive() && !root.Purged
 }
 
 type finder struct {
-	view  *meta.View
+	saves *saves.Finder
 	tree  *history.Tree
 	share meta.Share
+	// lastSaved is where the previous save was, and so most likely the next one.
+	lastSaved entry.Location
 }
 
 // follow returns the newest version of the last entry in the series of saves that starts with i.
-func (f finder) follow(i entry.ID) history.Record {
+func (f *finder) follow(i entry.ID) history.Record {
 	since := f.share.First
 	for range maxSaves {
 		x := f.tree.At(i, ^id.Revision(0))
@@ -83,33 +79,23 @@ func (f finder) follow(i entry.ID) history.Record {
 
 // successor returns the file that has replaced x in a save after the revision since, and when it did.
 // It trusts only what pruning keeps: newest versions, the index of names, and the headers of revisions.
-func (f finder) successor(x history.Record, since id.Revision) (entry.ID, id.Revision, bool) {
-	renamed, ok := f.arrival(x, since)
-	if !ok {
-		return entry.ID{}, 0, false
-	}
-	place, ok := f.placeAt(x, renamed-1)
-	if !ok {
-		return entry.ID{}, 0, false
-	}
-	last := min(renamed+saveRevisions, f.head())
-	if x.Name != place.Name+backupSuffix {
-		if x.State != entry.Deleted || !f.inOneSave(renamed, x.Revision) {
-			return entry.ID{}, 0, false
-		}
-		last = min(last, x.Revision)
-	}
-	for r := renamed; r <= last; r++ {
-		if next, ok := f.tree.ChildAt(place, r); ok {
-			isFile := f.tree.Head(next).Kind == entry.File
-			return next, r, isFile && f.inOneSave(renamed, r)
+func (f *finder) successor(x history.Record, since id.Revision) (entry.ID, id.Revision, bool) {
+	if renamed, ok := f.arrival(x, since); ok { // Its last name may be that of a backup.
+		place := f.placeAt(x, renamed-1)
+		if next, at, ok := f.saves.Successor(place, renamed); ok {
+			f.lastSaved = place
+			return next, at, true
 		}
 	}
-	return entry.ID{}, 0, false
+	if x.State != entry.Deleted || x.Revision <= since {
+		return entry.ID{}, 0, false
+	}
+	f.lastSaved = x.Location
+	return f.saves.Successor(x.Location, x.Revision)
 }
 
 // arrival returns the revision at which x got its location, if that is after since.
-func (f finder) arrival(x history.Record, since id.Revision) (id.Revision, bool) {
+func (f *finder) arrival(x history.Record, since id.Revision) (id.Revision, bool) {
 	before := since
 	after := x.Revision
 	if !x.IsLive() {
@@ -129,33 +115,18 @@ func (f finder) arrival(x history.Record, since id.Revision) (id.Revision, bool)
 	return after, true
 }
 
-// placeAt returns the location that x had at revision r, if that is in its last directory.
-func (f finder) placeAt(x history.Record, r id.Revision) (entry.Location, bool) {
-	// The first name is missing or wrong if the version has been pruned.
-	for _, name := range []string{f.tree.At(x.ID, r).Name, strings.TrimSuffix(x.Name, backupSuffix)} {
-		if place := (entry.Location{Parent: x.Parent, Name: name}); f.wasAt(x.ID, place, r) {
-			return place, true
+// placeAt returns the location that x had at revision r. If that version has been pruned, it finds only a
+// location in the last directory of x, and otherwise one without a name.
+func (f *finder) placeAt(x history.Record, r id.Revision) entry.Location {
+	for _, place := range []entry.Location{f.tree.At(x.ID, r).Location, f.lastSaved} {
+		if f.wasAt(x.ID, place, r) {
+			return place
 		}
 	}
-	return entry.Location{}, false
+	return entry.Location{Parent: x.Parent, Name: f.tree.NameAt(x.Parent, x.ID, r)}
 }
 
-func (f finder) wasAt(i entry.ID, l entry.Location, r id.Revision) bool {
+func (f *finder) wasAt(i entry.ID, l entry.Location, r id.Revision) bool {
 	child, ok := f.tree.ChildAt(l, r)
 	return ok && child == i
-}
-
-func (f finder) head() id.Revision {
-	head, err := f.view.Head(f.share.Folder)
-	f.tree.Fail(err)
-	return head.Revision
-}
-
-// inOneSave reports whether one author made both revisions within saveTime.
-func (f finder) inOneSave(first, last id.Revision) bool {
-	a, _, err := f.view.Commit(f.share.Folder, first)
-	f.tree.Fail(err)
-	b, _, err := f.view.Commit(f.share.Folder, last)
-	f.tree.Fail(err)
-	return a.Node == b.Node && b.SavedAt().Sub(a.SavedAt()).Abs() <= saveTime
 }

@@ -58,7 +58,8 @@ export function Folder({ status, folder, tab, path, query }) {
 
 /** UnsyncedFolder shows the history of a folder that this machine does not sync. The status has only its name. */
 export function UnsyncedFolder({ status, name, tab, path, query }) {
-  const latest = useLoad((signal) => call("log", { target: target(name), limit: 1 }, signal), name, status.change);
+  const newest = { target: target(name), limit: 1, steps: true };
+  const latest = useLoad((signal) => call("log", newest, signal), name, status.change);
   const folder = { id: name, name, head_revision: latest.data?.items[0]?.commit.revision ?? 0 };
   return html`<${PageHeader} title=${name} subtitle="Not synced on this machine">
       <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>

@@ -37,7 +37,8 @@ export function Timeline({ folder, query: { until } }) {
     [until],
     version,
   );
-  const latest = useLoad((signal) => call("log", { target: target(name), limit: 1 }, signal), "", version);
+  const newest = { target: target(name), limit: 1, steps: true };
+  const latest = useLoad((signal) => call("log", newest, signal), "", version);
   const head = Math.max(folder.head_revision, latest.data?.items[0]?.commit.revision ?? 0);
   const tags = useLoad((signal) => call("tags", { folder: name }, signal), "", version).data?.items ?? [];
   const jump = (time) => navigate(folderURL(name, "timeline", "", { until: time }));
