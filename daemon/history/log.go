@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,7 +60,10 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 	default:
 		err = l.listPath(p, l.listFile)
 	}
-	return fresh, cmp.Or(ignoreStop(err), l.saves.Err())
+	if err := ignoreStop(err); err != nil {
+		return fresh, err
+	}
+	return fresh, l.saves.Err()
 }
 
 // logQuery holds the state of one Log call.
