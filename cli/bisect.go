@@ -149,7 +149,8 @@ func (b *bisector) revision(t api.Target, text string) (c api.ShowCommit, err er
 		return nil
 	})
 	if err == nil && c.Queued != "" && text == "head" { // Only committed revisions are searched.
-		newest := api.LogRequest{Target: api.Target{Folder: c.Folder}, Before: api.FirstQueued - 1, Limit: 1, Steps: true}
+		target := api.Target{Folder: c.Folder}
+		newest := api.LogRequest{Target: target, Before: api.FirstQueued - 1, Limit: 1, Steps: true}
 		_, err = api.OpLog.Call(b.ctx, b.svc, newest, func(e api.LogEntry) error {
 			c.LogCommit = *e.Commit
 			return nil

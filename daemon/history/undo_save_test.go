@@ -99,7 +99,8 @@ func TestSaveIsOneChange(t *testing.T) {
 				fx := newFixture(t)
 				fx.Commit("put d/f 1")
 				for _, contents := range []string{"12", "23", "34"} {
-					fx.commitSteps(api.ThroughMount, strings.NewReplacer("OLD", contents[:1], "NEW", contents[1:]).Replace(steps))
+					filler := strings.NewReplacer("OLD", contents[:1], "NEW", contents[1:])
+					fx.commitSteps(api.ThroughMount, filler.Replace(steps))
 				}
 				want := "modify d/f, modify d/f, modify d/f, revision 1"
 				if got := fx.summarizeLog(target); got != want {
