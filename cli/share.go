@@ -257,6 +257,12 @@ func (o shareSetOptions) request(folder, name string, now time.Time) (api.ShareS
 	return r, err
 }
 
+// resumeAdvice takes the folder and the guest's name.
+const resumeAdvice = "%[2]s carries on within a minute of being online, if one of your machines is at an address " +
+	"that it knows; if `lockstep share ls` shows no contact by then, run `lockstep share rm %[1]s %[2]s` and " +
+	"`lockstep share add %[1]s %[2]s` with the same rights, and have it accept in the same directory, " +
+	"which keeps its files"
+
 func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	svc, err := a.daemon.service()
 	if err != nil {
@@ -284,6 +290,11 @@ func runShareSet(ctx context.Context, a *app, r api.ShareSetRequest) error {
 	}
 	if r.Write != nil && g.Write && g.Accepted && !isLoginOrLink(g) {
 		fmt.Fprintf(a.out.stdout, "any changes that %s made while the share was read-only will now be sent\n", g.Name)
+	}
+	if r.Resume && g.State == api.GuestActive && !g.Online && !isLoginOrLink(g) {
+		var sb strings.Builder
+		wrapPhrase(&sb, "", 2, fmt.Sprintf(resumeAdvice, g.Folder, g.Name))
+		fmt.Fprint(a.out.stdout, sb.String())
 	}
 	return printShareAdvice(a.out.stdout, []api.Guest{g})
 }

@@ -21,6 +21,7 @@ const (
 	ShareAccept ShareOp = 2 // Invitation, Guest
 	ShareSet    ShareOp = 3 // ID, Resume, and the settings that Set names
 	ShareRevoke ShareOp = 4 // ID
+	ShareSalt   ShareOp = 5 // ID, Salt, SaltedAfter
 )
 
 // ShareFields is a set of a share's settings. The values are part of the stored format.
@@ -52,10 +53,11 @@ type ShareCmd struct {
 	// Resume ends a suspension.
 	Resume bool
 	// These are as in Share. A login or link also needs Guest.
-	Kind       ShareKind
-	UploadOnly bool
-	Root       entry.ID
-	Revision   id.Revision
+	Kind              ShareKind
+	UploadOnly        bool
+	Root              entry.ID
+	Revision          id.Revision
+	Salt, SaltedAfter id.Digest
 }
 
 func (ShareCmd) kind() commandKind { return kindShare }
@@ -71,22 +73,24 @@ const (
 )
 
 type wireShareCmd struct {
-	Op         uint8  `codec:"o"`
-	ID         []byte `codec:"i,omitempty"`
-	Folder     []byte `codec:"f,omitempty"`
-	Name       string `codec:"n,omitempty"`
-	Invitation []byte `codec:"h,omitempty"`
-	Guest      []byte `codec:"g,omitempty"`
-	Set        uint8  `codec:"s,omitempty"`
-	Write      bool   `codec:"w,omitempty"`
-	Quota      int64  `codec:"q,omitempty"`
-	Expires    int64  `codec:"e,omitempty"`
-	Resume     bool   `codec:"r,omitempty"`
-	Kind       uint8  `codec:"k,omitempty"`
-	UploadOnly bool   `codec:"u,omitempty"`
-	Root       []byte `codec:"t,omitempty"`
-	Revision   uint64 `codec:"v,omitempty"`
-	AllowHooks bool   `codec:"a,omitempty"`
+	Op          uint8  `codec:"o"`
+	ID          []byte `codec:"i,omitempty"`
+	Folder      []byte `codec:"f,omitempty"`
+	Name        string `codec:"n,omitempty"`
+	Invitation  []byte `codec:"h,omitempty"`
+	Guest       []byte `codec:"g,omitempty"`
+	Set         uint8  `codec:"s,omitempty"`
+	Write       bool   `codec:"w,omitempty"`
+	Quota       int64  `codec:"q,omitempty"`
+	Expires     int64  `codec:"e,omitempty"`
+	Resume      bool   `codec:"r,omitempty"`
+	Kind        uint8  `codec:"k,omitempty"`
+	UploadOnly  bool   `codec:"u,omitempty"`
+	Root        []byte `codec:"t,omitempty"`
+	Revision    uint64 `codec:"v,omitempty"`
+	AllowHooks  bool   `codec:"a,omitempty"`
+	Salt        []byte `codec:"x,omitempty"`
+	SaltedAfter []byte `codec:"y,omitempty"`
 }
 
 func toWireShareCmd(c ShareCmd) *wireShareCmd {
@@ -98,7 +102,7 @@ func toWireShareCmd(c ShareCmd) *wireShareCmd {
 		Invitation: putFixed(c.Invitation), Guest: putFixed(c.Guest),
 		Set: uint8(c.Set), Write: c.Write, Quota: c.Quota, Expires: nanos(c.Expires), Resume: c.Resume,
 		Kind: uint8(c.Kind), UploadOnly: c.UploadOnly, Root: putFixed(c.Root), Revision: uint64(c.Revision),
-		AllowHooks: c.AllowHooks,
+		AllowHooks: c.AllowHooks, Salt: putFixed(c.Salt), SaltedAfter: putFixed(c.SaltedAfter),
 	}
 }
 
@@ -108,12 +112,14 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 		Write: w.Write, Quota: w.Quota, Expires: fromNanos(w.Expires), Resume: w.Resume,
 		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
 	}
-	var errs [5]error
+	var errs [7]error
 	c.ID, errs[0] = getFixed[ShareID](w.ID)
 	c.Folder, errs[1] = getFixed[id.Folder](w.Folder)
 	c.Invitation, errs[2] = getFixed[id.Digest](w.Invitation)
 	c.Guest, errs[3] = getFixed[id.Node](w.Guest)
 	c.Root, errs[4] = getFixed[entry.ID](w.Root)
+	c.Salt, errs[5] = getFixed[id.Digest](w.Salt)
+	c.SaltedAfter, errs[6] = getFixed[id.Digest](w.SaltedAfter)
 	return c, errors.Join(errs[:]...)
 }
 
@@ -128,6 +134,8 @@ func (t *txn) shareCmd(e logEntry, c ShareCmd) (Outcome, error) {
 		return t.acceptShare(e, c)
 	case ShareSet, ShareRevoke:
 		return t.changeShare(e, c)
+	case ShareSalt:
+		return t.saltShare(c)
 	}
 	return refused("unknown share operation %d", c.Op), nil
 }

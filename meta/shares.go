@@ -46,6 +46,9 @@ type Share struct {
 	Revoked, Suspended bool
 	// SuspendedFor is the name of the member whose removal suspended the share, or empty if a recovery did.
 	SuspendedFor string
+	// Salt is the part of Recognition that is replaced after a member has left. SaltedAfter is View.Departures
+	// at that time. Both are zero at first.
+	Salt, SaltedAfter id.Digest
 }
 
 // ShareState says whether a share can be used.
@@ -122,6 +125,8 @@ type rowShare struct {
 	Root         []byte `codec:"o,omitempty"`
 	Revision     uint64 `codec:"v,omitempty"`
 	AllowHooks   bool   `codec:"h,omitempty"`
+	Salt         []byte `codec:"x,omitempty"`
+	SaltedAfter  []byte `codec:"y,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -137,7 +142,7 @@ func (t *txn) putShare(s Share) {
 		CreatedBy: putFixed(s.CreatedBy), ChangedBy: putFixed(s.ChangedBy),
 		Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: putFixed(s.Root), Revision: uint64(s.Revision),
-		AllowHooks: s.AllowHooks,
+		AllowHooks: s.AllowHooks, Salt: putFixed(s.Salt), SaltedAfter: putFixed(s.SaltedAfter),
 	}))
 }
 
@@ -152,13 +157,15 @@ func decodeShare(i ShareID, b []byte) (Share, error) {
 		Revoked: w.Revoked, Suspended: w.Suspended, SuspendedFor: w.SuspendedFor,
 		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
 	}
-	var errs [6]error
+	var errs [8]error
 	s.Folder, errs[0] = getFixed[id.Folder](w.Folder)
 	s.Invitation, errs[1] = getFixed[id.Digest](w.Invitation)
 	s.Guest, errs[2] = getFixed[id.Node](w.Guest)
 	s.CreatedBy, errs[3] = getFixed[id.Node](w.CreatedBy)
 	s.ChangedBy, errs[4] = getFixed[id.Node](w.ChangedBy)
 	s.Root, errs[5] = getFixed[entry.ID](w.Root)
+	s.Salt, errs[6] = getFixed[id.Digest](w.Salt)
+	s.SaltedAfter, errs[7] = getFixed[id.Digest](w.SaltedAfter)
 	return s, errors.Join(errs[:]...)
 }
 

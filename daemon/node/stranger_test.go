@@ -232,6 +232,15 @@ func TestStrangersCauseAndLearnNothing(t *testing.T) {
 			t.Errorf("a guessed invitation: %v", err)
 		}
 	})
+	d.expectNoEffect("challenge to a successor", func() {
+		owner := protocol.Contact{Key: d.node.self, Addresses: d.contacts()[0].Addresses}
+		for _, guess := range []protocol.Secret{{}, {1}} {
+			err := protocol.Challenge(d.ctx, guess, owner)
+			if refusal, ok := errors.AsType[*protocol.Refusal](err); !ok || refusal.Code != protocol.UnknownGuest {
+				t.Errorf("a guessed challenge: %v", err)
+			}
+		}
+	})
 }
 
 // Not even the cluster ID, which every old token shows, lets a stranger watch the log advance.

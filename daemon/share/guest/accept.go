@@ -72,7 +72,7 @@ func Accept(ctx context.Context, o AcceptOptions) (Settings, error) {
 		return Settings{}, fmt.Errorf("accept share: %w", err)
 	}
 
-	grant, err := redeem(ctx, identity, token)
+	grant, err := redeem(ctx, identity, token, folder)
 	if err != nil {
 		return Settings{}, err
 	}
@@ -151,7 +151,9 @@ func finishHome(folder manager.FirstFolder, s Settings) error {
 const unusedAddress = "127.0.0.1:1"
 
 // redeem asks one member after another, because some may be behind or cut off.
-func redeem(ctx context.Context, identity *transport.Identity, token protocol.Token) (protocol.Grant, error) {
+func redeem(
+	ctx context.Context, identity *transport.Identity, token protocol.Token, folder manager.FirstFolder,
+) (protocol.Grant, error) {
 	undecided := false
 	unknown := false
 	var dialErr error
@@ -162,7 +164,7 @@ func redeem(ctx context.Context, identity *transport.Identity, token protocol.To
 			break
 		}
 		untried = without(untried, client.Member())
-		grant, err := acceptAt(ctx, client, token.Secret)
+		grant, err := acceptAt(ctx, client, token.Secret, folder)
 		refusal, refused := errors.AsType[*protocol.Refusal](err)
 		switch {
 		case err == nil:
@@ -193,11 +195,18 @@ func dial(ctx context.Context, identity *transport.Identity, contacts []protocol
 }
 
 // acceptAt closes client.
-func acceptAt(ctx context.Context, client *protocol.Client, secret protocol.Secret) (protocol.Grant, error) {
+func acceptAt(
+	ctx context.Context, client *protocol.Client, secret protocol.Secret, folder manager.FirstFolder,
+) (protocol.Grant, error) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
-	return client.Accept(ctx, secret)
+	grant, err := client.Accept(ctx, secret)
+	if err != nil {
+		return grant, err
+	}
+	// This member has applied the invitation, and so all that an earlier share can have received.
+	return grant, confirmBases(ctx, client, folder.ID, folder.Root)
 }
 
 func invitationError(code protocol.Code) error {

@@ -106,7 +106,9 @@ func (l *Link) run(ctx context.Context) error {
 			return err
 		}
 		pause := &l.retry
-		if l.share.get().isStopped() && !errors.Is(failure, errNoRoom) {
+		// A suspension is meant to be short, and its owner expects the guest back as soon as it ends.
+		now := l.share.get()
+		if now.isStopped() && now.Refused != protocol.Suspended && !errors.Is(failure, errNoRoom) {
 			pause = &l.recheck
 		}
 		select {
@@ -159,7 +161,7 @@ func (l *Link) attempt(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if client == nil {
 			var err error
-			client, err = dial(ctx, l.opts.Identity, without(l.share.get().contacts(), l.tried...))
+			client, err = l.share.Settings().dialOwner(ctx, l.opts.Identity, l.tried)
 			if err != nil && len(l.tried) == 0 {
 				return err
 			}
@@ -427,7 +429,7 @@ func (s *search) start(ctx context.Context, delay time.Duration) {
 	s.done.Go(func() {
 		pause := backoff{least: minPatience, most: maxPatience}
 		for ; ctxutil.Sleep(ctx, delay) == nil; delay = pause.next() {
-			client, err := dial(ctx, identity, without(share.get().contacts(), tried...))
+			client, err := share.Settings().dialOwner(ctx, identity, tried)
 			if err != nil {
 				tried = []id.Node{s.from}
 				continue

@@ -114,6 +114,12 @@ func (f *openFeed) run(ctx context.Context) error {
 				return err
 			}
 		}
+		if current && f.grant.Recognition == nil {
+			if err := f.server.renewRecognition(ctx, f.key); err != nil {
+				return err
+			}
+			continue
+		}
 		select {
 		case <-f.wake:
 		case <-ctx.Done():

@@ -135,10 +135,14 @@ func (s *Server) grantOf(v *meta.View, share meta.Share) (protocol.Grant, error)
 	if err != nil {
 		return protocol.Grant{}, err
 	}
+	recognition, err := recognitionOf(v, share)
+	if err != nil {
+		return protocol.Grant{}, err
+	}
 	return protocol.Grant{
 		Folder: folder.Name, Guest: share.Name, Owner: s.opts.Members.NameInHistory(share.CreatedBy),
 		Write: share.Write, AllowHooks: share.AllowHooks, Expires: share.Expires, Quota: share.Quota, Used: share.Used,
-		Members: s.contacts(protocol.MaxContacts, addrbook.MaxAddresses),
+		Members: s.contacts(protocol.MaxContacts, addrbook.MaxAddresses), Recognition: recognition,
 	}, nil
 }
 

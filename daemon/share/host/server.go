@@ -44,6 +44,10 @@ type Options struct {
 	Addresses *addrbook.Book
 	Source    *transfer.Source
 	Receiver  *transfer.Receiver
+	// Superseded returns the name of the bucket from which a newer cluster was recovered, or "". StatusChanged
+	// returns a channel that is closed when that may have changed.
+	Superseded    func() string
+	StatusChanged func() <-chan struct{}
 	// Changed is called soon after a guest has connected or disconnected.
 	Changed func()
 	Log     *slog.Logger
@@ -61,7 +65,7 @@ type Server struct {
 	recheck chan struct{}
 
 	readers, backlog *semaphore.Weighted // see feed.go
-	accepts          *rate.Limiter
+	accepts, proofs  *rate.Limiter
 	strangerLog      *rate.Limiter
 
 	// mu is held while a view is compared with guests, so that no guest is added from an older view
@@ -80,6 +84,7 @@ func New(o Options) *Server {
 		readers:     semaphore.NewWeighted(maxFeedReaders),
 		backlog:     semaphore.NewWeighted(maxBacklog),
 		accepts:     rate.NewLimiter(acceptRate, acceptBurst),
+		proofs:      rate.NewLimiter(proofRate, proofBurst),
 		strangerLog: rate.NewLimiter(rate.Every(logInterval), logBurst),
 		guests:      make(map[id.Node]*guest),
 	}
@@ -89,7 +94,7 @@ func New(o Options) *Server {
 func (s *Server) Run(ctx context.Context) error {
 	up, down := s.opts.Peers.Limits()
 	options := protocol.ServeOptions{
-		Admit: s.admit, MayCommit: s.mayCommit, Told: s.told,
+		Admit: s.admit, MayCommit: s.mayCommit, Told: s.told, Prove: s.prove, Recall: s.recall,
 		Limits: protocol.Limits{Up: up, Down: down}, Failed: s.logFailure,
 	}
 	ownerFor := func(key id.Node) protocol.Owner { return owner{s, key} }
@@ -105,6 +110,7 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	g.Go(func() error { s.runHub(ctx); return nil })
 	g.Go(func() error { s.followLeader(ctx); return nil })
+	g.Go(func() error { s.watchSupersession(ctx); return nil })
 	g.Go(func() error { s.presence.run(ctx); return nil })
 	return g.Wait()
 }
@@ -135,6 +141,9 @@ func (s *Server) CheckMember(v *meta.View) error {
 func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
 	if err := s.CheckMember(v); err != nil {
 		return meta.Share{}, err
+	}
+	if s.opts.Superseded() != "" {
+		return meta.Share{}, errSuperseded
 	}
 	share, ok, err := v.ShareOfGuest(key)
 	if err != nil {

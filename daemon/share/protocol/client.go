@@ -81,17 +81,20 @@ func Dial(ctx context.Context, identity *transport.Identity, contacts []Contact)
 			}()
 		}
 	}
-	failed := ErrUnreachable
+	failed := &dialError{error: ErrUnreachable}
 	for range pending {
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w: %w", failed, context.Cause(ctx))
 		case a := <-attempts:
+			wrong, isWrongKey := errors.AsType[*transport.WrongKeyError](a.err)
 			switch {
 			case a.err == nil:
 				return newClient(identity, a.conn, a.address), nil
 			case errors.Is(a.err, transport.ErrIncompatible):
-				failed = ErrIncompatible
+				failed.error = ErrIncompatible
+			case isWrongKey:
+				failed.strangers = append(failed.strangers, Contact{Key: wrong.Got, Addresses: []string{a.address}})
 			}
 		}
 	}

@@ -52,6 +52,7 @@ type result struct {
 	Unavailable bool     `codec:"unavailable,omitempty"`
 	Grant       *Grant   `codec:"grant,omitempty"`
 	Receipt     *Receipt `codec:"receipt,omitempty"`
+	Proof       *Proof   `codec:"proof,omitempty"`
 }
 
 // handle encodes structs as maps with sorted keys, and ignores unknown keys.

@@ -74,6 +74,10 @@ func samples() []sample {
 		{kindConflicts, sampleItems[3].Conflicts},
 		{kindCaughtUp, sampleItems[5].CaughtUp},
 		{kindTell, &tellRequest{Left}},
+		{kindProve, &proveRequest{Secret{31}.proof(challengeDomain, id.Node{32}, id.Node{33})}},
+		{kindResult, &result{Proof: new(Secret{31}.proof(answerDomain, id.Node{32}, id.Node{33}))}},
+		{kindGrant, &Grant{Recognition: &Secret{31}}},
+		{kindRecall, &recallRequest{Cursor{15, [8]byte{16}}}},
 	}
 }
 

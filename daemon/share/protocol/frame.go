@@ -22,6 +22,8 @@ const (
 	kindRead    kind = 3
 	kindCommit  kind = 4
 	kindTell    kind = 5
+	kindProve   kind = 6
+	kindRecall  kind = 7
 	lastRequest kind = 31
 
 	// kindContent is a piece of the content that follows a commit. An empty one ends it.
@@ -54,7 +56,7 @@ func (k kind) limit() (int, bool) {
 	switch k {
 	case kindPing:
 		return 0, true
-	case kindAccept, kindFollow, kindTell, kindCaughtUp:
+	case kindAccept, kindFollow, kindTell, kindProve, kindRecall, kindCaughtUp:
 		return maxSmall, true
 	case kindRead, kindResult, kindGrant:
 		return maxMedium, true
@@ -73,7 +75,7 @@ func (k kind) limit() (int, bool) {
 func (k kind) isRequest() bool { return k != kindPing && k <= lastRequest }
 
 // mayCompress keeps the input of strangers away from the decompressor.
-func (k kind) mayCompress() bool { return k != kindAccept }
+func (k kind) mayCompress() bool { return k != kindAccept && k != kindProve }
 
 // isContent reports whether the payload counts towards the bandwidth limits.
 func (k kind) isContent() bool { return k == kindContent || k == kindPart }

@@ -20,7 +20,7 @@ import (
 // guest, and Client implements it over the network. An error that is not a *Refusal is temporary, and
 // every call is safe to repeat. It is safe for concurrent use.
 type Owner interface {
-	// Accept redeems an invitation for the caller's key. It is the only call that a stranger may make.
+	// Accept redeems an invitation for the caller's key. A stranger may make no other of these calls.
 	Accept(ctx context.Context, secret Secret) (Grant, error)
 	// Follow passes the feed after the cursor to emit, and then waits for more, until ctx is done or
 	// emit fails. The first item is a Grant.
@@ -33,7 +33,7 @@ type Owner interface {
 	Commit(ctx context.Context, save Save, content io.Reader) (Receipt, error)
 }
 
-// Secret is the single-use secret of an invitation. The owner stores only its hash.
+// Secret is the single-use secret of an invitation, of which the owner stores only the hash, or a Grant.Recognition.
 type Secret [32]byte
 
 // Contact says where to reach a member.
@@ -59,6 +59,8 @@ type Grant struct {
 	Used  int64 `codec:"used,omitempty"`
 	// Members lists all members that can be dialed.
 	Members []Contact `codec:"members,omitempty"`
+	// Recognition is known only to the guest and the owner's machines. It may be nil. See FindSuccessor.
+	Recognition *Secret `codec:"recognition,omitempty"`
 }
 
 // Cursor is a position in the owner's history of the folder. The zero Cursor is before the first batch.

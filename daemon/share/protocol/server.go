@@ -16,7 +16,7 @@ import (
 
 const (
 	// A stranger has strangerWait to send its request, and strangerTime in all. Of its strangerBytes,
-	// only an invitation is decoded. The rest lets it finish writing a request that is refused.
+	// only an invitation or a challenge is decoded. The rest lets it finish writing a request that is refused.
 	strangerWait  = 10 * time.Second
 	strangerTime  = 30 * time.Second
 	strangerBytes = 64 << 10
@@ -28,14 +28,18 @@ const (
 type ServeOptions struct {
 	// Admit is asked about each connection. For a guest, it returns a context that ends when the guest
 	// loses its access, with the error to tell it as the cause. For anyone else, it returns that error,
-	// and the connection is good for one Accept at most.
+	// and the connection is good for one Accept or challenge at most.
 	Admit func(key id.Node) (context.Context, error)
 	// MayCommit is asked before a guest's commit is read or given any memory, and after its previous one has
 	// ended. It may wait. Its error answers the call. It may be nil.
 	MayCommit func(ctx context.Context, guest id.Node) error
 	// Told receives what a guest says about itself, which is one of the known conditions. It may wait. Its
 	// error answers the call. If it is nil, the call is unsupported.
-	Told   func(ctx context.Context, guest id.Node, c Condition) error
+	Told func(ctx context.Context, guest id.Node, c Condition) error
+	// Prove answers a stranger's challenge; see Secret.Answer. Recall answers Client.Recall. Both may wait. If
+	// one is nil, its call is unsupported.
+	Prove  func(ctx context.Context, caller id.Node, challenge Proof) (Proof, error)
+	Recall func(ctx context.Context, guest id.Node, cursor Cursor) error
 	Limits Limits
 	// Failed is told of each call that fails, and of each guest that breaks the protocol. It may be nil.
 	Failed func(key id.Node, err error)
@@ -116,7 +120,7 @@ func (c *caller) closeAfter(d time.Duration) *time.Timer {
 	return time.AfterFunc(d, func() { c.link.close(context.DeadlineExceeded) })
 }
 
-// serveStranger answers one request. All but an invitation get the error why.
+// serveStranger answers one request. All but an invitation and a challenge get the error why.
 func (c *caller) serveStranger(why error) error {
 	defer c.closeAfter(strangerTime).Stop()
 	waiting := c.closeAfter(strangerWait)
@@ -125,14 +129,22 @@ func (c *caller) serveStranger(why error) error {
 	if err != nil {
 		return err
 	}
-	if h.kind == kindAccept {
+	switch h.kind {
+	case kindAccept:
 		var request acceptRequest
 		if err := c.readRequest(h, &request); err != nil {
 			return err
 		}
 		waiting.Stop()
 		err = c.answer(c.accept(c.link.ctx, request))
-	} else {
+	case kindProve:
+		var request proveRequest
+		if err := c.readRequest(h, &request); err != nil {
+			return err
+		}
+		waiting.Stop()
+		err = c.answer(c.prove(c.link.ctx, request))
+	default:
 		err = c.link.send(kindResult, encode(failure(why)))
 		defer c.closeAfter(lingerTime).Stop()
 		_ = c.link.skip(h)
@@ -222,6 +234,8 @@ func (c *caller) run(ctx context.Context, seat *seat, h header) (result, error) 
 		return c.commit(ctx, h)
 	case kindTell:
 		return result{}, c.tell(ctx, h)
+	case kindRecall:
+		return result{}, c.recall(ctx, h)
 	}
 	_ = c.link.skip(h)
 	return result{}, &Refusal{Code: Unsupported}

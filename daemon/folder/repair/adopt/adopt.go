@@ -92,7 +92,7 @@ type Adopter struct {
 	rules ignore.Set
 	// selection is Options.Only without what the local rules ignore.
 	selection *ignore.Only
-	// continues is true if Options.Bases is from an earlier share of the folder.
+	// continues is true if Options.Bases is from an earlier share of the folder, whose history the owner still has.
 	continues bool
 
 	mu        sync.Mutex // guards the rest while Compare runs

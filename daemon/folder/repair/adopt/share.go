@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"path/filepath"
@@ -13,10 +14,49 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // A new share has nothing from before its grant. So a guest that is invited again learns from the Bases of
-// its earlier share which files it has changed, and which ones the owner has.
+// its earlier share which files it has changed, and which ones the owner has. A file that the new share lacks
+// was deleted by the owner only if the owner's history includes the earlier share's. After a recovery it may
+// not, and the guest may have the only copy.
+
+// cursorPrefix begins the key of Bases that is no hash, but has the earlier share's cursor in its other half.
+const cursorPrefix = "\x00owner's cursor\x00"
+
+func cursorKey(cursor meta.Base) id.Digest {
+	key := binary.BigEndian.AppendUint64([]byte(cursorPrefix), uint64(cursor.Revision))
+	return id.Digest(append(key, cursor.Hash[:]...))
+}
+
+// Cursor returns the last of the owner's revisions that the earlier share had received, if that is recorded.
+func (b Bases) Cursor() (meta.Base, bool) {
+	for key := range b {
+		if rest, ok := bytes.CutPrefix(key[:], []byte(cursorPrefix)); ok {
+			return meta.Base{Revision: id.Revision(binary.BigEndian.Uint64(rest)), Hash: [8]byte(rest[8:])}, true
+		}
+	}
+	return meta.Base{}, false
+}
+
+// confirmedKey is the key of Bases that Confirm adds.
+func confirmedKey(f id.Folder) id.Digest { return id.Sum(append([]byte("\x00confirmed"), f[:]...)) }
+
+// Confirm durably records in root that the owner of the new share's folder f still has the revision Cursor.
+func (b Bases) Confirm(f id.Folder, root string) error {
+	b[confirmedKey(f)] = 0
+	return b.save(root)
+}
+
+func (b Bases) save(root string) error {
+	data := make([]byte, 0, len(b)*baseSize)
+	for key, mode := range b {
+		data = append(data, key[:]...)
+		data = binary.BigEndian.AppendUint32(data, mode)
+	}
+	return atomicfile.Write(basesFile(root), data, 0o600)
+}
 
 // entryKey is a key of Bases that proves which folder they are from, since others cannot guess its IDs.
 func entryKey(e entry.ID) id.Digest { return id.Sum(append([]byte("\x00entry"), e[:]...)) }
@@ -24,7 +64,7 @@ func entryKey(e entry.ID) id.Digest { return id.Sum(append([]byte("\x00entry"), 
 // SaveShareBases durably records in root what the owner of a stopped share has confirmed of the folder f.
 // queued has the changes that it has not confirmed, oldest first. Unlike SaveBases, it includes directories
 // and edited files. It keeps an earlier record if the share has not used that yet.
-func SaveShareBases(db *local.DB, f id.Folder, root string, queued []entry.Change) error {
+func SaveShareBases(db *local.DB, mirror *meta.View, f id.Folder, root string, queued []entry.Change) error {
 	m, ok, err := db.Folder(f)
 	if err != nil || !ok || m.NeedsReindex {
 		return err
@@ -33,11 +73,12 @@ func SaveShareBases(db *local.DB, f id.Folder, root string, queued []entry.Chang
 	for _, c := range slices.Backward(queued) {
 		confirmed[c.ID] = c.Old
 	}
-	var data []byte
-	add := func(key id.Digest, mode uint32) {
-		data = append(data, key[:]...)
-		data = binary.BigEndian.AppendUint32(data, mode)
+	cursor, err := mirror.MirrorCursor(f)
+	if err != nil {
+		return err
 	}
+	bases := Bases{cursorKey(cursor): 0}
+	received := mirror.Entries(f)
 	unsent := map[entry.ID]bool{} // the entries that the owner lacks, or has at another path
 	err = db.Below(f, "", func(p id.Path, r local.Row) error {
 		base, isQueued := confirmed[r.ID]
@@ -47,16 +88,26 @@ func SaveShareBases(db *local.DB, f id.Folder, root string, queued []entry.Chang
 		switch {
 		case unsent[r.Parent], base.Kind != r.Kind, base.Location != r.Location:
 			unsent[r.ID] = true
-		case !r.OffDisk():
-			add(baseKey(p, base.Content), base.Mode)
-			add(entryKey(r.ID), 0)
+		case !r.OffDisk() && hadContent(received, r.ID, base): // A mirror that has started over may lack it.
+			bases[baseKey(p, base.Content)] = base.Mode
+			bases[entryKey(r.ID)] = 0
 		}
-		return nil
+		return received.Err()
 	})
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(basesFile(root), data, 0o600)
+	return bases.save(root)
+}
+
+// hadContent reports whether any version of the entry e has the content of value.
+func hadContent(t *history.Tree, e entry.ID, value entry.Entry) bool {
+	for v := range t.Versions(e) {
+		if v.SameContent(value) {
+			return true
+		}
+	}
+	return false
 }
 
 // continueShare makes Compare use the Bases in the directory, if they are from a share of the same folder.
@@ -72,7 +123,7 @@ func (a *Adopter) continueShare() error {
 	return a.view.Tree(a.ws.ID, "", head.Revision, func(v meta.Version) error {
 		if _, ok := bases[entryKey(v.ID)]; ok {
 			a.o.Bases = bases
-			a.continues = true
+			_, a.continues = bases[confirmedKey(a.ws.ID)]
 		}
 		return nil
 	})

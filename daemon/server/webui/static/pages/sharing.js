@@ -116,6 +116,13 @@ function GuestRow({ guest, changed }) {
       <div class="inline"><span class="title">${name}</span>${badge && html`<${Badge} ...${badge} />`}</div>
       <p class="muted">${facts.filter(Boolean).join(" · ")}</p>
       ${state === "suspended" && html`<p class="muted">A recovery or a machine's removal suspended it. Resume it only if you know this ${kind}.</p>`}
+      ${
+        state === "suspended" &&
+        kind === "guest" &&
+        html`<p class="muted">
+          If all your machines have new addresses, revoke it and invite the guest again instead. Its files stay.
+        </p>`
+      }
       ${guest.left && html`<p>This guest has left. Choose Revoke to end its access.</p>`}
       ${guest.needs_quota && html`<p>This guest has files waiting for quota. Choose Change to allow more.</p>`}
     </div>

@@ -1,0 +1,123 @@
+package host
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// proofRate and proofBurst limit the challenges of all strangers per second. Each reads every share.
+const (
+	proofRate  = 10
+	proofBurst = 32
+)
+
+// errSuperseded keeps guests from being in sync with a cluster that a recovery has left behind.
+var errSuperseded = errors.New("a newer cluster was recovered from this one's bucket")
+
+// watchSupersession has the hub send the guests away when the cluster is superseded, until ctx is done.
+func (s *Server) watchSupersession(ctx context.Context) {
+	was := ""
+	for {
+		changed := s.opts.StatusChanged()
+		if now := s.opts.Superseded(); now != was {
+			was = now
+			signal(s.recheck)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// prove implements protocol.ServeOptions.Prove. It also answers for a share that has ended, so that the guest
+// can go on to learn that. The answer gives no access.
+func (s *Server) prove(ctx context.Context, caller id.Node, challenge protocol.Proof) (protocol.Proof, error) {
+	if err := s.proofs.Wait(ctx); err != nil {
+		return protocol.Proof{}, err
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	if err := s.CheckMember(v); err != nil {
+		return protocol.Proof{}, err
+	}
+	shares, err := v.Shares()
+	if err != nil {
+		return protocol.Proof{}, err
+	}
+	for _, share := range shares {
+		if proof, ok := protocol.Secret(share.Recognition()).Answer(challenge, caller, s.opts.Members.Self()); ok {
+			return proof, nil
+		}
+	}
+	return protocol.Proof{}, &protocol.Refusal{Code: protocol.UnknownGuest}
+}
+
+// recognitionOf returns the Recognition for a share's grant. It is nil if a former member may know it, which
+// makes the guest forget it.
+func recognitionOf(v *meta.View, share meta.Share) (*protocol.Secret, error) {
+	departures, err := v.Departures()
+	if err != nil || departures != share.SaltedAfter {
+		return nil, err
+	}
+	return new(protocol.Secret(share.Recognition())), nil
+}
+
+// renewRecognition gives the share of a guest a Recognition that no former member knows. That waits until the
+// guest is connected, because one that is away could not recognize a successor by the new one.
+func (s *Server) renewRecognition(ctx context.Context, key id.Node) error {
+	cmd, err := s.saltCommand(key)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	out, err := s.opts.Proposer.Do(ctx, cmd)
+	if err == nil && out.Kind == meta.Refused {
+		return fmt.Errorf("renew a share's secret: %s", out.Reason)
+	}
+	return err
+}
+
+func (s *Server) saltCommand(key id.Node) (meta.ShareCmd, error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	share, err := s.activeShare(v, key)
+	if err != nil {
+		return meta.ShareCmd{}, err
+	}
+	cmd := meta.ShareCmd{Op: meta.ShareSalt, ID: share.ID}
+	rand.Read(cmd.Salt[:]) // never fails: crypto/rand aborts the process instead
+	cmd.SaltedAfter, err = v.Departures()
+	return cmd, err
+}
+
+// recall implements protocol.ServeOptions.Recall. A cursor has 64 bits of a hash that depends on random IDs,
+// so at this rate it confirms only what the guest was once sent.
+func (s *Server) recall(ctx context.Context, key id.Node, cursor protocol.Cursor) error {
+	g, share, err := s.lookUp(key)
+	if err != nil {
+		return err
+	}
+	if err := g.follows.Wait(ctx); err != nil {
+		return err
+	}
+	v := s.opts.Machine.View()
+	defer v.Close()
+	commit, ok, err := v.Commit(share.Folder, id.Revision(cursor.Revision))
+	if err != nil {
+		return err
+	}
+	if !ok || commit.Base().Hash != cursor.Hash {
+		return &protocol.Refusal{Code: protocol.Diverged}
+	}
+	return nil
+}
