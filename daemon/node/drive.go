@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/history"
@@ -21,4 +22,8 @@ func (n *node) wireDrive() {
 		Trees: n.trees, Machine: n.machine, Local: n.local, Chunks: n.chunks, Proposer: n.proposer, ReadTo: n.reader.ReadTo,
 		SpoolDir: filepath.Join(n.home.ScratchDir(), "uploads"), Reserve: n.settings.Reserve,
 	})
+}
+
+func (n *node) mergeRepositories(ctx context.Context) error {
+	return n.writer.MergeRepositories(ctx, n.log)
 }

@@ -304,6 +304,7 @@ func (n *node) runCluster(ctx context.Context) error {
 	n.detector.GreetPeers(ctx)
 	startAll(ctx, g,
 		n.proposer.Run,
+		n.mergeRepositories,
 		n.detector.Run,
 		n.detector.WatchRefusals,
 		n.follower.Run,

@@ -91,7 +91,7 @@ func (c *capture) observe() (s state, err error) {
 	}
 	// In exclusive locking mode the lock stays, and only a journal shows that no transaction is writing.
 	_, writing, err := probeLocks(c.File)
-	if writing && !isBlank(peek(c.FS, c.Path+journalSuffix)) {
+	if writing && !isBlank(peek(c.FS, c.Path+JournalSuffix)) {
 		return s, ErrBusy
 	}
 	s.counted = err == nil && !writing
@@ -206,7 +206,7 @@ func withSidecar(f vfs.FS, p id.Path, fn func(vfs.Handle) error) error {
 func (c *capture) attempt(ctx context.Context, to vfs.Handle) error {
 	s, stateErr := c.begin() // This comes first, so that a checkpoint from a later WAL invalidates it.
 	hasWAL := false
-	err := withSidecar(c.FS, c.Path+walSuffix, func(wal vfs.Handle) error {
+	err := withSidecar(c.FS, c.Path+WALSuffix, func(wal vfs.Handle) error {
 		header, err := readWALHeader(wal)
 		hasWAL = header != (walHeader{})
 		if !hasWAL {
@@ -221,14 +221,14 @@ func (c *capture) attempt(ctx context.Context, to vfs.Handle) error {
 		return stateErr
 	}
 	// A journal is hot if its writer has died. A live writer has not changed the main file yet.
-	isHot := hasJournalMagic(peek(c.FS, c.Path+journalSuffix)) && !hasLiveJournal(c.File)
+	isHot := hasJournalMagic(peek(c.FS, c.Path+JournalSuffix)) && !hasLiveJournal(c.File)
 	if err := c.copyMain(ctx, to, c.buf, func() error { return c.validate(s) }); err != nil {
 		return err
 	}
 	if !isHot {
 		return nil
 	}
-	err = withSidecar(c.FS, c.Path+journalSuffix, func(journal vfs.Handle) error {
+	err = withSidecar(c.FS, c.Path+JournalSuffix, func(journal vfs.Handle) error {
 		before := prefix(journal, headerSize)
 		p, err := readJournal(journal)
 		if err == nil {
@@ -290,7 +290,7 @@ func (c *capture) copyMain(ctx context.Context, to vfs.Handle, buf []byte, after
 }
 
 // apply patches the copy with pages from a sidecar.
-func (c *capture) apply(p patch, sidecar, to vfs.Handle) error {
+func (c *capture) apply(p patch, sidecar file, to vfs.Handle) error {
 	if p.pageSize != 0 {
 		if c.Stamp == (Stamp{}) {
 			st, _ := sidecar.Stat()

@@ -177,18 +177,10 @@ func applySidecars(f vfs.FS, path id.Path, db vfs.Handle) error {
 		}
 		return syncErr
 	}
-	if err := withSidecar(f, path+journalSuffix, func(h vfs.Handle) error { return apply(readJournal(h)) }); err != nil {
+	if err := withSidecar(f, path+JournalSuffix, func(h vfs.Handle) error { return apply(readJournal(h)) }); err != nil {
 		return err
 	}
-	return withSidecar(f, path+walSuffix, func(h vfs.Handle) error {
-		header, err := readWALHeader(h)
-		if header == (walHeader{}) {
-			return err
-		}
-		r := newWALReader(h, header, h)
-		err = r.readCommits()
-		return apply(r.patch, err)
-	})
+	return withSidecar(f, path+WALSuffix, func(h vfs.Handle) error { return apply(readWAL(h)) })
 }
 
 // Rename renames any entry to an unused path, along with its sidecars if it is a database. It is

@@ -12,25 +12,38 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
+// file is what a patch needs of a database or a sidecar. Of the Stat, it uses only the size.
+type file interface {
+	io.ReaderAt
+	io.WriterAt
+	Stat() (vfs.Stat, error)
+	Sync() error
+}
+
 // patch has the pages that turn a main file into its last committed state.
 type patch struct {
-	source   vfs.Handle
+	source   file
 	offsets  map[int64]int64 // in source, by page number
 	pageSize int64           // 0 if the patch changes nothing
 	pages    int64           // in the whole database
+}
+
+// sizeOf returns the size in bytes that db has once it is patched.
+func (p patch) sizeOf(db file) (int64, error) {
+	st, dbErr := db.Stat()
+	source, err := p.source.Stat()
+	// Like SQLite, do not let a damaged sidecar make the file grow by more than it supplies.
+	return min(p.pages*p.pageSize, st.Size+source.Size+maxPageSize), errors.Join(dbErr, err)
 }
 
 func (p patch) apply(db vfs.Handle) error {
 	if p.pageSize == 0 {
 		return nil
 	}
-	st, dbErr := db.Stat()
-	source, err := p.source.Stat()
-	if err := errors.Join(dbErr, err); err != nil {
+	size, err := p.sizeOf(db)
+	if err != nil {
 		return err
 	}
-	// Like SQLite, do not let a damaged sidecar make the file grow by more than it supplies.
-	size := min(p.pages*p.pageSize, st.Size+source.Size+maxPageSize)
 	page := make([]byte, p.pageSize)
 	for _, n := range slices.Sorted(maps.Keys(p.offsets)) {
 		if n*p.pageSize > size {
@@ -71,7 +84,7 @@ func hasJournalSizes(header []byte) bool {
 }
 
 // readJournal returns the patch that rolls back a journal's transaction.
-func readJournal(h vfs.Handle) (p patch, err error) {
+func readJournal(h file) (p patch, err error) {
 	header := make([]byte, journalHeaderSize)
 	var offset, sector int64
 	for {
@@ -141,11 +154,22 @@ func (h *walHeader) extend(sum uint64, b []byte) uint64 {
 	return uint64(s0)<<32 | uint64(s1)
 }
 
+// readWAL returns the patch with the commits of a WAL that is not being written.
+func readWAL(h file) (patch, error) {
+	header, err := readWALHeader(h)
+	if header == (walHeader{}) {
+		return patch{}, err
+	}
+	r := newWALReader(h, header, h)
+	err = r.readCommits()
+	return r.patch, err
+}
+
 // walReader collects the committed frames of a WAL into a patch. If the patch's source is not the WAL
 // itself, the frames are copied there, so the WAL may change.
 type walReader struct {
 	patch
-	wal    vfs.Handle
+	wal    file
 	header walHeader
 	// end and sum are the offset and checksum after the last commit.
 	end int64
@@ -156,7 +180,7 @@ type walReader struct {
 	out  *bufio.Writer
 }
 
-func newWALReader(wal vfs.Handle, h walHeader, source vfs.Handle) *walReader {
+func newWALReader(wal file, h walHeader, source file) *walReader {
 	const buffer = 256 << 10
 	return &walReader{
 		patch: patch{source: source, offsets: map[int64]int64{}}, wal: wal, header: h, end: walHeaderSize, sum: h.checksum(),

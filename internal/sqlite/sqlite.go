@@ -3,7 +3,8 @@
 // A database consists of its main file and up to three sidecars: a write-ahead log (WAL), the log's
 // shared index, and a rollback journal. [Capture] combines them into one consistent file without
 // taking SQLite's locks. [Consolidate] does the same in place, so that a closed database can be moved
-// or replaced like any other file. All functions are safe for concurrent use.
+// or replaced like any other file. [Committed] does it for a caller that can stop all writes, as a mount
+// can. [IsSidecar] is the rule for what never leaves a machine. All functions are safe for concurrent use.
 //
 // The formats are specified at https://www.sqlite.org/fileformat2.html, and the locks at
 // https://www.sqlite.org/lockingv3.html.
@@ -28,7 +29,7 @@ const (
 	minPageSize = 512
 	maxPageSize = 64 << 10
 
-	walSuffix, shmSuffix, journalSuffix = "-wal", "-shm", "-journal"
+	shmSuffix = "-shm"
 	// formatVersion is in the header of a WAL, and starts its index.
 	formatVersion = 3007000
 
@@ -38,7 +39,10 @@ const (
 	sharedStart, sharedSize = lockStart + 2, 510
 )
 
-var suffixes = []id.Path{shmSuffix, journalSuffix, walSuffix}
+// The endings of the names of the sidecars that can have pages of their database.
+const WALSuffix, JournalSuffix = "-wal", "-journal"
+
+var suffixes = []id.Path{shmSuffix, JournalSuffix, WALSuffix}
 
 // ErrBusy means that another program's use of a database prevents an operation for now.
 var ErrBusy = errors.New("the database is in use; close the program that has it open")
@@ -111,9 +115,9 @@ func classify(p id.Path, r io.Reader) (content, error) {
 	switch name := string(p); {
 	case zeros == len(b):
 		return blank, nil
-	case strings.HasSuffix(name, walSuffix) && hasWALMagic(b),
+	case strings.HasSuffix(name, WALSuffix) && hasWALMagic(b),
 		strings.HasSuffix(name, shmSuffix) && binary.NativeEndian.Uint32(b) == formatVersion,
-		strings.HasSuffix(name, journalSuffix) && journal:
+		strings.HasSuffix(name, JournalSuffix) && journal:
 		return signed, nil
 	}
 	return foreign, nil
@@ -141,27 +145,49 @@ func WouldBeSidecar(p id.Path, r io.Reader) (bool, error) {
 	return c != foreign, err
 }
 
-// Owner returns the database that p is a sidecar of, or "". One of the two must have SQLite's header,
-// and the other may be missing or blank. It does I/O only if p has the name of a sidecar.
-func Owner(f vfs.FS, p id.Path) id.Path {
+// StartSize is how many bytes from the start of a file tell whether it is a database or a sidecar.
+const StartSize = journalHeaderSize
+
+// DatabaseOf returns the path of the database that p is named after, or "". It does no I/O.
+func DatabaseOf(p id.Path) id.Path {
 	if !HasSidecarName(p) {
 		return ""
 	}
-	own, _ := classifyFile(f, p)
-	if own == foreign {
-		return ""
+	return p[:strings.LastIndexByte(string(p), '-')]
+}
+
+// IsSidecar reports whether a file at p belongs to the database that it is named after. start and database
+// are the first StartSize bytes of the two, or fewer if they are shorter or missing. One of them must have
+// SQLite's header, and the other may be blank.
+func IsSidecar(p id.Path, start, database []byte) bool {
+	if !HasSidecarName(p) {
+		return false
 	}
-	db := p[:strings.LastIndexByte(string(p), '-')]
-	header := peek(f, db)
-	if HasHeader(header) {
-		return db
+	own, _ := classify(p, bytes.NewReader(start)) // Reading from memory cannot fail.
+	return own.belongsTo(database)
+}
+
+// belongsTo reports whether a file with this content is a sidecar of the file that starts with database.
+func (c content) belongsTo(database []byte) bool {
+	if HasHeader(database) {
+		return c != foreign
 	}
 	// A database has no header until its first commit. A sidecar can also outlive its database.
-	noHeader := header == nil || isBlank(header)
-	if own == signed && noHeader {
-		return db
+	return c == signed && isBlank(prefix(bytes.NewReader(database), len(magic)))
+}
+
+// Owner returns the database that p is a sidecar of, or "". It is IsSidecar for the files on a disk, and
+// does I/O only if p has the name of a sidecar.
+func Owner(f vfs.FS, p id.Path) id.Path {
+	db := DatabaseOf(p)
+	if db == "" {
+		return ""
 	}
-	return ""
+	own, _ := classifyFile(f, p)
+	if own == foreign || !own.belongsTo(peek(f, db)) {
+		return ""
+	}
+	return db
 }
 
 // Sidecars returns the existing sidecars of p, which may be missing or any kind of file.
@@ -184,12 +210,12 @@ type Stamp struct {
 // StampOf returns the stamp of the sidecar that has pages of the database p. It is zero if the main
 // file is complete, or is not a database.
 func StampOf(f vfs.FS, p id.Path) Stamp {
-	st := stat(f, p+walSuffix)
-	if st.Size <= walHeaderSize || Owner(f, p+walSuffix) != p {
-		if !hasJournalMagic(peek(f, p+journalSuffix)) {
+	st := stat(f, p+WALSuffix)
+	if st.Size <= walHeaderSize || Owner(f, p+WALSuffix) != p {
+		if !hasJournalMagic(peek(f, p+JournalSuffix)) {
 			return Stamp{}
 		}
-		st = stat(f, p+journalSuffix)
+		st = stat(f, p+JournalSuffix)
 	}
 	if !HasHeader(peek(f, p)) {
 		return Stamp{}

@@ -34,6 +34,10 @@ type changePlan struct {
 	addsPath bool
 	// sourceDir is the directory that is moved or copied, or zero.
 	sourceDir entry.ID
+	// repository is the Git directory that is changed, or zero.
+	repository entry.ID
+	// committed is the newest revision in the log that the plan has taken into account. route.plan sets it.
+	committed id.Revision
 }
 
 // planChange decides what a request does to a tree. It is pure, apart from calling r.newID.
@@ -42,6 +46,7 @@ func planChange(tree rules.Tree, r changeRequest) (changePlan, error) {
 	if err := p.decide(); err != nil {
 		return changePlan{}, err
 	}
+	p.hideCopiesInRepository()
 	if len(p.plan.changes) > meta.MaxChanges {
 		return changePlan{}, p.tooMany()
 	}
@@ -229,6 +234,9 @@ func (p *changePlanner) update(old entry.Version, e entry.Entry) entry.Version {
 
 func (p *changePlanner) save() error {
 	if file := p.baseEntry(); file.Kind == entry.File && !p.Exclusive {
+		if file.State == entry.Hidden { // Under its conflict name, it would come back as a copy.
+			file.Name = rules.OriginalName(file.Name)
+		}
 		p.saveOver(file)
 		return nil
 	}

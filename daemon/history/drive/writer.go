@@ -58,6 +58,8 @@ type WriterOptions struct {
 type Writer struct {
 	opts    WriterOptions
 	ignored ignoreChecker
+	// unmerged has the Git directories that MergeRepositories has yet to check.
+	unmerged unmergedRepositories
 
 	mu    sync.Mutex // guards turns
 	turns map[id.Folder]*sync.Mutex
@@ -65,7 +67,10 @@ type Writer struct {
 
 // NewWriter returns a Writer. It does no I/O.
 func NewWriter(o WriterOptions) *Writer {
-	return &Writer{opts: o, ignored: ignoreChecker{readTo: o.ReadTo}, turns: map[id.Folder]*sync.Mutex{}}
+	return &Writer{
+		opts: o, ignored: ignoreChecker{readTo: o.ReadTo}, unmerged: unmergedRepositories{local: o.Local},
+		turns: map[id.Folder]*sync.Mutex{},
+	}
 }
 
 // route is the way by which one change reaches a folder's history.
@@ -79,6 +84,8 @@ type route struct {
 	turn *sync.Mutex
 	// untrusted is set for a share, which must not get ignored names in by moving their directory.
 	untrusted bool
+	// unmerged is nil for a share, which cannot change a Git directory.
+	unmerged *unmergedRepositories
 }
 
 // Change implements api.OpDriveChange. This machine is the author.
@@ -104,6 +111,7 @@ func (w *Writer) Change(ctx context.Context, c api.DriveChange, data io.Reader) 
 		spools:    spool.Dir{Path: w.opts.SpoolDir, Reserve: w.opts.Reserve, Trusted: true},
 		read:      func(fn func(*meta.View) error) error { return w.opts.Trees.Current(f.ID, fn) },
 		turn:      w.turnOf(f.ID),
+		unmerged:  &w.unmerged,
 	})
 }
 
@@ -192,6 +200,9 @@ func (w *Writer) checkEarly(ctx context.Context, r changeRequest, via route) err
 // storeAndQueue holds a lease from storing the data of a save until the queue refers to it.
 func (w *Writer) storeAndQueue(ctx context.Context, r changeRequest, data io.Reader, via route) (changePlan, func(context.Context) error, error) {
 	if r.Action != api.DriveSave {
+		if err := w.checkSidecar(ctx, r, nil, via); err != nil {
+			return changePlan{}, nil, err
+		}
 		return via.queue(ctx, r)
 	}
 	received, err := receiveUpload(via.spools, data, r.Size, via.Room())
@@ -199,6 +210,9 @@ func (w *Writer) storeAndQueue(ctx context.Context, r changeRequest, data io.Rea
 		return changePlan{}, nil, err
 	}
 	defer received.discard()
+	if err := w.checkSidecar(ctx, r, received, via); err != nil {
+		return changePlan{}, nil, err
+	}
 	store := w.opts.Chunks.For(via.folder)
 	defer store.Lease()()
 	file, err := store.Ingest(ctx, received, received.Size(), chunks.Pack)
@@ -230,7 +244,13 @@ func (via route) plan(r changeRequest, inspect func(*history.Tree, changePlan)) 
 		if err != nil {
 			return err
 		}
+		head, err := v.Head(via.folder)
+		if err != nil {
+			return err
+		}
+		plan.committed = head.Revision
 		if queued := v.Queued(via.folder); len(queued) > 0 {
+			plan.committed = queued[0].Revision - 1
 			nameOriginals(tree, queued[0].Revision, plan.changes)
 		}
 		inspect(tree, plan)
@@ -264,6 +284,11 @@ func (via route) queue(ctx context.Context, r changeRequest) (changePlan, func(c
 	}
 	if len(plan.changes) == 0 {
 		return plan, via.settled, nil
+	}
+	if plan.repository != entry.Root && via.unmerged != nil {
+		if err := via.unmerged.add(via.folder, plan.repository, plan.committed); err != nil {
+			return changePlan{}, nil, err
+		}
 	}
 	wait, err := via.Commit(ctx, plan.changes)
 	return plan, wait, err

@@ -5,7 +5,8 @@
 // copies out of repositories. Merging file by file is not enough, even without a conflict: one
 // node's loose ref can shadow another's packed ref, or name an object that the other has pruned. The
 // node that commits second therefore holds back the other's changes (guard.go), compares both sides
-// with the head (sides.go), and commits what the head lacks (repair.go).
+// with the head (sides.go), and commits what the head lacks (repair.go). A mount has nothing to hold back,
+// and [MergeMounted] finds its side in history.
 //
 // The formats are described in gitrepository-layout(5) and gitformat-pack(5).
 package gitrepo
@@ -46,8 +47,13 @@ func isGitDir(dir id.Path, kind func(id.Path) entry.Kind) bool {
 	return kind(dir.Join("HEAD")) == entry.File && kind(dir.Join("objects")) == entry.Dir && kind(dir.Join("refs")) == entry.Dir
 }
 
-// HideCopies sets HideCopy in the changes of a plan that are in a repository on f. It skips
-// repositories in the reftable format, whose refs cannot be saved.
+// IsMergeable reports whether concurrent changes to dir, which Classify has returned, can be merged, so
+// that they must make no conflict copies. The refs of a repository in the reftable format cannot be saved.
+func IsMergeable(dir id.Path, kind func(id.Path) entry.Kind) bool {
+	return isGitDir(dir, kind) && kind(dir.Join("reftable")) == entry.Absent
+}
+
+// HideCopies sets HideCopy in the changes of a plan that are in a mergeable repository on f.
 func HideCopies(f vfs.FS, plan reconcile.LocalPlan) {
 	kind := func(p id.Path) entry.Kind {
 		st, _ := f.Lstat(p) // After an error, the copies stay visible.
@@ -57,7 +63,7 @@ func HideCopies(f vfs.FS, plan reconcile.LocalPlan) {
 	for _, u := range plan.Updates {
 		if dir, _ := Classify(u.Path); dir != "" {
 			if _, ok := valid[dir]; !ok {
-				valid[dir] = isGitDir(dir, kind) && kind(dir.Join("reftable")) == 0
+				valid[dir] = IsMergeable(dir, kind)
 			}
 			hide[u.New.ID] = valid[dir]
 		}

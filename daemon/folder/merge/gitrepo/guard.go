@@ -319,16 +319,13 @@ func (g *Guard) check(ctx context.Context, dir id.Path, r repository) error {
 // plan returns the commit that repairs a repository. It has no changes if none are needed.
 func (g *Guard) plan(ctx context.Context, r repository) (meta.CommitCmd, error) {
 	ws := g.opts.Workspace
-	cmd := meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Message: "merge concurrent changes to a Git repository"}
+	cmd := meta.CommitCmd{Folder: ws.ID, Origin: meta.OriginEdit, Message: MergeMessage}
 	s, err := loadSides(ws, r)
 	if s == nil || err != nil {
 		return cmd, err
 	}
-	read := func(c entry.Content) ([]byte, error) {
-		if c.Size == 0 || c.Size > maxRead {
-			return nil, nil
-		}
-		file := fetch.Reader(ctx, ws.Chunks, g.opts.Peers, ws.ID, nil, workspace.FileOf(c))
+	read := func(x entry.Version) ([]byte, error) {
+		file := fetch.Reader(ctx, ws.Chunks, g.opts.Peers, ws.ID, nil, workspace.FileOf(x.Content))
 		defer file.Close()
 		return io.ReadAll(io.LimitReader(file, maxRead))
 	}
@@ -336,7 +333,6 @@ func (g *Guard) plan(ctx context.Context, r repository) (meta.CommitCmd, error) 
 		file, err := ws.Store(ctx, bytes.NewReader(data), int64(len(data)))
 		return workspace.ContentOf(file), err
 	}
-	planner := &repair{sides: s, read: read, store: store, newID: workspace.NewIDs(), now: entry.TimeOf(time.Now())}
-	cmd.Changes, err = planner.run()
+	cmd.Changes, err = s.merge(Contents{Read: read, Store: store})
 	return cmd, err
 }

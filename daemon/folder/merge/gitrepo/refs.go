@@ -24,19 +24,19 @@ var (
 )
 
 // readRefs reads the refs of the Git directory dir.
-func readRefs(t tree, dir id.Path, read func(entry.Content) ([]byte, error)) (refs, error) {
-	packed, err := read(t[dir.Join("packed-refs")].Content)
+func readRefs(t tree, dir id.Path, read func(entry.Version) ([]byte, error)) (refs, error) {
+	packed, err := read(t[dir.Join("packed-refs")])
 	if err != nil {
 		return nil, err
 	}
-	stashes, err := read(t[dir.Join("logs/refs/stash")].Content)
+	stashes, err := read(t[dir.Join("logs/refs/stash")])
 	if err != nil {
 		return nil, err
 	}
 	out := parseRefs(packed, stashes)
 	for p, x := range t {
 		if name, ok := strings.CutPrefix(string(p), string(dir)+"/"); ok && x.Kind == entry.File && looseRef.MatchString(name) {
-			text, err := read(x.Content)
+			text, err := read(x)
 			if err != nil {
 				return nil, err
 			}

@@ -8,16 +8,39 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
 
+// MergeMessage is the message of a commit that merges two sides.
+const MergeMessage = "merge concurrent changes to a Git repository"
+
+// Contents reads and stores the files of a repository.
+type Contents struct {
+	Read  func(entry.Version) ([]byte, error)
+	Store func([]byte) (entry.Content, error)
+}
+
+// merge returns the changes that give the head the objects and refs of both sides.
+func (s *sides) merge(c Contents) ([]entry.Change, error) {
+	read := func(x entry.Version) ([]byte, error) {
+		if x.Size == 0 || x.Size > maxRead {
+			return nil, nil
+		}
+		return c.Read(x)
+	}
+	planner := &repair{sides: s, read: read, store: c.Store, newID: workspace.NewIDs(), now: entry.TimeOf(time.Now())}
+	return planner.run()
+}
+
 // repair plans the changes that give the head the objects and refs of both sides.
 type repair struct {
 	*sides
-	read  func(entry.Content) ([]byte, error)
+	read  func(entry.Version) ([]byte, error)
 	store func([]byte) (entry.Content, error)
 	newID func() [16]byte
 	now   entry.Time
@@ -63,7 +86,7 @@ func (r *repair) restoreObjects(objects id.Path) error {
 	var indexes []packIndex
 	for p := range r.head {
 		if stem, ok := strings.CutSuffix(string(p), ".pack"); ok && p.Dir() == objects.Join("pack") && len(missing) > 0 {
-			data, err := r.read(r.head[id.Path(stem+".idx")].Content)
+			data, err := r.read(r.head[id.Path(stem+".idx")])
 			if err != nil {
 				return err
 			}
@@ -78,8 +101,8 @@ func (r *repair) restoreObjects(objects id.Path) error {
 		if !ok {
 			continue
 		}
-		r.remove(objects.Join("pack/multi-pack-index"))          // This cache may name the pack.
-		data, _ := r.read(missing[id.Path(stem+".idx")].Content) // Without its index, the pack counts as needed.
+		r.remove(objects.Join("pack/multi-pack-index"))  // This cache may name the pack.
+		data, _ := r.read(missing[id.Path(stem+".idx")]) // Without its index, the pack counts as needed.
 		index := openIndex(bytes.NewReader(data))
 		name := objectName(stem[strings.LastIndex(stem, "-")+1:])
 		redundant := index.objects > 0 && name != nil
@@ -112,8 +135,8 @@ func (r *repair) mergeRefs(dir id.Path) error {
 	}
 	// Old versions may be gone for good. Without a base, every difference is a conflict.
 	base, _ := readRefs(r.base, dir, r.read)
-	theirs, _ := readRefs(r.theirs.tree, dir, func(c entry.Content) ([]byte, error) {
-		data, err := r.read(c)
+	theirs, _ := readRefs(r.theirs.tree, dir, func(x entry.Version) ([]byte, error) {
+		data, err := r.read(x)
 		if err != nil {
 			base, data = nil, nil
 		}
@@ -186,7 +209,7 @@ func (r *repair) overriddenByRefresh(index id.Path, hashSize int) bool {
 		return false
 	}
 	staged := func(t tree) []byte {
-		data, _ := r.read(t[index].Content) // Old versions may be gone for good.
+		data, _ := r.read(t[index]) // Old versions may be gone for good.
 		return withoutStats(data, hashSize)
 	}
 	base, ours := staged(r.base), staged(r.ours.tree)
