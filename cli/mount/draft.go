@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/mounts"
@@ -35,6 +36,8 @@ type draft struct {
 	// file is the open spool, or nil.
 	file *os.File
 	size int64
+	// start has the first bytes of the content, which identify databases and their sidecars. It needs no lock.
+	start atomic.Pointer[[]byte]
 }
 
 // newDraft returns a draft with the first size bytes of base, which it downloads. filePath is that in the folder.
@@ -156,6 +159,7 @@ func (d *draft) write(data []byte, offset int64) (int, error) {
 	if n > 0 {
 		d.size = max(d.size, offset+int64(n))
 		d.gaps = without(d.gaps, span{offset, offset + int64(n)})
+		d.noteStart(data[:n], offset)
 	}
 	return n, err
 }
@@ -169,6 +173,7 @@ func (d *draft) truncate(size int64) error {
 	}
 	d.size = size
 	d.gaps = without(d.gaps, span{size, wholeFile})
+	d.noteStart(nil, 0)
 	return nil
 }
 

@@ -95,6 +95,9 @@ func (n *node) Create(ctx context.Context, name string, _, mode uint32, out *fus
 	v.mu.Lock()
 	child := n.newChild(name, api.DriveEntry{Kind: api.DriveFile, Mode: mode & permissionBits})
 	v.mu.Unlock()
+	if err := child.holdDatabase(ctx); err != nil {
+		return nil, nil, 0, toErrno(err)
+	}
 	child.lockPatiently()
 	defer child.unlock()
 	if err := child.edit(0, func(*draft) error { return nil }); err != nil {
@@ -110,6 +113,7 @@ func (n *node) newHandle(writable bool) *handle {
 	n.handles++
 	if writable {
 		n.writers++
+		v.writing[n] = struct{}{}
 	}
 	return &handle{node: n, writable: writable}
 }
@@ -210,6 +214,10 @@ func (h *handle) Write(ctx context.Context, data []byte, offset int64) (uint32, 
 // programs ignore an error from close.
 func (h *handle) write(ctx context.Context, data []byte, offset int64) (int, error) {
 	n := h.node
+	if err := n.holdDatabase(ctx); err != nil {
+		return 0, err
+	}
+	defer n.sidecarWritten(ctx, offset)
 	mustKeep := isWriteback(ctx)
 	if n.snapshot().draft == nil {
 		// The download may outlast the request, which data must not.
@@ -256,27 +264,35 @@ func (h *handle) Flush(ctx context.Context) syscall.Errno {
 
 // Fsync implements fs.NodeFsyncer. The entries of a directory are durable as soon as they are saved.
 func (n *node) Fsync(ctx context.Context, _ fs.FileHandle, _ uint32) syscall.Errno {
-	return toErrno(n.await(ctx, func() error {
+	err := n.await(ctx, func() error {
 		if err := n.save(); err != nil {
 			return err
 		}
-		if s := n.snapshot(); s.state == ignored && s.draft != nil {
+		if s := n.snapshot(); s.state != saved && s.draft != nil {
 			return s.draft.sync()
 		}
 		return nil
-	}))
+	})
+	if err != nil {
+		return toErrno(err)
+	}
+	return toErrno(n.saveDatabase(ctx))
 }
 
 // Release implements fs.FileReleaser. Writes to mapped memory can arrive after the last Flush.
 func (h *handle) Release(context.Context) syscall.Errno {
 	n := h.node
 	h.ahead.reset()
+	defer n.settleDatabase()
 	n.lockPatiently()
 	defer n.unlock()
 	n.volume.mu.Lock()
 	n.handles--
 	if h.writable {
 		n.writers--
+	}
+	if n.writers == 0 {
+		delete(n.volume.writing, n)
 	}
 	n.volume.mu.Unlock()
 	return toErrno(n.settle())
@@ -296,6 +312,9 @@ func (n *node) Setattr(ctx context.Context, _ fs.FileHandle, in *fuse.SetAttrIn,
 	request := *in // The work may outlast the request.
 	if err := n.await(ctx, func() error { return n.setAttributes(&request) }); err != nil {
 		return toErrno(err)
+	}
+	if _, truncates := in.GetSize(); truncates {
+		n.sidecarWritten(ctx, 0)
 	}
 	return n.Getattr(ctx, nil, out)
 }

@@ -94,6 +94,7 @@ func (n *node) keep(cause error) {
 	if err == nil {
 		kept, err = s.draft.moveInto(dir, s.path)
 	}
+	n.keepLog(kept)
 	if err != nil { // A full disk may have no room for a directory.
 		v.log.Warn("cannot move a spool file", "error", err)
 	}
@@ -131,15 +132,20 @@ func (r *folderRoot) Close() error {
 	v := r.volume
 	v.mu.Lock()
 	nodes := slices.Collect(maps.Keys(v.drafts))
+	for _, n := range nodes {
+		n.handles = 0
+		n.writers = 0
+	}
 	v.mu.Unlock()
+	for _, n := range nodes {
+		n.lockPatiently()
+		n.tidy()
+		n.unlock()
+	}
+	// Saving a database also ends the draft of its log, so what is left is known only now.
 	var left []*node
 	for _, n := range nodes {
 		n.lockPatiently()
-		v.mu.Lock()
-		n.handles = 0
-		n.writers = 0
-		v.mu.Unlock()
-		n.tidy()
 		switch d := n.snapshot().draft; {
 		case d == nil:
 		case d.isIncomplete():

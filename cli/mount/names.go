@@ -73,7 +73,10 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 	if err != nil {
 		return toErrno(err)
 	}
-	return toErrno(child.await(ctx, child.remove))
+	if err := child.await(ctx, child.remove); err != nil {
+		return toErrno(err)
+	}
+	return toErrno(child.saveDatabase(ctx)) // Deleting the journal is what commits a transaction.
 }
 
 // remove deletes the locked n.
@@ -154,6 +157,10 @@ func (n *node) Rename(ctx context.Context, name string, newParent fs.InodeEmbedd
 	if r.target != nil {
 		r.caller = callerOf(ctx)
 	}
+	if source.isDatabaseInUse() {
+		return syscall.EBUSY
+	}
+	defer source.settleDatabase()
 	return toErrno(detach(ctx, r.run))
 }
 

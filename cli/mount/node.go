@@ -47,6 +47,8 @@ type volume struct {
 	// drafts has every node with a draft, even if it is no longer in the tree.
 	drafts map[*node]struct{}
 	seen   seenVersions
+	// writing has the nodes that are open for writing, even if their name has gone to a newer version.
+	writing map[*node]struct{}
 }
 
 // node is a directory, a symlink, or a file with one content. If the content is changed elsewhere, the
@@ -67,6 +69,8 @@ type node struct {
 	handles, writers int32
 	// changes counts the changes to a directory's entries, to tell whether an answer may be out of date.
 	changes uint32
+	// saveTimer is set while a database waits to be saved with what was written to its WAL.
+	saveTimer *time.Timer
 	// walk is nil until a name has been looked up in a directory.
 	walk *walk
 	// unlocked is set while the node is locked, and is closed afterwards. See lock.
@@ -157,6 +161,7 @@ func (n *node) startVolume(c *client, tree api.DriveTree, modTime time.Time) {
 		seen:        seenVersions{files: recentMap[seenFile]{limit: maxSeen}},
 		held:        make(map[*node]map[string]*node),
 		drafts:      make(map[*node]struct{}),
+		writing:     make(map[*node]struct{}),
 	}
 }
 

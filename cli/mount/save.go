@@ -13,6 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 )
 
 // detach waits for work, unless the request is interrupted. The work then goes on, because a change that
@@ -196,7 +198,7 @@ func (n *node) save() error {
 	defer n.setAside()
 	for {
 		s := n.snapshot()
-		if s.state != edited {
+		if s.state != edited && !s.wasTakenForSidecar() {
 			return nil
 		}
 		base := s.entry
@@ -205,7 +207,7 @@ func (n *node) save() error {
 		} else if s.draft.replaces != nil {
 			base = *s.draft.replaces
 		}
-		err := n.saveAs(s.parent, s.name, &base)
+		err := n.saveFile(s, &base)
 		if err == nil || n.snapshot().path == s.path {
 			return err
 		}
@@ -242,12 +244,18 @@ func (n *node) saveAs(parent *node, name string, base *api.DriveEntry) error {
 	}
 	var entry api.DriveEntry
 	var err error
-	if dir.state != ignored {
+	staysHere := dir.state == ignored || n.isSidecarAt(parent, name)
+	if !staysHere {
 		entry, err = v.change(change, data)
 	}
-	isIgnored := dir.state == ignored || api.DriveCode(err) == reason.DriveIgnored
+	isIgnored := staysHere || api.DriveCode(err) == reason.DriveIgnored
 	if err != nil && !isIgnored {
 		return err
+	}
+	if isIgnored && sqlite.HasSidecarName(id.Path(name)) { // It may have synced before it became a sidecar.
+		if err := n.removeFromFolder(); err != nil {
+			return err
+		}
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -311,7 +319,7 @@ func (n *node) settle() error {
 	v.mu.Lock()
 	d := n.draft
 	inUse := n.handles > 0
-	needed := n.state == ignored
+	needed := n.state == ignored || n.state == edited // A database may still wait for its sidecar.
 	if !inUse && !needed {
 		n.draft = nil
 		delete(v.drafts, n)
