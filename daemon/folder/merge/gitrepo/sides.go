@@ -132,6 +132,7 @@ func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, e
 	entries := map[entry.ID]bool{}
 	theirs := map[entry.ID]entry.Version{}
 	ours := map[entry.ID]history.Record{}
+	lostTo := map[entry.ID]id.Revision{}
 	s.foreign = map[entry.VersionID]bool{}
 	for p := range t.Between(r.Base+1, head.Revision) {
 		x, author := t.Get(p).Version, authors[p.Revision]
@@ -142,6 +143,9 @@ func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, e
 		entries[x.ID] = true
 		if own[p.Revision] {
 			ours[x.ID] = t.Get(p)
+			if winner := ours[x.ID].CopyOf; winner != entry.Root {
+				lostTo[winner] = p.Revision
+			}
 		}
 		if !own[p.Revision] {
 			if !diverged {
@@ -186,6 +190,12 @@ func readSides(v *meta.View, t *history.Tree, w writer, r repository) (*sides, e
 		return s, nil
 	}
 
+	// A save that loses a conflict also gives the winner a version, which has the other side's content.
+	for winner, revision := range lostTo {
+		if ours[winner].Revision <= revision {
+			ours[winner] = history.Record{}
+		}
+	}
 	// A mount has shown what was there before the sides diverged, with its own saves on top.
 	for e := range entries {
 		if _, changed := ours[e]; !changed {
