@@ -68,7 +68,7 @@ func TestDatabaseArrivesWhole(t *testing.T) {
 			// What the killed program has left must not be applied to a later version.
 			sqlitetest.Run(t, filepath.Join(m.synced, "app.db"), sqlitetest.Transfer)
 			m.wait()
-			m.until("the mount shows the later version", func() bool { return sqlitetest.Transfers(t, m.at("app.db")) == 4 })
+			m.until("the mount shows it", func() bool { return sqlitetest.Transfers(t, m.at("app.db")) == 4 })
 			m.awaitTransfers(4)
 		})
 	}

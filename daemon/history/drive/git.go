@@ -61,14 +61,15 @@ type unmergedRepositories struct {
 
 func (u *unmergedRepositories) list() ([]unmergedRepository, error) {
 	note, err := u.local.Note(unmergedNote)
-	if err != nil || note == nil {
-		return nil, err
-	}
-	var all []unmergedRepository
+	return decodeUnmerged(note), err
+}
+
+// decodeUnmerged treats a malformed note as missing, so that it stops no saves. Both sides are still in history.
+func decodeUnmerged(note []byte) (all []unmergedRepository) {
 	if json.Unmarshal(note, &all) != nil {
-		return nil, nil // A damaged note must not stop all saves. Both sides are still in history.
+		return nil
 	}
-	return all, nil
+	return all
 }
 
 func (u *unmergedRepositories) store(all []unmergedRepository) error {

@@ -30,9 +30,10 @@ const (
 	addRows   = `"create table t(x)" "insert into t select randomblob(3000) from generate_series(1, 30)"`
 	countRows = `ls -A; sqlite3 app.db "pragma integrity_check" "select count(*) from t"`
 	// dieInTransaction makes sqlite3 write half a transaction, sync it, and be killed.
-	dieInTransaction = ` "pragma cache_size=1" begin "insert into t select x from t" '.shell sync app.db*; kill -9 $PPID' || :`
-	allRows          = "app.db\nok\n30\n"
-	lastNote         = "note\nthree\n"
+	dieInTransaction = ` "pragma cache_size=1" begin "insert into t select x from t" ` +
+		`'.shell sync app.db*; kill -9 $PPID' || :`
+	allRows  = "app.db\nok\n30\n"
+	lastNote = "note\nthree\n"
 )
 
 var savingPrograms = []savingProgram{
@@ -149,7 +150,8 @@ func (m *mountTest) mountWebDAV() string {
 	must(t, os.Mkdir(m.point, 0o755))
 	rclone := exec.CommandContext(m.ctx, "rclone", "mount", ":webdav:", m.point, "--config", "",
 		"--webdav-url", login.URL, "--webdav-user", login.User, "--webdav-pass", strings.TrimSpace(string(password)),
-		"--cache-dir", t.TempDir(), "--vfs-cache-mode", "writes", "--vfs-write-back", "500ms", "--low-level-retries", "1")
+		"--cache-dir", t.TempDir(), "--vfs-cache-mode", "writes", "--vfs-write-back", "500ms",
+		"--low-level-retries", "1")
 	rclone.Stderr = t.Output()
 	must(t, rclone.Start())
 	t.Cleanup(func() {
