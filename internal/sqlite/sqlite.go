@@ -40,7 +40,10 @@ const (
 )
 
 // The endings of the names of the sidecars that can have pages of their database.
-const WALSuffix, JournalSuffix = "-wal", "-journal"
+const (
+	WALSuffix     = "-wal"
+	JournalSuffix = "-journal"
+)
 
 var suffixes = []id.Path{shmSuffix, JournalSuffix, WALSuffix}
 
