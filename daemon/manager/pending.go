@@ -75,8 +75,7 @@ func (s *Service) seemsNew(name string, set local.Settings) bool {
 // postpone makes a new folder pending. The caller must have claimed dir.
 //
 // The directory is marked with p.ID, which the cluster never learns. That keeps other folders from
-// overlapping it, and tells it from a bare mount point. If another machine has created a folder of the same
-// name meanwhile, the two are merged as unrelated ones, so that no file is deleted.
+// overlapping it, and tells it from a bare mount point.
 func (m *Manager) postpone(p mappings.Pending, dir rootdir.Dir, dryRun bool) error {
 	m.pendingMu.Lock()
 	defer m.pendingMu.Unlock()
@@ -97,6 +96,7 @@ func (m *Manager) postpone(p mappings.Pending, dir rootdir.Dir, dryRun bool) err
 		return withCleanup(fmt.Errorf("add folder: %w", err), m.abandon(p))
 	}
 	p.AwaitsQuorum = true
+	p.IsNew = p.Prefer == ""
 	if err := mappings.SavePending(m.opts.Home, append(all, p)); err != nil {
 		return withCleanup(fmt.Errorf("add folder: %w", err), m.abandon(p))
 	}
@@ -200,6 +200,8 @@ func (s *Service) tryPending(ctx context.Context, root string) (retry bool, err 
 			p.AwaitsQuorum = true
 			p.Error = ""
 			retry = true
+		case errors.Is(err, errNameTaken):
+			p.Error = api.ErrorText(reason.Errorf(reason.PendingNameTaken, "%w", err).WithFolder(p.Name))
 		case res.Plan != nil && res.Plan.NeedsPreference: // a retry would read every file again
 			p.Error = api.ErrorText(reason.Errorf(reason.PendingFilesDiffer, "%w", err))
 		default:
@@ -234,7 +236,37 @@ func (s *Service) addPending(ctx context.Context, p mappings.Pending) (none api.
 		defer s.manager.changeMu.Unlock()
 		return none, errors.Join(s.manager.abandon(p), s.manager.recordRemoved(p.ID, p.Root, p.Settings))
 	}
+	if p.IsNew {
+		if err := s.checkStillNew(p); err != nil {
+			return none, err
+		}
+	}
 	return s.merge(ctx, p, false)
+}
+
+var errNameTaken = errors.New("another machine has created a folder with this name meanwhile")
+
+// checkStillNew returns errNameTaken if adding p would mix its files with those of another folder. Only the
+// user can decide that: the other folder may be unrelated, and may have guests or links.
+func (s *Service) checkStillNew(p mappings.Pending) error {
+	v := s.machine.View()
+	defer v.Close()
+	rec, exists, err := v.FolderByName(p.Name)
+	if err != nil || !exists {
+		return err
+	}
+	head, err := v.Head(rec.ID)
+	if err != nil || head.Revision == 0 { // An earlier attempt may have created it.
+		return err
+	}
+	children, err := os.ReadDir(p.Root)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(children, func(child os.DirEntry) bool { return child.Name() != id.ReservedName }) {
+		return errNameTaken
+	}
+	return nil
 }
 
 // completePending merges the pending folder that r identifies by directory or else by name, if any.

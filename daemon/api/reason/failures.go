@@ -143,6 +143,7 @@ const (
 	FolderOrFileName       Code = "folder_or_file_name" // Folder, Path
 	PendingFilesDiffer     Code = "pending_files_differ"
 	PendingAlready         Code = "pending_already"      // Folder
+	PendingNameTaken       Code = "pending_name_taken"   // Folder
 	PendingReceiveOnly     Code = "pending_receive_only" // Folder
 	ForgetChanged          Code = "forget_changed"
 	ForgetExcluded         Code = "forget_excluded"

@@ -153,6 +153,9 @@ var folderFailures = table{
 		hint: "if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; " +
 			"otherwise give it another --name",
 	},
+	reason.PendingNameTaken: {
+		hint: "adding the directory again merges the two; to keep them apart, give it another --name",
+	},
 	reason.PendingAlready:         {hint: "to add it differently, run `lockstep folder rm {folder}` first"},
 	reason.PendingReceiveOnly:     {hint: "to send its files, run `lockstep folder rm {folder}` and add it again"},
 	reason.ForgetChanged:          {hint: "try again with that path"},

@@ -19,6 +19,8 @@ type Pending struct {
 	Settings local.Settings `json:"settings"`
 	// Prefer is as in api.FolderAddRequest.
 	Prefer string `json:"prefer,omitempty"`
+	// IsNew is true if the user added it as a new folder, and so has not agreed to a merge.
+	IsNew bool `json:"is_new,omitempty"`
 	// Error says why the last attempt to add the folder failed.
 	Error string `json:"error,omitempty"`
 	// AwaitsQuorum is true if only a quorum was missing in the last attempt. Error is then empty.

@@ -189,3 +189,51 @@ func TestRefusalsWithoutQuorumSayWhatToDo(t *testing.T) {
 	}
 	all.Wait()
 }
+
+// The folder that has the name may be unrelated, and may have guests or links.
+func TestPendingFolderIsNotMergedUnasked(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	desktop, laptop := c.Nodes[0], c.Nodes[1]
+	newDir := func(files ...string) string {
+		dir := t.TempDir()
+		for _, name := range files {
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte(name), 0o644))
+		}
+		return dir
+	}
+	must(t, laptop.Stop(ctx))
+	dirs := map[string]string{"apart": newDir("private"), "merged": newDir("private"), "empty": newDir()}
+	for name := range dirs {
+		lockstep(t, ctx, desktop, 0, "folder", "add", newDir("public"), "--name", name)
+	}
+	lockstep(t, ctx, desktop, 0, "wait")
+	must(t, desktop.Stop(ctx))
+	must(t, laptop.Start(ctx))
+	var adds sync.WaitGroup // Each waits several seconds for a leader.
+	for name, dir := range dirs {
+		adds.Go(func() {
+			if r, err := laptop.Run(ctx, "folder", "add", dir, "--name", name); err != nil || r.Code != 0 {
+				t.Errorf("add %s: %+v, %v", name, r, err)
+			}
+		})
+	}
+	adds.Wait()
+
+	must(t, desktop.Start(ctx))
+	for _, name := range []string{"apart", "merged"} {
+		checkFails(t, ctx, laptop, 1, []string{"another --name"}, "wait", name, "--timeout", "1m")
+	}
+	lockstep(t, ctx, laptop, 0, "folder", "add", dirs["apart"], "--name", "mine")
+	lockstep(t, ctx, laptop, 0, "folder", "add", dirs["merged"])
+	lockstep(t, ctx, laptop, 0, "wait", "--timeout", "1m")
+	for file, code := range map[string]int{"apart:private": 1, "mine:private": 0, "merged:private": 0} {
+		lockstep(t, ctx, laptop, code, "cat", file+"@head")
+	}
+	for _, name := range []string{"merged", "empty"} {
+		if _, err := os.Stat(filepath.Join(dirs[name], "public")); err != nil {
+			t.Error(err)
+		}
+	}
+}
