@@ -417,6 +417,11 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := adopt.Reindex(ctx, e.ws, e.opts.Only); err != nil {
 		return err
 	}
+	if guest := e.opts.Guest; guest != nil && guest.OfferFiles != nil {
+		if err := guest.OfferFiles(ctx); err != nil {
+			return err
+		}
+	}
 	if err := adopt.Attributes(ctx, e.ws, e.opts.Mode != ModeReceive, e.opts.Mode != ModeSend); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -27,6 +28,9 @@ type GuestPolicy struct {
 	Rights func() (write bool, room int64)
 	// AllowsHooks reports whether the owner takes hooks from the guest. It is like Rights, but may be nil.
 	AllowsHooks func() bool
+	// OfferFiles is called when the engine starts, once the chunk store knows its files and before any is replaced.
+	// It returns when the owner has had the chance to get content that it has lost. It may be nil.
+	OfferFiles func(context.Context) error
 }
 
 // Paths returns the rules for what the guest may send. Hooks also need trust: a guest that withholds

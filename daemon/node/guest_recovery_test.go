@@ -2,8 +2,11 @@ package node
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,14 +14,17 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // backUp returns a function that replaces the member and its folder with what they are now.
-func (f *hostFixture) backUp() (restore func()) {
+// The directories in lose are missing afterwards.
+func (f *hostFixture) backUp(lose ...string) (restore func()) {
 	var archive bytes.Buffer
 	toArchive := func(api.BackupInfo) io.Writer { return &archive }
 	_, err := api.OpBackup.Call(f.ctx, f.n.api(), api.BackupRequest{}, toArchive)
@@ -31,10 +37,15 @@ func (f *hostFixture) backUp() (restore func()) {
 			f.must(os.RemoveAll(f.root))
 			_, err := Restore(f.ctx, RestoreOptions{Home: h, In: &archive, Listen: address, Alone: true})
 			f.must(err)
+			for _, dir := range lose {
+				f.must(os.RemoveAll(dir))
+			}
 		})
 		f.must(f.n.quorum.Barrier(f.ctx))
 		f.addFolder("docs")
-		f.settle()
+		if len(lose) == 0 {
+			f.settle()
+		}
 	}
 }
 
@@ -143,6 +154,146 @@ func TestReaderKeepsWhatARecoveryLost(t *testing.T) {
 	})
 	wantFile(t, g.root, "plan", "newer")
 	wantFile(t, g.root, "lost", "content of lost")
+}
+
+// lostPhoto has several chunks.
+var lostPhoto = func() string {
+	data := make([]byte, 3<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	return string(data)
+}()
+
+// loseContent returns a stopped guest, and an owner that has recovered the history of its files but no content.
+// The last revision adds the photo.
+func loseContent(t *testing.T, write bool) (*hostFixture, *guestFixture) {
+	owner := newHostFixture(t)
+	owner.save(owner.root, "plan")
+	g := newGuestFixture(t).join(owner.invite("friend", write))
+	g.wait()
+	if write {
+		putFile(t, g.root, "photo", lostPhoto)
+	} else {
+		putFile(t, owner.root, "photo", lostPhoto)
+		owner.settle()
+	}
+	g.wait()
+	g.stop()
+	owner.backUp(owner.n.home.PacksDir(), owner.n.home.LocalDir())()
+	return owner, g
+}
+
+// wantStored checks that the member can read all versions of its files.
+func (f *hostFixture) wantStored() {
+	f.t.Helper()
+	v := f.n.machine.View()
+	defer v.Close()
+	f.must(v.EachContent(f.docs(), func(c meta.Content) error {
+		if !f.n.chunks.IsStored(f.ctx, workspace.FileOf(c.Content)) {
+			return fmt.Errorf("the guest is in sync, but the owner lacks the %d bytes of revision %d", c.Size, c.Revision)
+		}
+		return nil
+	}))
+}
+
+func TestGuestSuppliesLostContent(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]bool{"writer": true, "reader": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			owner, g := loseContent(t, write)
+			owner.setShare(api.ShareSetRequest{Resume: true})
+			g.start()
+			g.wait()
+			owner.wantStored()
+			owner.settle()
+			wantFile(t, owner.root, "photo", lostPhoto)
+		})
+	}
+}
+
+func TestGuestSuppliesLostContentBeforeItIsRolledBack(t *testing.T) {
+	t.Parallel()
+	owner, g := loseContent(t, true)
+	v := owner.n.machine.View()
+	head, err := v.Head(owner.docs())
+	owner.must(errors.Join(err, v.Close()))
+	before := api.Rev{Kind: api.RevNumber, Number: uint64(head.Revision - 1)}
+	rollback := api.RollbackRequest{Target: docs("photo"), Rev: before}
+	g.must(api.OpRollback.Call(g.ctx, owner.n.api(), rollback, ignoreChange))
+	owner.setShare(api.ShareSetRequest{Resume: true})
+	g.start()
+	g.wait()
+	owner.wantStored()
+	if _, err := os.Lstat(filepath.Join(g.root, "photo")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the guest has not followed the rollback: %v", err)
+	}
+}
+
+func TestNewInvitationSuppliesLostContent(t *testing.T) {
+	t.Parallel()
+	owner, old := loseContent(t, true)
+	old.must(nil, os.Remove(folder.MarkerPath(old.root)))
+	g := newGuestFixture(t)
+	g.root = old.root
+	g.join(owner.invite("again", true)).wait()
+	owner.wantStored()
+}
+
+func TestHostTakesOnlyTheLostContentThatAGuestCanSee(t *testing.T) {
+	t.Parallel()
+	f := newHostFixture(t)
+	f.save(f.root, "past")
+	v := f.n.machine.View()
+	var past protocol.VersionRef
+	f.must(v.History(f.docs(), "past", func(x meta.Version) error {
+		past = protocol.VersionRef{Entry: x.ID, Version: x.VersionID}
+		return nil
+	}))
+	f.must(v.Close())
+	f.must(os.Remove(filepath.Join(f.root, "past")))
+	f.save(f.root, "plan")
+	f.save(f.addFolder("other"), "secret")
+	g := f.guest("friend")
+	f.backUp(f.n.home.PacksDir(), f.n.home.LocalDir())()
+	f.setShare(api.ShareSetRequest{Resume: true})
+	client := f.dial(g.key, f.n)
+
+	wanted := func() (all []protocol.Wanted) {
+		caughtUp := errors.New("caught up")
+		err := client.Follow(f.ctx, protocol.Cursor{}, func(item protocol.Item) error {
+			if item.Wanted != nil {
+				all = append(all, *item.Wanted)
+			}
+			if item.CaughtUp != nil {
+				return caughtUp
+			}
+			return nil
+		})
+		if !errors.Is(err, caughtUp) {
+			t.Fatal(err)
+		}
+		return all
+	}
+	supply := func(version protocol.VersionRef, text string) error {
+		var content bytes.Buffer
+		w := protocol.NewFileWriter(&content)
+		_, err := w.Write([]byte(text))
+		f.must(errors.Join(err, w.End()))
+		return client.Supply(f.ctx, version, &content)
+	}
+	plan := wanted()
+	if len(plan) != 1 || plan[0].Size != int64(len("content of plan")) {
+		t.Fatalf("the member wants %+v", plan)
+	}
+	f.wantRefusal(supply(past, "content of past"), protocol.NotVisible)
+	f.wantRefusal(supply(plan[0].Of, "content of nalp"), protocol.Invalid)
+	if len(wanted()) != 1 {
+		t.Error("the member has taken wrong content")
+	}
+	f.must(supply(plan[0].Of, "content of plan"))
+	if rest := wanted(); len(rest) != 0 {
+		t.Errorf("the member still wants %+v", rest)
+	}
 }
 
 func TestRevokedGuestAcceptsNoSuccessor(t *testing.T) {

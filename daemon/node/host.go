@@ -27,7 +27,7 @@ func (n *node) wireHost() {
 		Listener: n.transport.GuestListener(), Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
 		Peers: n.peers, Proposer: n.proposer, Addresses: n.addresses, Changed: n.changes.Notify, Log: n.log,
 		Source: &transfer.Source{Machine: n.machine, Chunks: n.chunks, Peers: puller}, Receiver: n.receiver,
-		Superseded: n.remotes.Superseded, StatusChanged: n.changes.Changed,
+		Keepers: n.keepers, Superseded: n.remotes.Superseded, StatusChanged: n.changes.Changed,
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/share/feed"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -39,6 +40,9 @@ type LinkOptions struct {
 	Share    *Share
 	Identity *transport.Identity
 	Machine  *meta.Machine
+	// Uploader supplies the content that the owner wants, unless Pauses holds it back.
+	Uploader *transfer.Uploader
+	Pauses   Pauses
 	// Apply is propose.Proposer.Do.
 	Apply  func(context.Context, meta.Command) (meta.Outcome, error)
 	Limits protocol.Limits
@@ -302,7 +306,7 @@ func (l *Link) follow(ctx context.Context, client *protocol.Client, search *sear
 	feedCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	receiving.Go(func() {
-		ended <- l.importer.Follow(feedCtx, client, func(item protocol.Item) error {
+		ended <- l.importer.Follow(feedCtx, supplier{client, l}, func(item protocol.Item) error {
 			select {
 			case items <- item:
 				return nil

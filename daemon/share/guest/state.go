@@ -38,6 +38,8 @@ type state struct {
 	failure reason.Code
 	// ownerIsFull is true while a save waits for room on a member's disk. The link works meanwhile.
 	ownerIsFull bool
+	// ownerWants is true if a feed has asked for content since the engine last started.
+	ownerWants bool
 	// saveRefusal is why the owner last refused a save, or empty.
 	saveRefusal protocol.Code
 	// asked counts the requests for news from the owner. Those up to answered have been served.

@@ -39,6 +39,8 @@ type openFeed struct {
 	// grant and caughtUp were sent last. caughtUp is nil if items have followed it.
 	grant    *protocol.Grant
 	caughtUp *protocol.CaughtUp
+	// hasAsked is true once the wanted versions have been sent.
+	hasAsked bool
 }
 
 // Follow implements protocol.Owner.
@@ -143,6 +145,12 @@ func (f *openFeed) sendRun(ctx context.Context) (bool, error) {
 	if !reflect.DeepEqual(f.grant, &grant) {
 		f.grant = &grant
 		if err := f.emit(protocol.Item{Grant: f.grant}); err != nil {
+			return false, err
+		}
+	}
+	if !f.hasAsked {
+		f.hasAsked = true
+		if err := f.sendWanted(ctx); err != nil {
 			return false, err
 		}
 	}

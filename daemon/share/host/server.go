@@ -44,6 +44,7 @@ type Options struct {
 	Addresses *addrbook.Book
 	Source    *transfer.Source
 	Receiver  *transfer.Receiver
+	Keepers   Keepers
 	// Superseded returns the name of the bucket from which a newer cluster was recovered, or "". StatusChanged
 	// returns a channel that is closed when that may have changed.
 	Superseded    func() string
@@ -94,7 +95,7 @@ func New(o Options) *Server {
 func (s *Server) Run(ctx context.Context) error {
 	up, down := s.opts.Peers.Limits()
 	options := protocol.ServeOptions{
-		Admit: s.admit, MayCommit: s.mayCommit, Told: s.told, Prove: s.prove, Recall: s.recall,
+		Admit: s.admit, MayCommit: s.mayCommit, Told: s.told, Prove: s.prove, Recall: s.recall, Supply: s.supply,
 		Limits: protocol.Limits{Up: up, Down: down}, Failed: s.logFailure,
 	}
 	ownerFor := func(key id.Node) protocol.Owner { return owner{s, key} }

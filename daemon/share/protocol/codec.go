@@ -100,6 +100,8 @@ func encodeItem(item Item) (kind, []byte) {
 		return kindBatch, encode(item.Batch)
 	case item.Conflicts != nil:
 		return kindConflicts, encode(item.Conflicts)
+	case item.Wanted != nil:
+		return kindWanted, encode(item.Wanted)
 	case item.CaughtUp != nil:
 		return kindCaughtUp, encode(item.CaughtUp)
 	}
@@ -121,6 +123,10 @@ func decodeItem(k kind, b []byte) (Item, error) {
 		var conflicts Conflicts
 		err := decode(b, &conflicts, MaxList)
 		return Item{Conflicts: &conflicts}, err
+	case kindWanted:
+		var wanted Wanted
+		err := decode(b, &wanted, maxShortList)
+		return Item{Wanted: &wanted}, err
 	case kindCaughtUp:
 		var caughtUp CaughtUp
 		err := decode(b, &caughtUp, maxShortList)

@@ -78,6 +78,8 @@ func samples() []sample {
 		{kindResult, &result{Proof: new(Secret{31}.proof(answerDomain, id.Node{32}, id.Node{33}))}},
 		{kindGrant, &Grant{Recognition: &Secret{31}}},
 		{kindRecall, &recallRequest{Cursor{15, [8]byte{16}}}},
+		{kindWanted, &Wanted{Of: sampleRef, Size: 34, Hash: id.Digest{35}, Tree: id.Digest{36}}},
+		{kindSupply, &supplyRequest{sampleRef}},
 	}
 }
 

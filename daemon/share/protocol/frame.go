@@ -24,9 +24,10 @@ const (
 	kindTell    kind = 5
 	kindProve   kind = 6
 	kindRecall  kind = 7
+	kindSupply  kind = 8
 	lastRequest kind = 31
 
-	// kindContent is a piece of the content that follows a commit. An empty one ends it.
+	// kindContent is a piece of the content that follows a commit or a supply. An empty one ends it.
 	kindContent kind = 32
 
 	// A member sends any number of these, and ends the call with kindResult.
@@ -37,6 +38,7 @@ const (
 	kindPurged    kind = 68
 	kindCaughtUp  kind = 69
 	kindConflicts kind = 70
+	kindWanted    kind = 71
 )
 
 // Limits on payloads in bytes, before and after compression.
@@ -56,7 +58,7 @@ func (k kind) limit() (int, bool) {
 	switch k {
 	case kindPing:
 		return 0, true
-	case kindAccept, kindFollow, kindTell, kindProve, kindRecall, kindCaughtUp:
+	case kindAccept, kindFollow, kindTell, kindProve, kindRecall, kindSupply, kindCaughtUp, kindWanted:
 		return maxSmall, true
 	case kindRead, kindResult, kindGrant:
 		return maxMedium, true

@@ -78,6 +78,8 @@ type Item struct {
 	Purged []VersionRef
 	// Conflicts is sent when the open conflicts may have changed, which takes no revision.
 	Conflicts *Conflicts
+	// Wanted is sent at the start of a feed, after the Grant and before anything that could replace the version.
+	Wanted *Wanted
 	// CaughtUp means that the guest has everything that this member knows of.
 	CaughtUp *CaughtUp
 }

@@ -101,6 +101,8 @@ func (s *seat) reserve(ctx context.Context, h header, mayCommit func(context.Con
 		return s.reserveBoth(ctx, s.guest.reads, context.Cause, s.room.reads, 1)
 	case kindCommit:
 		return s.reserveBoth(ctx, s.guest.commits, mayCommit, s.room.commits, commitCost(h.size))
+	case kindSupply:
+		return s.reserveBoth(ctx, s.guest.commits, context.Cause, s.room.commits, commitCost(0))
 	}
 	return func() {}, ctx.Err()
 }

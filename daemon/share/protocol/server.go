@@ -40,6 +40,8 @@ type ServeOptions struct {
 	// one is nil, its call is unsupported.
 	Prove  func(ctx context.Context, caller id.Node, challenge Proof) (Proof, error)
 	Recall func(ctx context.Context, guest id.Node, cursor Cursor) error
+	// Supply answers Client.Supply. It may wait. If it is nil, the call is unsupported.
+	Supply func(ctx context.Context, guest id.Node, version VersionRef, content io.Reader) error
 	Limits Limits
 	// Failed is told of each call that fails, and of each guest that breaks the protocol. It may be nil.
 	Failed func(key id.Node, err error)
@@ -236,6 +238,8 @@ func (c *caller) run(ctx context.Context, seat *seat, h header) (result, error) 
 		return result{}, c.tell(ctx, h)
 	case kindRecall:
 		return result{}, c.recall(ctx, h)
+	case kindSupply:
+		return result{}, c.supply(ctx, h)
 	}
 	_ = c.link.skip(h)
 	return result{}, &Refusal{Code: Unsupported}
@@ -298,19 +302,24 @@ func (c *caller) commit(ctx context.Context, h header) (result, error) {
 	}
 	content := &upload{ctx: ctx, caller: c}
 	receipt, err := c.server.owner(c.key).Commit(ctx, save, content)
-	if content.err != nil && !errors.Is(content.err, io.EOF) && err != nil {
-		err = content.err // an upload that broke off says nothing about the save, so it must not be refused
-	}
-	return result{Receipt: &receipt}, err
+	return result{Receipt: &receipt}, content.explain(err)
 }
 
-// upload reads the content that follows a commit. It must not be used after the call.
+// upload reads the content that follows a commit or a supply. It must not be used after the call.
 type upload struct {
 	ctx    context.Context
 	caller *caller
 	buf    []byte
 	unread []byte
 	err    error
+}
+
+// explain returns the error with which to answer a call that has read u and returned err.
+func (u *upload) explain(err error) error {
+	if u.err != nil && !errors.Is(u.err, io.EOF) && err != nil {
+		return u.err // an upload that broke off says nothing about its content, so it must not be refused
+	}
+	return err
 }
 
 // Read implements io.Reader.

@@ -138,23 +138,33 @@ func (u *Uploader) send(ctx context.Context, owner protocol.Owner, s outgoing) (
 
 func (u *Uploader) sendFrom(ctx context.Context, owner protocol.Owner, s outgoing, offset int64) (protocol.Receipt, error) {
 	s.save.Offset = offset
+	var receipt protocol.Receipt
+	err := u.stream(ctx, s.files, offset, func(content io.Reader) (err error) {
+		receipt, err = owner.Commit(ctx, s.save, content)
+		return err
+	})
+	return receipt, err
+}
+
+// stream makes a call that uploads files from offset on. It refuses with ContentGone if they cannot be read.
+func (u *Uploader) stream(ctx context.Context, files []delta, offset int64, call func(content io.Reader) error) error {
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	content, pipe := io.Pipe()
 	gone := make(chan bool, 1)
 	go func() {
-		err := u.write(writing, pipe, s.files, offset)
+		err := u.write(writing, pipe, files, offset)
 		unreadable := errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt)
 		gone <- unreadable && writing.Err() == nil
 		pipe.CloseWithError(err)
 	}()
-	receipt, err := owner.Commit(ctx, s.save, content)
+	err := call(content)
 	stop()
 	_ = content.Close()
 	if <-gone && err != nil && codeIn(err) == "" {
-		return receipt, refuse(ContentGone)
+		return refuse(ContentGone)
 	}
-	return receipt, err
+	return err
 }
 
 // write writes the content of a save, from offset on.

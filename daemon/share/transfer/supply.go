@@ -1,0 +1,73 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Supply durably stores a guest's upload of content that the folder's history already refers to. It is verified
+// like that of a save, and costs no quota.
+func (r *Receiver) Supply(ctx context.Context, share meta.Share, want entry.Content, content io.Reader) error {
+	g := r.guest(share.ID)
+	if err := g.turn.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer g.turn.Release(1)
+	err := r.supply(ctx, share, want, content)
+	if errors.Is(err, ErrNoSpace) || workspace.IsDiskFull(err) {
+		return fmt.Errorf("%w: %w", err, refuse(protocol.NoSpace))
+	}
+	return err
+}
+
+func (r *Receiver) supply(ctx context.Context, share meta.Share, want entry.Content, content io.Reader) error {
+	if err := r.spools.Admit(2 * want.Size); err != nil { // in the spool, and then in the store
+		return err
+	}
+	file, err := r.spools.Create()
+	if err != nil {
+		return err
+	}
+	defer file.Remove()
+	o := openObjects(r.opts.Chunks.For(share.Folder), r.opts.Peers, share.Folder)
+	defer o.close()
+	spool := &saveSpool{File: file}
+	u := upload{size: want.Size, hash: want.Hash}
+	if _, err := verify(ctx, o, &plan{uploads: []upload{u}, size: u.size, room: u.size}, spool, content); err != nil {
+		return err
+	}
+	defer o.store.Lease()()
+	if _, err := newRebuilder(spool.Content(), o).store(ctx, u); err != nil {
+		return fmt.Errorf("store an upload: %w", err)
+	}
+	return o.store.Sync(ctx)
+}
+
+func fileOf(w protocol.Wanted) chunks.File {
+	return chunks.File{Size: w.Size, Content: w.Hash, Manifest: w.Tree}
+}
+
+// Has reports whether the guest's store knows where all of a wanted version is.
+func (u *Uploader) Has(ctx context.Context, w protocol.Wanted) bool {
+	for piece, err := range u.Chunks.Assemble(ctx, fileOf(w), nil) {
+		if err != nil || !piece.Local {
+			return false
+		}
+	}
+	return true
+}
+
+// Supply uploads a wanted version. It refuses with ContentGone if that cannot be read.
+func (u *Uploader) Supply(ctx context.Context, owner *protocol.Client, w protocol.Wanted) error {
+	return u.stream(ctx, []delta{{file: fileOf(w)}}, 0, func(content io.Reader) error {
+		return owner.Supply(ctx, w.Of, content)
+	})
+}

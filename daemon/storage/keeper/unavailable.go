@@ -1,0 +1,86 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// unclaimedBatch is the number of versions that EachUnavailable reads from one view.
+const unclaimedBatch = 512
+
+// IsUnavailable reports whether no keeper holds c, and all members that can be reached lack the same part of it.
+func (s *Service) IsUnavailable(ctx context.Context, f id.Folder, c meta.Content) bool {
+	return s.isLost(ctx, f, c, true)
+}
+
+// EachUnavailable calls fn for the versions of f that are unavailable, and holds no view meanwhile. It skips
+// those that another member which can be reached has brought, because they are normally on their way.
+func (s *Service) EachUnavailable(ctx context.Context, f id.Folder, fn func(meta.Content) error) error {
+	v := s.opts.Machine.View()
+	r, err := v.Replication(f)
+	if err := errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	for _, span := range unclaimedSpans(r) {
+		for more := true; more; {
+			var batch []meta.Content
+			if batch, more, err = s.readUnattended(f, &span); err != nil {
+				return err
+			}
+			for _, c := range batch {
+				if !s.IsUnavailable(ctx, f, c) {
+					continue
+				}
+				if err := fn(c); err != nil {
+					return err
+				}
+			}
+			if err := context.Cause(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// unclaimedSpans returns spans that include all versions that no keeper holds: what the furthest one lacks.
+func unclaimedSpans(r meta.Replication) []meta.Span {
+	var furthest meta.Keeper
+	for _, k := range r.Keepers {
+		if k.Watermark > furthest.Watermark {
+			furthest = k
+		}
+	}
+	return append(slices.Clone(furthest.Missing), meta.SpanOf(furthest.Watermark, r.Head))
+}
+
+// readUnattended reads the next versions of span, and removes them from it. It returns those whose proposer is
+// this node or cannot be asked, and whether span has more.
+func (s *Service) readUnattended(f id.Folder, span *meta.Span) (batch []meta.Content, more bool, err error) {
+	v := s.opts.Machine.View()
+	defer v.Close()
+	read := 0
+	err = v.ContentsIn(f, *span, func(c meta.Content) error {
+		if read == unclaimedBatch {
+			span.First = c.Position
+			return errStop
+		}
+		read++
+		commit, _, err := v.Commit(f, c.Revision)
+		if err != nil {
+			return err
+		}
+		if proposer := commit.Proposer(); proposer == s.self || !s.opts.Peers.CanAsk(proposer, f) {
+			batch = append(batch, c)
+		}
+		return nil
+	})
+	if errors.Is(err, errStop) {
+		return batch, true, nil
+	}
+	return batch, false, err
+}
