@@ -43,7 +43,8 @@ func (n *node) guestRole(share *guest.Share) role {
 			up, down := n.peers.Limits()
 			link := guest.NewLink(guest.LinkOptions{
 				Share: share, Identity: n.ident, Machine: n.machine, Apply: apply, Limits: protocol.Limits{Up: up, Down: down}, Log: n.log,
-				Reserve: n.settings.Reserve, Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks}, Pauses: n.peers,
+				Reserve: n.settings.Reserve, Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks},
+				Pauses: n.peers,
 			})
 			notify := func(ctx context.Context) error {
 				return share.Notify(ctx, guest.Events{Changed: n.changes.Notify, RightsChanged: n.rightsChanged, Connected: n.peers.OriginChanged})
@@ -66,7 +67,8 @@ func (n *node) guestRole(share *guest.Share) role {
 		},
 		confirmOwner: share.ConfirmOwner,
 		policy: &folder.GuestPolicy{
-			Trusted: settings.Trusted, Rights: share.Rights, AllowsHooks: share.AllowsHooks, OfferFiles: share.OfferFiles,
+			Trusted: settings.Trusted, Rights: share.Rights, AllowsHooks: share.AllowsHooks,
+			OfferFiles: share.OfferFiles,
 		},
 		share: share,
 	}

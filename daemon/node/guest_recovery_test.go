@@ -189,7 +189,7 @@ func (f *hostFixture) wantStored() {
 	defer v.Close()
 	f.must(v.EachContent(f.docs(), func(c meta.Content) error {
 		if !f.n.chunks.IsStored(f.ctx, workspace.FileOf(c.Content)) {
-			return fmt.Errorf("the guest is in sync, but the owner lacks the %d bytes of revision %d", c.Size, c.Revision)
+			return fmt.Errorf("the owner lacks the %d bytes of revision %d", c.Size, c.Revision)
 		}
 		return nil
 	}))

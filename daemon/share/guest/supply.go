@@ -71,6 +71,9 @@ func (s *Share) OfferFiles(ctx context.Context) error {
 		return nil
 	}
 	s.update(func(now *state) { now.ownerWants = false })
-	_, err := s.ask(ctx, func(now state) bool { return (now.standing != unconfirmed && !now.reading) || now.isStopped() })
+	_, err := s.ask(ctx, func(now state) bool {
+		caughtUp := now.standing != unconfirmed && !now.reading
+		return caughtUp || now.isStopped()
+	})
 	return err
 }
