@@ -207,6 +207,8 @@ func (a *Adopter) walk(ctx context.Context, g *errgroup.Group, dir *item) error 
 		it.ignored = rules.Match(it.path, it.row.Kind == entry.Dir).Ignored()
 		switch {
 		case it.ignored && it.head.Kind != it.row.Kind:
+		case it.ignored && a.ws.Guest && it.row.Kind == entry.File:
+			// Reading it would put it in the store, from which the owner can ask for content by its hash.
 		case it.row.Kind != entry.Dir:
 			g.Go(func() error { return a.compare(ctx, it) })
 		default:
