@@ -39,6 +39,7 @@ func TestUndoOfSeveralRevisions(t *testing.T) {
 		{"swap file, by its name", "put .f.swp 2; del .f.swp", ".f.swp", ".f.swp=2 f=1"},
 		{"renamed for good", "mv f g; put f 2", "f", "g=1"},
 		{"made again later", "del f; 1m; put f 2", "f", ""},
+		{"new directory deleted", "dir d; put d/g 2; put d/g 3; del d/g; del d", "", "d/ d/g=3 f=1"},
 		{"slow deletion", "dir d, dir d/e, put d/a 1, put d/e/b 2; del d/a; 50s; del d/e/b; 50s; del d/e; del d", "", "d/ d/a=1 d/e/ d/e/b=2 f=1"},
 		{"deletion after a pause", "dir d, put d/a 1, put d/b 2; del d/a; 50s; put f 2; 50s; del d/b; del d", "d", "d/ d/b=2 f=2"},
 	} {
@@ -109,6 +110,16 @@ func TestSaveIsOneChange(t *testing.T) {
 				fx.wantAfterUndo(target, "d/ d/f=3")
 			})
 		}
+	}
+}
+
+func TestSaveHidesNoOtherFile(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	fx.Commit("put f 1", "put f~ 0", "put g precious")
+	fx.commitSteps(api.ThroughMount, "del f, put g 1; put f 2")
+	if got := fx.summarizeLog(""); !strings.Contains(got, "modify g") {
+		t.Errorf("the log is %q, and lacks that g was overwritten", got)
 	}
 }
 

@@ -59,7 +59,7 @@ func (f *Finder) replaced(l entry.Location, r id.Revision) (replacement, bool) {
 		return found, false
 	}
 	// Renaming a file over another deletes it too, but then it lives on, unless that is its backup.
-	return found, deletion.Changes == 1 || f.hasBackup(l, left)
+	return found, deletion.Changes == 1 || f.writesBackup(l, left)
 }
 
 // fate returns the first deletion of an entry between two revisions, or else its last version.
@@ -79,9 +79,19 @@ func (f *Finder) fate(i entry.ID, first, last id.Revision) history.Record {
 	return found
 }
 
-func (f *Finder) hasBackup(l entry.Location, r id.Revision) bool {
+// writesBackup reports whether revision r has written a backup of the file at l.
+func (f *Finder) writesBackup(l entry.Location, r id.Revision) bool {
+	retained, _, _, err := f.view.Retained(f.folder, r)
+	f.tree.Fail(err)
 	for _, suffix := range []string{"~", ".bak"} {
-		if _, ok := f.tree.ChildAt(entry.Location{Parent: l.Parent, Name: l.Name + suffix}, r); ok {
+		backup, ok := f.tree.ChildAt(entry.Location{Parent: l.Parent, Name: l.Name + suffix}, r)
+		if !ok {
+			continue
+		}
+		if retained && f.tree.At(backup, r).Revision == r {
+			return true
+		}
+		if !retained && f.tree.At(backup, f.head).Revision >= r { // Only its newest version is left to go by.
 			return true
 		}
 	}

@@ -298,6 +298,9 @@ func (f *Finder) addIfRelated(s *Save, r id.Revision) {
 		}
 		return
 	}
+	if r > s.Revision && !f.tree.At(s.After.ID, r).IsLive() { // What follows its deletion is no part of saving it.
+		return
+	}
 	gone := x.deleted.Before
 	holdsNothingElse := gone.Size == 0 || gone.SameContent(s.Before.Entry) || gone.SameContent(s.After.Entry)
 	if s.Before.IsLive() && holdsNothingElse && f.areClose(s.Revision, r, stepTime) {

@@ -39,6 +39,8 @@ func TestLinkFollowsItsFile(t *testing.T) {
 		"save after a rename":          {"mount; mv d/f d/g; put d/f secret; wait; del d/g; put d/g two", "d/g", "two"},
 		"backup replaced":              {"put d/f~ x; mount; del d/f, put d/f~ one; put d/f two", "d/f", "two"},
 		"renamed over a file":          {"put d/g x; mount; del d/f, put d/g one; put d/f secret", "", ""},
+		"renamed beside an old backup": {"put d/g x, put d/f~ y; mount; del d/f, put d/g one; put d/f secret", "", ""},
+		"pruned backup":                {"put d/f~ x; mount; del d/f, put d/f~ one; put d/f two; put x x; prune", "d/f", "two"},
 		"deletion in a mount":          {"mount; del d/f; wait; put d/f secret", "", ""},
 		"one draft name for two files": {keepass + "; put d/x secret; mv d/x d/g; " + keepass, "d/f", "two"},
 		"abandoned save":               {"mv d/f d/f~; put d/f two; del d/f; mv d/f~ d/f", "d/f", "one"},
