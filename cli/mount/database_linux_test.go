@@ -123,3 +123,68 @@ func TestUnsavedDatabaseIsKeptWithItsWAL(t *testing.T) {
 		t.Errorf("the kept database has %d transfers, want 1", got)
 	}
 }
+
+func TestClosedDatabaseShowsWhatHasArrivedMeanwhile(t *testing.T) {
+	m := newMounted(t)
+	m.neverExpires = true
+	m.crashAndMount()
+	sqlitetest.Run(t, m.at("app.db"), "pragma journal_mode=wal", sqlitetest.Schema)
+	m.awaitTransfers(0)
+	reader := sqlitetest.Open(t, m.at("app.db"), "select n from transfers")
+	sqlitetest.Run(t, filepath.Join(m.synced, "app.db"), sqlitetest.Transfer)
+	m.wait()
+	// Once the mount shows a later change, it has also heard of the one to the database.
+	m.write("marker", "old")
+	m.wait()
+	m.must(os.WriteFile(filepath.Join(m.synced, "marker"), []byte("new"), 0o644))
+	m.until("the mount shows the marker", func() bool {
+		marker, _ := os.ReadFile(m.at("marker"))
+		return string(marker) == "new"
+	})
+	held, err := os.Stat(m.at("app.db"))
+	m.must(err)
+	reader.Close()
+	m.until("the mount shows the newer version", func() bool {
+		now, err := os.Stat(m.at("app.db"))
+		return err == nil && !now.ModTime().Equal(held.ModTime())
+	})
+	if got := sqlitetest.Transfers(t, m.at("app.db")); got != 1 {
+		t.Errorf("the mount shows %d transfers, want 1", got)
+	}
+}
+
+func TestDatabaseComesBackFromTheTrashWithItsWAL(t *testing.T) {
+	for _, remounts := range []bool{false, true} {
+		t.Run(fmt.Sprint("remounts=", remounts), func(t *testing.T) {
+			m := newMounted(t)
+			m.must(os.Mkdir(m.at("app"), 0o755))
+			sqlitetest.Run(t, m.at("app/app.db"), "pragma journal_mode=wal", sqlitetest.Schema)
+			program := sqlitetest.Open(t, m.at("app/app.db"), sqlitetest.Transfer)
+			m.must(m.moveToTrash("app"))
+			program.Kill()
+			if remounts {
+				m.crashAndMount()
+			}
+			m.must(os.Rename(m.at(trashFiles+"app"), m.at("app")))
+			m.until("the transfer has arrived", func() bool {
+				m.wait()
+				files := m.files(m.synced)
+				copied := filepath.Join(t.TempDir(), "copy.db")
+				m.must(os.WriteFile(copied, []byte(files["app/app.db"]), 0o644))
+				return len(files) == 1 && sqlitetest.Transfers(t, copied) == 1
+			})
+		})
+	}
+}
+
+// "rm -r" may come to the WAL first, and history must not end with the database as it is without that.
+func TestDeletingAWALDoesNotRollBack(t *testing.T) {
+	m := newMounted(t)
+	sqlitetest.Run(t, m.at("app.db"), "pragma journal_mode=wal", sqlitetest.Schema)
+	sqlitetest.Open(t, m.at("app.db"), "pragma synchronous=off", sqlitetest.Transfer)
+	m.awaitTransfers(1)
+	m.must(os.Remove(m.at("app.db-wal")))
+	if got := m.arrivedTransfers(); got != 1 {
+		t.Errorf("the folder has %d transfers, want 1", got)
+	}
+}

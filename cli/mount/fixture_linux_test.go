@@ -32,6 +32,9 @@ type mounted struct {
 	root                       *folderRoot
 	server                     *fuse.Server
 
+	// neverExpires makes the kernel keep names until the mount tells it of a change.
+	neverExpires bool
+
 	// intercept, if set, runs in place of each call that the mount makes.
 	intercept atomic.Pointer[func(call *api.Call, send func() error) error]
 	problem   atomic.Pointer[reason.Reason]
@@ -67,6 +70,9 @@ func (m *mounted) mount() {
 	m.root = NewFolderRoot(t.Context(), o).(*folderRoot)
 	options := FUSEOptions()
 	options.DirectMount = true
+	if m.neverExpires {
+		*options.EntryTimeout = time.Hour
+	}
 	m.server, err = serveAt(m.point, m.root, options)
 	if err != nil {
 		t.Skipf("cannot mount: %v", err)

@@ -48,8 +48,8 @@ func (n *node) markUnsaved() error {
 	return s.draft.fileUnder(filepath.Join(n.volume.spoolDir, mounts.WritingName))
 }
 
-// stopIgnoring handles the failure to save the locked and held n, after a rename has taken it out of an ignored
-// directory. Its files become ordinary unsaved ones, because no program hears of that failure.
+// stopIgnoring handles the locked and held n if it cannot be saved as it is, after a rename has taken it out of an
+// ignored directory. Its files become ordinary unsaved ones, because no program hears of a failure.
 func (n *node) stopIgnoring() {
 	v := n.volume
 	s := n.snapshot()

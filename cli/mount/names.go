@@ -5,6 +5,7 @@ package mount
 import (
 	"context"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 )
 
 // Mkdir implements fs.NodeMkdirer.
@@ -75,6 +77,9 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 	}
 	if err := child.await(ctx, child.remove); err != nil {
 		return toErrno(err)
+	}
+	if !strings.HasSuffix(name, sqlite.JournalSuffix) { // Without its WAL, a database may lack commits.
+		return 0
 	}
 	return toErrno(child.saveDatabase(ctx)) // Deleting the journal is what commits a transaction.
 }

@@ -328,6 +328,10 @@ func (n *node) settle() error {
 	if d == nil || inUse {
 		return err
 	}
+	if s := n.snapshot(); s.state == saved && sqlite.HasHeader(d.firstBytes()) {
+		// A database is held even for a reader, and the kernel has not seen what arrived meanwhile.
+		go s.parent.invalidate(s.name)
+	}
 	free := d.discard
 	if needed {
 		free = d.close
@@ -343,7 +347,9 @@ func (n *node) saveHeld() {
 	for _, child := range n.heldChildren() {
 		child.lockPatiently()
 		if s := child.snapshot(); s.state == ignored && s.parent == n {
-			if err := child.saveAs(n, s.name, &api.DriveEntry{}); err != nil {
+			if child.log() != nil { // Its own bytes lack commits, so it is saved like any database with a log.
+				child.stopIgnoring()
+			} else if err := child.saveAs(n, s.name, &api.DriveEntry{}); err != nil {
 				n.volume.report(failureReason(s.path, err))
 				child.stopIgnoring()
 			}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 )
 
 // The trash is an ignored directory like any other, so its nodes are held. It differs in that Options.TrashDir
@@ -153,5 +155,21 @@ func (n *node) loadChild(place string, e fs.DirEntry) (*node, error) {
 		n.volume.drafts[child] = struct{}{}
 	}
 	child.setState(ignored)
+	if database := sqlite.DatabaseOf(id.Path(e.Name())); database != "" {
+		// The name of a database sorts before those of its sidecars, so it has been loaded.
+		return child, errors.Join(child.loadStart(), n.volume.held[n][string(database)].loadStart())
+	}
 	return child, nil
+}
+
+// loadStart reads the first bytes of n, if that is a file, so that a database and its sidecars are recognized.
+// volume.mu must be held.
+func (n *node) loadStart() error {
+	if n == nil || n.draft == nil {
+		return nil
+	}
+	start := make([]byte, min(n.draft.size, sqlite.StartSize))
+	err := n.draft.read(start, 0)
+	n.draft.noteStart(start, 0)
+	return errors.Join(err, n.draft.close())
 }
