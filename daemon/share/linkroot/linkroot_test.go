@@ -16,6 +16,7 @@ func TestLinkFollowsItsFile(t *testing.T) {
 	const vim = "mv d/f d/f~; put d/f two; del d/f~"
 	const keepass = "mount; put d/x two; del d/f; mv d/x d/f"
 	const excel = "put d/new two; mv d/f d/old; mv d/new d/f; del d/old"
+	const overBackup = "put d/f~ x; mount; del d/f, put d/f~ one; put d/f two"
 	for name, c := range map[string]struct{ steps, path, text string }{
 		"edit":                         {"put d/f two", "d/f", "two"},
 		"rename":                       {"mv d/f g; put d/f secret", "g", "one"},
@@ -37,10 +38,10 @@ func TestLinkFollowsItsFile(t *testing.T) {
 		"saves that delete first":      {keepass + "; " + keepass, "d/f", "two"},
 		"pruned save that deletes":     {keepass + "; put x x; prune", "d/f", "two"},
 		"save after a rename":          {"mount; mv d/f d/g; put d/f secret; wait; del d/g; put d/g two", "d/g", "two"},
-		"backup replaced":              {"put d/f~ x; mount; del d/f, put d/f~ one; put d/f two", "d/f", "two"},
+		"backup replaced":              {overBackup, "d/f", "two"},
 		"renamed over a file":          {"put d/g x; mount; del d/f, put d/g one; put d/f secret", "", ""},
 		"renamed beside an old backup": {"put d/g x, put d/f~ y; mount; del d/f, put d/g one; put d/f secret", "", ""},
-		"pruned backup":                {"put d/f~ x; mount; del d/f, put d/f~ one; put d/f two; put x x; prune", "d/f", "two"},
+		"pruned backup":                {overBackup + "; put x x; prune", "d/f", "two"},
 		"deletion in a mount":          {"mount; del d/f; wait; put d/f secret", "", ""},
 		"one draft name for two files": {keepass + "; put d/x secret; mv d/x d/g; " + keepass, "d/f", "two"},
 		"abandoned save":               {"mv d/f d/f~; put d/f two; del d/f; mv d/f~ d/f", "d/f", "one"},
