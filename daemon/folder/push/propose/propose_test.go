@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -175,8 +176,17 @@ func TestDurableBeforeSentAndResentAfterRestart(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.open() // Run is not called, so nothing is sent
+	lane, err := r.p.Lane(folder)
+	check(t, err)
 	for i, p := range []string{"a", "b", "c"} {
-		if seq := r.enqueue(t, p); seq != id.Sequence(i+1) {
+		// Small proposals overlap, and may overtake each other on a busy machine. Large ones are sent in order.
+		large := change(p)
+		for n := range pipelineBytes / 16 {
+			large.Changes = append(large.Changes, change(p+strconv.Itoa(n)).Changes...)
+		}
+		tx := lane.Begin()
+		check(t, tx.Commit(r.l.NewBatch(), large))
+		if seq := tx.Sequence(); seq != id.Sequence(i+1) {
 			t.Fatalf("%q has sequence %d", p, seq)
 		}
 	}
@@ -188,7 +198,7 @@ func TestDurableBeforeSentAndResentAfterRestart(t *testing.T) {
 	}))
 	check(t, r.stop())
 	r = l.start()
-	_, err := r.p.Lane(folder)
+	_, err = r.p.Lane(folder)
 	check(t, err)
 	if out := r.outcome(t, 3); out.Kind != meta.Accepted || out.Entry != want[2] {
 		t.Errorf("outcome %+v, want the queued bytes accepted", out)
