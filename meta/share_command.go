@@ -18,10 +18,10 @@ type ShareOp uint8
 // Share operations. Each comment names the fields that the operation reads.
 const (
 	ShareAdd    ShareOp = 1 // ID, Folder, Name, Invitation, the settings, Kind, and the fields for that kind
-	ShareAccept ShareOp = 2 // Invitation, Guest
+	ShareAccept ShareOp = 2 // Invitation, Guest, Salt
 	ShareSet    ShareOp = 3 // ID, Resume, and the settings that Set names
 	ShareRevoke ShareOp = 4 // ID
-	ShareSalt   ShareOp = 5 // ID, Salt, SaltedAfter
+	ShareSalt   ShareOp = 5 // ID, Salt
 )
 
 // ShareFields is a set of a share's settings. The values are part of the stored format.
@@ -53,11 +53,11 @@ type ShareCmd struct {
 	// Resume ends a suspension.
 	Resume bool
 	// These are as in Share. A login or link also needs Guest.
-	Kind              ShareKind
-	UploadOnly        bool
-	Root              entry.ID
-	Revision          id.Revision
-	Salt, SaltedAfter id.Digest
+	Kind       ShareKind
+	UploadOnly bool
+	Root       entry.ID
+	Revision   id.Revision
+	Salt       id.Digest
 }
 
 func (ShareCmd) kind() commandKind { return kindShare }
@@ -73,24 +73,23 @@ const (
 )
 
 type wireShareCmd struct {
-	Op          uint8  `codec:"o"`
-	ID          []byte `codec:"i,omitempty"`
-	Folder      []byte `codec:"f,omitempty"`
-	Name        string `codec:"n,omitempty"`
-	Invitation  []byte `codec:"h,omitempty"`
-	Guest       []byte `codec:"g,omitempty"`
-	Set         uint8  `codec:"s,omitempty"`
-	Write       bool   `codec:"w,omitempty"`
-	Quota       int64  `codec:"q,omitempty"`
-	Expires     int64  `codec:"e,omitempty"`
-	Resume      bool   `codec:"r,omitempty"`
-	Kind        uint8  `codec:"k,omitempty"`
-	UploadOnly  bool   `codec:"u,omitempty"`
-	Root        []byte `codec:"t,omitempty"`
-	Revision    uint64 `codec:"v,omitempty"`
-	AllowHooks  bool   `codec:"a,omitempty"`
-	Salt        []byte `codec:"x,omitempty"`
-	SaltedAfter []byte `codec:"y,omitempty"`
+	Op         uint8  `codec:"o"`
+	ID         []byte `codec:"i,omitempty"`
+	Folder     []byte `codec:"f,omitempty"`
+	Name       string `codec:"n,omitempty"`
+	Invitation []byte `codec:"h,omitempty"`
+	Guest      []byte `codec:"g,omitempty"`
+	Set        uint8  `codec:"s,omitempty"`
+	Write      bool   `codec:"w,omitempty"`
+	Quota      int64  `codec:"q,omitempty"`
+	Expires    int64  `codec:"e,omitempty"`
+	Resume     bool   `codec:"r,omitempty"`
+	Kind       uint8  `codec:"k,omitempty"`
+	UploadOnly bool   `codec:"u,omitempty"`
+	Root       []byte `codec:"t,omitempty"`
+	Revision   uint64 `codec:"v,omitempty"`
+	AllowHooks bool   `codec:"a,omitempty"`
+	Salt       []byte `codec:"x,omitempty"`
 }
 
 func toWireShareCmd(c ShareCmd) *wireShareCmd {
@@ -102,7 +101,7 @@ func toWireShareCmd(c ShareCmd) *wireShareCmd {
 		Invitation: putFixed(c.Invitation), Guest: putFixed(c.Guest),
 		Set: uint8(c.Set), Write: c.Write, Quota: c.Quota, Expires: nanos(c.Expires), Resume: c.Resume,
 		Kind: uint8(c.Kind), UploadOnly: c.UploadOnly, Root: putFixed(c.Root), Revision: uint64(c.Revision),
-		AllowHooks: c.AllowHooks, Salt: putFixed(c.Salt), SaltedAfter: putFixed(c.SaltedAfter),
+		AllowHooks: c.AllowHooks, Salt: putFixed(c.Salt),
 	}
 }
 
@@ -112,14 +111,13 @@ func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
 		Write: w.Write, Quota: w.Quota, Expires: fromNanos(w.Expires), Resume: w.Resume,
 		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
 	}
-	var errs [7]error
+	var errs [6]error
 	c.ID, errs[0] = getFixed[ShareID](w.ID)
 	c.Folder, errs[1] = getFixed[id.Folder](w.Folder)
 	c.Invitation, errs[2] = getFixed[id.Digest](w.Invitation)
 	c.Guest, errs[3] = getFixed[id.Node](w.Guest)
 	c.Root, errs[4] = getFixed[entry.ID](w.Root)
 	c.Salt, errs[5] = getFixed[id.Digest](w.Salt)
-	c.SaltedAfter, errs[6] = getFixed[id.Digest](w.SaltedAfter)
 	return c, errors.Join(errs[:]...)
 }
 
@@ -244,6 +242,7 @@ func (t *txn) acceptShare(e logEntry, c ShareCmd) (Outcome, error) {
 		return refused(ReasonKeyTaken), nil
 	}
 	s.Guest = c.Guest
+	s.Salt = c.Salt
 	t.putShare(s)
 	t.set(guestKey(s.Guest), putFixed(s.ID))
 	return s.outcome(Accepted), nil
@@ -324,7 +323,7 @@ func (t *txn) updateShares(update func(*Share)) error {
 
 // suspendSharesOf suspends what a removed member has granted, because it may have been stolen.
 func (t *txn) suspendSharesOf(r NodeRecord) error {
-	return t.updateShares(func(s *Share) {
+	return t.updateSharesOnDeparture(func(s *Share) {
 		if s.GrantedBy(r.ID) {
 			s.Suspended = true
 			s.SuspendedFor = r.Name
@@ -334,7 +333,7 @@ func (t *txn) suspendSharesOf(r NodeRecord) error {
 
 // suspendAllShares is for a recovery, whose history may lack a revocation.
 func (t *txn) suspendAllShares() error {
-	return t.updateShares(func(s *Share) { s.Suspended = true })
+	return t.updateSharesOnDeparture(func(s *Share) { s.Suspended = true })
 }
 
 func (t *txn) revokeSharesOf(f id.Folder) error {
@@ -347,7 +346,7 @@ func (t *txn) revokeSharesOf(f id.Folder) error {
 
 // transferShares keeps a member responsible for its shares when it gets a new key.
 func (t *txn) transferShares(old, newID id.Node) error {
-	return t.updateShares(func(s *Share) {
+	return t.updateSharesOnDeparture(func(s *Share) {
 		if s.CreatedBy == old {
 			s.CreatedBy = newID
 		}

@@ -1,9 +1,6 @@
 package meta
 
 import (
-	"bytes"
-	"encoding/binary"
-	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -17,26 +14,17 @@ func (s Share) Recognition() id.Digest {
 	return id.Sum(slices.Concat([]byte(recognitionDomain), s.ID[:], s.Invitation[:], s.Guest[:], s.Salt[:]))
 }
 
-// Departures returns a digest that changes whenever a key stops being a member's, or zero if none has. Whoever
-// has left may know the Recognition of each share whose SaltedAfter differs from it.
-func (v *View) Departures() (id.Digest, error) {
-	former, err := v.FormerNodes()
-	if err != nil {
-		return id.Digest{}, err
-	}
-	cluster, err := v.Cluster()
-	if err != nil {
-		return id.Digest{}, err
-	}
-	if len(former) == 0 && cluster.Recoveries == 0 {
-		return id.Digest{}, nil
-	}
-	data := binary.BigEndian.AppendUint64(nil, cluster.Recoveries)
-	keys := slices.SortedFunc(maps.Keys(former), func(a, b id.Node) int { return bytes.Compare(a[:], b[:]) })
-	for _, key := range keys {
-		data = append(data, key[:]...)
-	}
-	return id.Sum(data), nil
+// NeedsSalt reports whether the share's Recognition must not be given out, because it has no salt yet or
+// a former member may know it.
+func (s Share) NeedsSalt() bool { return s.Salt.IsZero() || s.StaleSalt }
+
+// updateSharesOnDeparture is updateShares for an entry by which a key stops being a member's. Whoever has that
+// key knows every salt, so they all go stale. Entries of 0.3.0 keep their effect, because it had no salts.
+func (t *txn) updateSharesOnDeparture(update func(*Share)) error {
+	return t.updateShares(func(s *Share) {
+		s.StaleSalt = !s.Salt.IsZero()
+		update(s)
+	})
 }
 
 // saltShare leaves ChangedBy alone, because it grants nothing.
@@ -47,11 +35,13 @@ func (t *txn) saltShare(c ShareCmd) (Outcome, error) {
 		return Outcome{}, err
 	case !ok || s.Revoked:
 		return refused(ReasonShareEnded), nil
-	case s.SaltedAfter == c.SaltedAfter: // Another member was faster, and the guest may have its result.
+	case c.Salt.IsZero():
+		return refused("the salt is missing"), nil
+	case !s.NeedsSalt(): // Another member was faster, and the guest may have its result.
 		return s.outcome(Unchanged), nil
 	}
 	s.Salt = c.Salt
-	s.SaltedAfter = c.SaltedAfter
+	s.StaleSalt = false
 	t.putShare(s)
 	return s.outcome(Accepted), nil
 }

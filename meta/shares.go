@@ -46,9 +46,10 @@ type Share struct {
 	Revoked, Suspended bool
 	// SuspendedFor is the name of the member whose removal suspended the share, or empty if a recovery did.
 	SuspendedFor string
-	// Salt is the part of Recognition that is replaced after a member has left. SaltedAfter is View.Departures
-	// at that time. Both are zero at first.
-	Salt, SaltedAfter id.Digest
+	// Salt is the part of Recognition that is replaced after a member has left. StaleSalt is true until then.
+	// A share that 0.3.0 accepted has no salt at first.
+	Salt      id.Digest
+	StaleSalt bool
 }
 
 // ShareState says whether a share can be used.
@@ -126,7 +127,7 @@ type rowShare struct {
 	Revision     uint64 `codec:"v,omitempty"`
 	AllowHooks   bool   `codec:"h,omitempty"`
 	Salt         []byte `codec:"x,omitempty"`
-	SaltedAfter  []byte `codec:"y,omitempty"`
+	StaleSalt    bool   `codec:"y,omitempty"`
 }
 
 // rowUsage is apart from rowShare so that a guest's save does not wake the watchers of records.
@@ -142,7 +143,7 @@ func (t *txn) putShare(s Share) {
 		CreatedBy: putFixed(s.CreatedBy), ChangedBy: putFixed(s.ChangedBy),
 		Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
 		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: putFixed(s.Root), Revision: uint64(s.Revision),
-		AllowHooks: s.AllowHooks, Salt: putFixed(s.Salt), SaltedAfter: putFixed(s.SaltedAfter),
+		AllowHooks: s.AllowHooks, Salt: putFixed(s.Salt), StaleSalt: s.StaleSalt,
 	}))
 }
 
@@ -156,8 +157,9 @@ func decodeShare(i ShareID, b []byte) (Share, error) {
 		Expires: fromNanos(w.Expires), Created: fromNanos(w.Created),
 		Revoked: w.Revoked, Suspended: w.Suspended, SuspendedFor: w.SuspendedFor,
 		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
+		StaleSalt: w.StaleSalt,
 	}
-	var errs [8]error
+	var errs [7]error
 	s.Folder, errs[0] = getFixed[id.Folder](w.Folder)
 	s.Invitation, errs[1] = getFixed[id.Digest](w.Invitation)
 	s.Guest, errs[2] = getFixed[id.Node](w.Guest)
@@ -165,7 +167,6 @@ func decodeShare(i ShareID, b []byte) (Share, error) {
 	s.ChangedBy, errs[4] = getFixed[id.Node](w.ChangedBy)
 	s.Root, errs[5] = getFixed[entry.ID](w.Root)
 	s.Salt, errs[6] = getFixed[id.Digest](w.Salt)
-	s.SaltedAfter, errs[7] = getFixed[id.Digest](w.SaltedAfter)
 	return s, errors.Join(errs[:]...)
 }
 

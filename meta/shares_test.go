@@ -146,6 +146,42 @@ func TestSharesAreSuspended(t *testing.T) {
 	}
 }
 
+func TestDeparturesMakeSaltsStale(t *testing.T) {
+	t.Parallel()
+	recoverA := func(w *world) {
+		w.must(w.propose(Envelope{Node: nodeA}, RecoverCmd{Recoveries: 1}))
+		w.start(nodeA, 10)
+	}
+	for name, depart := range map[string]func(*world){
+		"removal":  func(w *world) { w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeB}})) },
+		"new key":  func(w *world) { w.must(w.replace(nodeA, nodeB, id.Node{0xbb})) },
+		"recovery": recoverA,
+		"removal of all others": func(w *world) {
+			w.ok(w.m.RemoveOthers(NodeRecord{ID: nodeA, Name: "a"}))
+			recoverA(w)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			salted, unsalted := w.addGuest(nodeA, "x").ID, w.addGuest(nodeA, "y").ID
+			salt := func(n id.Node, b byte) OutcomeKind {
+				return w.do(n, ShareCmd{Op: ShareSalt, ID: salted, Salt: id.Digest{b}}).Kind
+			}
+			w.equal("no salt", salt(nodeB, 0), Refused)
+			w.equal("first salt", salt(nodeB, 1), Accepted)
+			w.equal("needless salt", salt(nodeB, 2), Unchanged)
+			known := w.share(salted).Recognition()
+
+			depart(w)
+			w.equal("needs a salt", w.share(salted).NeedsSalt(), true)
+			w.equal("the secret of a guest that is away", w.share(salted).Recognition(), known)
+			w.equal("mark on a share of 0.3.0", w.share(unsalted).StaleSalt, false)
+			w.equal("new salt", salt(nodeA, 3), Accepted)
+			w.equal("still needs a salt", w.share(salted).NeedsSalt(), false)
+		})
+	}
+}
+
 func TestShareLimit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -56,7 +56,7 @@ func (o owner) grantFor(secret protocol.Secret) (protocol.Grant, error) {
 	s := o.server
 	v := s.opts.Machine.View()
 	defer v.Close()
-	if err := s.CheckMember(v); err != nil {
+	if err := s.checkServing(v); err != nil {
 		return protocol.Grant{}, err
 	}
 	share, ok, err := v.ShareOfInvitation(secret.Hash())
@@ -92,10 +92,12 @@ func (o owner) redeem(ctx context.Context, secret protocol.Secret) (meta.Outcome
 	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
+	// Wait reserves nothing beyond the deadline, so callers that hang up leave no longer a queue than that.
 	if err := s.accepts.Wait(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
-	return s.opts.Proposer.Do(ctx, meta.ShareCmd{Op: meta.ShareAccept, Invitation: secret.Hash(), Guest: o.key})
+	cmd := meta.ShareCmd{Op: meta.ShareAccept, Invitation: secret.Hash(), Guest: o.key, Salt: newSalt()}
+	return s.opts.Proposer.Do(ctx, cmd)
 }
 
 // Read implements protocol.Owner.
@@ -135,14 +137,10 @@ func (s *Server) grantOf(v *meta.View, share meta.Share) (protocol.Grant, error)
 	if err != nil {
 		return protocol.Grant{}, err
 	}
-	recognition, err := recognitionOf(v, share)
-	if err != nil {
-		return protocol.Grant{}, err
-	}
 	return protocol.Grant{
 		Folder: folder.Name, Guest: share.Name, Owner: s.opts.Members.NameInHistory(share.CreatedBy),
 		Write: share.Write, AllowHooks: share.AllowHooks, Expires: share.Expires, Quota: share.Quota, Used: share.Used,
-		Members: s.contacts(protocol.MaxContacts, addrbook.MaxAddresses), Recognition: recognition,
+		Members: s.contacts(protocol.MaxContacts, addrbook.MaxAddresses), Recognition: recognitionOf(share),
 	}, nil
 }
 

@@ -12,12 +12,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// proofRate and proofBurst limit the challenges of all strangers per second. Each reads every share.
-const (
-	proofRate  = 10
-	proofBurst = 32
-)
-
 // errSuperseded keeps guests from being in sync with a cluster that a recovery has left behind.
 var errSuperseded = errors.New("a newer cluster was recovered from this one's bucket")
 
@@ -40,13 +34,12 @@ func (s *Server) watchSupersession(ctx context.Context) {
 
 // prove implements protocol.ServeOptions.Prove. It also answers for a share that has ended, so that the guest
 // can go on to learn that. The answer gives no access.
-func (s *Server) prove(ctx context.Context, caller id.Node, challenge protocol.Proof) (protocol.Proof, error) {
-	if err := s.proofs.Wait(ctx); err != nil {
-		return protocol.Proof{}, err
-	}
+//
+// It has no rate, which strangers could use up to keep guests out. Each call costs them a connection instead.
+func (s *Server) prove(_ context.Context, caller id.Node, challenge protocol.Proof) (protocol.Proof, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	if err := s.CheckMember(v); err != nil {
+	if err := s.checkServing(v); err != nil {
 		return protocol.Proof{}, err
 	}
 	shares, err := v.Shares()
@@ -61,14 +54,18 @@ func (s *Server) prove(ctx context.Context, caller id.Node, challenge protocol.P
 	return protocol.Proof{}, &protocol.Refusal{Code: protocol.UnknownGuest}
 }
 
-// recognitionOf returns the Recognition for a share's grant. It is nil if a former member may know it, which
-// makes the guest forget it.
-func recognitionOf(v *meta.View, share meta.Share) (*protocol.Secret, error) {
-	departures, err := v.Departures()
-	if err != nil || departures != share.SaltedAfter {
-		return nil, err
+// recognitionOf returns the Recognition for a share's grant. It is nil while the share needs a salt, which
+// makes the guest forget the one that it has.
+func recognitionOf(share meta.Share) *protocol.Secret {
+	if share.NeedsSalt() {
+		return nil
 	}
-	return new(protocol.Secret(share.Recognition())), nil
+	return new(protocol.Secret(share.Recognition()))
+}
+
+func newSalt() (salt id.Digest) {
+	rand.Read(salt[:]) // never fails: crypto/rand aborts the process instead
+	return salt
 }
 
 // renewRecognition gives the share of a guest a Recognition that no former member knows. That waits until the
@@ -94,10 +91,7 @@ func (s *Server) saltCommand(key id.Node) (meta.ShareCmd, error) {
 	if err != nil {
 		return meta.ShareCmd{}, err
 	}
-	cmd := meta.ShareCmd{Op: meta.ShareSalt, ID: share.ID}
-	rand.Read(cmd.Salt[:]) // never fails: crypto/rand aborts the process instead
-	cmd.SaltedAfter, err = v.Departures()
-	return cmd, err
+	return meta.ShareCmd{Op: meta.ShareSalt, ID: share.ID, Salt: newSalt()}, nil
 }
 
 // recall implements protocol.ServeOptions.Recall. A cursor has 64 bits of a hash that depends on random IDs,

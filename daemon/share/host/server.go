@@ -66,7 +66,7 @@ type Server struct {
 	recheck chan struct{}
 
 	readers, backlog *semaphore.Weighted // see feed.go
-	accepts, proofs  *rate.Limiter
+	accepts          *rate.Limiter
 	strangerLog      *rate.Limiter
 
 	// mu is held while a view is compared with guests, so that no guest is added from an older view
@@ -85,7 +85,6 @@ func New(o Options) *Server {
 		readers:     semaphore.NewWeighted(maxFeedReaders),
 		backlog:     semaphore.NewWeighted(maxBacklog),
 		accepts:     rate.NewLimiter(acceptRate, acceptBurst),
-		proofs:      rate.NewLimiter(proofRate, proofBurst),
 		strangerLog: rate.NewLimiter(rate.Every(logInterval), logBurst),
 		guests:      make(map[id.Node]*guest),
 	}
@@ -138,13 +137,21 @@ func (s *Server) CheckMember(v *meta.View) error {
 	return nil
 }
 
-// activeShare returns the share of key, or the reason why this machine does not serve it.
-func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
+// checkServing fails if this machine serves no guests at all.
+func (s *Server) checkServing(v *meta.View) error {
 	if err := s.CheckMember(v); err != nil {
-		return meta.Share{}, err
+		return err
 	}
 	if s.opts.Superseded() != "" {
-		return meta.Share{}, errSuperseded
+		return errSuperseded
+	}
+	return nil
+}
+
+// activeShare returns the share of key, or the reason why this machine does not serve it.
+func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
+	if err := s.checkServing(v); err != nil {
+		return meta.Share{}, err
 	}
 	share, ok, err := v.ShareOfGuest(key)
 	if err != nil {

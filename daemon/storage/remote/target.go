@@ -51,6 +51,9 @@ func summarize(v *meta.View) (s summary, err error) {
 	}
 	for _, share := range shares {
 		fmt.Fprintln(records, share.ID, share.Guest, share.Write, share.Quota, share.Expires.Unix(), share.Revoked, share.Suspended)
+		if !share.Salt.IsZero() { // Its guest recognizes a recovered machine only by the newest salt.
+			fmt.Fprintln(records, share.Salt)
+		}
 	}
 	for _, f := range all {
 		head, err := v.Head(f.ID)

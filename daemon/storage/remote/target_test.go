@@ -1,0 +1,56 @@
+package remote
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// A guest recognizes a recovered machine only if the snapshot has its share's salt.
+func TestNewSaltIsWorthASnapshot(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	st, err := store.Open(t.TempDir(), store.Options{Log: slog.New(slog.DiscardHandler)})
+	must(err)
+	defer st.Close()
+	machine, err := meta.NewMachine(st, nil)
+	must(err)
+
+	env := meta.Envelope{Node: id.Node{1}, Session: id.Session{1}}
+	apply := func(sequence id.Sequence, cmd meta.Command) summary {
+		t.Helper()
+		body, err := meta.EncodeCommand(cmd)
+		must(err)
+		env.Sequence = sequence
+		entries, err := meta.LogEntries(env, body, time.Now())
+		must(err)
+		index := machine.AppliedIndex() + 1
+		must(machine.Apply(index, entries[0]))
+		if out, _ := machine.Result(index); out.Kind != meta.Accepted {
+			t.Fatalf("%+v: %+v", cmd, out)
+		}
+		v := machine.View()
+		defer v.Close()
+		s, err := summarize(v)
+		must(err)
+		return s
+	}
+	folder, share, invitation := id.Folder{1}, meta.ShareID{1}, id.Digest{1}
+	apply(0, meta.ClusterCmd{ID: id.Cluster{1}, First: meta.NodeRecord{ID: env.Node, Name: "a"}})
+	apply(0, meta.Session{})
+	apply(1, meta.FolderCmd{Op: meta.FolderCreate, ID: folder, Name: "docs"})
+	apply(2, meta.ShareCmd{Op: meta.ShareAdd, ID: share, Folder: folder, Name: "friend", Invitation: invitation})
+	before := apply(3, meta.ShareCmd{Op: meta.ShareAccept, Invitation: invitation, Guest: id.Node{2}})
+	if apply(4, meta.ShareCmd{Op: meta.ShareSalt, ID: share, Salt: id.Digest{7}}) == before {
+		t.Error("the salt does not change the summary")
+	}
+}
