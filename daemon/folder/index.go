@@ -83,9 +83,15 @@ func (x watcherIndex) Live(paths []id.Path) (map[id.Path]vfs.Stat, error) {
 		if err != nil {
 			return nil, err
 		}
-		if head.Entry.Kind != entry.Absent && x.only.Load().Includes(p, head.Entry.Kind == entry.Dir) {
-			live[p] = workspace.StatOf(head.Entry)
+		if head.Entry.Kind == entry.Absent || !x.only.Load().Includes(p, head.Entry.Kind == entry.Dir) {
+			continue
 		}
+		st := workspace.StatOf(head.Entry)
+		if x.ws.Guest {
+			// No ignored file may resemble the owner's. It would be read, and the owner could then ask for it.
+			st.Size = -1
+		}
+		live[p] = st
 	}
 	return live, nil
 }

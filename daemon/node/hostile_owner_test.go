@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/network/transport"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -41,6 +42,8 @@ func TestHostileOwner(t *testing.T) {
 		"rename a directory":     func(o *trap) { o.publish(renamed(o.app, "exposed")) },
 		"delete everything":      func(o *trap) { o.publish(buried(o.rules), buried(o.app), buried(o.dir)) },
 		"adopt ignored files":    (*trap).adoptIgnoredFiles,
+		"want lookalikes":        (*trap).wantLookalikes,
+		"want while joining":     (*trap).wantWhileJoining,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -69,6 +72,7 @@ type trap struct {
 
 	mu        sync.Mutex // guards the fields below
 	revisions [][]protocol.Version
+	wanted    []protocol.Item // sent at the start of each feed
 	content   map[entry.VersionID]string
 	served    map[entry.VersionID]bool
 	changed   chan struct{} // closed by the next revision
@@ -80,8 +84,12 @@ func newTrap(t *testing.T, trusted bool) *trap {
 		t: t, guest: g, secret: canaries{}, shared: canaries{}, private: make(map[string]string),
 		content: make(map[entry.VersionID]string), served: make(map[entry.VersionID]bool), changed: make(chan struct{}),
 	}
+	supply := func(_ context.Context, _ id.Node, _ protocol.VersionRef, content io.Reader) error {
+		_, err := io.Copy(io.Discard, content)
+		return err
+	}
 	server := listenForGuests(t, func(l net.Listener) {
-		_ = protocol.Serve(t.Context(), l, func(id.Node) protocol.Owner { return o }, protocol.ServeOptions{})
+		_ = protocol.Serve(t.Context(), l, func(id.Node) protocol.Owner { return o }, protocol.ServeOptions{Supply: supply})
 	})
 	key, err := transport.NewIdentity()
 	g.must(nil, err)
@@ -112,7 +120,9 @@ func (o *trap) Accept(context.Context, protocol.Secret) (protocol.Grant, error) 
 }
 
 func (o *trap) Follow(ctx context.Context, after protocol.Cursor, emit func(protocol.Item) error) error {
-	items := []protocol.Item{{Grant: new(o.grant())}}
+	o.mu.Lock()
+	items := append([]protocol.Item{{Grant: new(o.grant())}}, o.wanted...)
+	o.mu.Unlock()
 	for {
 		o.mu.Lock()
 		changed := o.changed
@@ -358,4 +368,43 @@ func (o *trap) adoptIgnoredFiles() {
 	o.publish(bait, guess)
 	o.exchange()
 	o.publish(renamed(bait, "id.txt"), renamed(guess, "env.txt"))
+}
+
+// want makes the following feeds ask for content by its hash.
+func (o *trap) want(content string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	wanted := protocol.Wanted{Size: int64(len(content)), Hash: id.Sum([]byte(content))}
+	o.wanted = append(o.wanted, protocol.Item{Wanted: &wanted})
+}
+
+// baitFor returns a version with the path, size and time of an ignored file, and wants that file's content.
+func (o *trap) baitFor(name string) protocol.Version {
+	path := "d/app/" + name
+	info, err := os.Stat(filepath.Join(o.guest.root, path))
+	o.guest.must(nil, err)
+	bait := o.newFile(o.app.Entry, name, strings.Repeat("x", len(o.private[path])))
+	bait.Value.ModTime.Seconds = info.ModTime().Unix()
+	o.want(o.private[path])
+	return bait
+}
+
+// wantLookalikes tries to have a scan read an ignored file.
+func (o *trap) wantLookalikes() {
+	o.publish(o.baitFor("id.key"))
+	o.exchange()
+	o.guest.restart()
+}
+
+// wantWhileJoining tries to have a new share of the same directory adopt an ignored file.
+func (o *trap) wantWhileJoining() {
+	old := o.guest
+	old.stop()
+	secret := o.private["d/app/id.key"]
+	o.want(secret)
+	o.publish(liveVersion(fileValue(o.app.Entry, "id.key", secret)))
+	old.must(nil, os.Remove(folder.MarkerPath(old.root)))
+	o.guest = newGuestFixture(o.t)
+	o.guest.root = old.root
+	o.guest.join(protocol.Token{Folder: "docs", Write: true, Members: []protocol.Contact{o.tap.Contact}}.String())
 }
