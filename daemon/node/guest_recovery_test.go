@@ -229,6 +229,24 @@ func TestGuestSuppliesLostContentBeforeItIsRolledBack(t *testing.T) {
 	}
 }
 
+func TestReaderSaysThatTheOwnerHasNoRoomForLostContent(t *testing.T) {
+	t.Parallel()
+	owner, g := loseContent(t, false)
+	owner.setShare(api.ShareSetRequest{Resume: true})
+	configure := func(reserve string) {
+		putFile(t, string(owner.n.home), "config.toml", "free_space_reserve = \""+reserve+"\"\n")
+	}
+	owner.whileStopped(func() { configure("900000 GiB") })
+	g.start()
+	if g.await(reason.OwnerOutOfSpace).Folders[0].InSync {
+		t.Error("the guest is in sync, although the owner lacks its content")
+	}
+
+	owner.whileStopped(func() { configure("1 MiB") })
+	g.wait()
+	owner.wantStored()
+}
+
 func TestNewInvitationSuppliesLostContent(t *testing.T) {
 	t.Parallel()
 	owner, old := loseContent(t, true)

@@ -233,6 +233,8 @@ func (l *Link) conclude(failure error) error {
 		refused = protocol.Invalid
 	case errors.Is(failure, errNoRoom):
 		cause = reason.NoRoomForShare
+	case errors.Is(failure, transfer.ErrNoSpace):
+		cause = reason.OwnerOutOfSpace
 	case errors.Is(failure, protocol.ErrIncompatible):
 		cause = reason.OwnerIncompatible
 	case errors.Is(failure, protocol.ErrUnavailable):

@@ -47,13 +47,14 @@ func (s supplier) supply(ctx context.Context, wanted protocol.Wanted) error {
 	unpaused, cancel := o.Pauses.UntilPaused(ctx, folder)
 	defer cancel()
 	err := o.Uploader.Supply(unpaused, s.Client, wanted)
-	o.Share.setOwnerFull(isRefusal(err, protocol.NoSpace))
 	refusal, refused := errors.AsType[*protocol.Refusal](err)
 	switch {
 	case !refused, concernsShare(refusal.Code):
 		return err
 	case refusal.Code == protocol.NotVisible: // It has been pruned or purged since.
 		return nil
+	case refusal.Code == protocol.NoSpace:
+		return fmt.Errorf("%w: %w", protocol.ErrUnavailable, transfer.ErrNoSpace)
 	case refusal.Code == transfer.ContentGone:
 		// The store forgets a file that has changed. One that has moved is back once the engine has seen that.
 		if o.Uploader.Has(ctx, wanted) {
