@@ -89,7 +89,8 @@ func newTrap(t *testing.T, trusted bool) *trap {
 		return err
 	}
 	server := listenForGuests(t, func(l net.Listener) {
-		_ = protocol.Serve(t.Context(), l, func(id.Node) protocol.Owner { return o }, protocol.ServeOptions{Supply: supply})
+		options := protocol.ServeOptions{Supply: supply}
+		_ = protocol.Serve(t.Context(), l, func(id.Node) protocol.Owner { return o }, options)
 	})
 	key, err := transport.NewIdentity()
 	g.must(nil, err)
