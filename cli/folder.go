@@ -66,7 +66,7 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	if removed {
 		return runFolderLsRemoved(ctx, a, svc)
 	}
-	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{})
+	list, err := api.OpFolders.Call(ctx, svc, api.FoldersRequest{Pending: true})
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,9 @@ func runFolderLs(ctx context.Context, a *app, removed bool) error {
 	t.right = map[int]bool{2: true, 3: true, 4: true}
 	for _, f := range list {
 		state, path := string(f.State), printable(f.Path)
-		if !f.Subscribed {
+		if f.State == api.StatePending {
+			path += "  (" + oneLine(f.Notice) + ")"
+		} else if !f.Subscribed {
 			state, path = "-", "(not on this machine)"
 		}
 		if m := f.Settings["mode"]; m != "" && m != "both" {

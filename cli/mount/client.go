@@ -46,6 +46,7 @@ var errnos = map[reason.Code]syscall.Errno{
 	reason.DriveIgnored:      syscall.EPERM,
 	reason.DriveNoSpace:      syscall.ENOSPC,
 	reason.DriveUnavailable:  syscall.EIO,
+	reason.DrivePaused:       syscall.EIO,
 	reason.DrivePurged:       syscall.EIO,
 }
 
@@ -170,7 +171,7 @@ func isAnswer(err error) bool {
 // failureReason describes a failure that concerns path.
 func failureReason(path string, err error) *reason.Reason {
 	if code := api.DriveCode(err); code != "" {
-		return &reason.Reason{Code: code, Path: path}
+		return &reason.Reason{Code: code, Path: path, Cause: api.AsError(err).Cause.Cause}
 	}
 	if isDiskFull(err) {
 		return &reason.Reason{Code: reason.DriveNoSpace, Path: path}
@@ -200,7 +201,8 @@ func (c *client) answered(path string, err error) {
 	c.mu.Lock()
 	c.failingSince = time.Time{}
 	code := api.DriveCode(err)
-	isProblem := code == reason.DriveUnavailable || code == reason.DriveNoSpace || code == reason.DrivePurged
+	unavailable := code == reason.DriveUnavailable || code == reason.DrivePaused
+	isProblem := unavailable || code == reason.DriveNoSpace || code == reason.DrivePurged
 	if !isProblem && c.hasPassed(path) {
 		c.problem = nil
 		c.announce(cmp.Or(c.pinned, c.unsaved))

@@ -169,6 +169,21 @@ func TestEditFailsAtOnceWithoutTheContent(t *testing.T) {
 	m.wantSynced(map[string]string{"note": "old"})
 }
 
+func TestMountNamesThePauseThatFailsARead(t *testing.T) {
+	m := newMounted(t)
+	m.writeElsewhere("note", "old")
+	m.onCalls(api.OpDriveRead.Operation, func(func() error) error {
+		return reason.Because(reason.DrivePaused, &reason.Reason{Code: reason.SourcesPaused, Nodes: []string{"a"}})
+	})
+	file := m.open("note", os.O_RDONLY)
+	_, err := file.Read(make([]byte, 1))
+	m.wantError(err, syscall.EIO)
+	m.must(file.Close())
+	if problem := m.problem.Load(); !problem.Is(reason.DrivePaused) || !problem.Cause.Is(reason.SourcesPaused) {
+		t.Errorf("the mount reports %q", problem)
+	}
+}
+
 // The spool is what the user finds if the mount is killed.
 func TestSpoolHasTheWholeFile(t *testing.T) {
 	m := newMounted(t)

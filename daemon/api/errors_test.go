@@ -44,8 +44,8 @@ func TestAsError(t *testing.T) {
 		"cause": {
 			err:  reason.Because(reason.CommitUnconfirmed, noQuorum).WithDetail("no tag was set"),
 			code: api.CodeNoQuorum, message: "tag: too few machines are online",
-			hint: "no tag was set; see `lockstep node ls`; to add to history again, switch on or reconnect \"b\"; " +
-				"if the missing machines are gone for good, `lockstep recover` on a remaining one carries on",
+			hint: "no tag was set; see `lockstep node ls`; switch on or reconnect \"b\"; " +
+				"if it is gone for good, run `lockstep recover` to carry on without it",
 			cause: noQuorum,
 		},
 		"cause with its advice": {

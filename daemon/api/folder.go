@@ -48,7 +48,10 @@ type FolderAddResult struct {
 }
 
 // FoldersRequest asks for a list of folders.
-type FoldersRequest struct{}
+type FoldersRequest struct {
+	// Pending includes the folders that were added on this node but have not started yet.
+	Pending bool `json:"pending,omitempty"`
+}
 
 // Folder summarizes a folder of the cluster.
 type Folder struct {
@@ -65,6 +68,10 @@ type Folder struct {
 	Settings map[string]string `json:"settings"`
 	// Share is as in FolderStatus.
 	Share *AcceptedShare `json:"share,omitempty"`
+	// Cause says why a folder in StatePending waits, and Notice puts that into words. Such a folder has a Path,
+	// but is not Subscribed yet. It has no ID unless the cluster has a folder of that name.
+	Cause  *reason.Reason `json:"cause,omitempty"`
+	Notice string         `json:"notice,omitempty"`
 }
 
 // FolderRemoveRequest removes a folder from this node, or from the whole cluster.

@@ -151,6 +151,7 @@ const (
 	StatePaused   FolderState = "paused"
 	StateOffline  FolderState = "offline" // no quorum: see FolderStatus.Tentative
 	StateHalted   FolderState = "halted"  // see FolderStatus.Cause
+	StatePending  FolderState = "pending" // only in a Folder: see its Cause
 )
 
 // FolderStatus describes a folder that this node syncs.

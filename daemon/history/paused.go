@@ -4,6 +4,9 @@ import (
 	"errors"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/network/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // namePausedFolder makes the advice to resume a paused folder name it. It returns other errors unchanged.
@@ -12,4 +15,22 @@ func namePausedFolder(err error, name string) error {
 		return failure.WithFolder(name)
 	}
 	return err
+}
+
+// PauseOf returns the pause that may keep content of folder f from this node: a reason.Paused for its own, or a
+// reason.SourcesPaused for those of online members. It returns nil if there is none.
+func PauseOf(members *cluster.Members, network *peers.Peers, f id.Folder) *reason.Reason {
+	if network.Paused(f) {
+		return reason.New(reason.Paused)
+	}
+	var paused []string
+	for _, m := range members.Nodes() {
+		if network.Online(m) && network.PausedOn(m, f) {
+			paused = append(paused, members.Name(m))
+		}
+	}
+	if len(paused) == 0 {
+		return nil
+	}
+	return &reason.Reason{Code: reason.SourcesPaused, Nodes: paused}
 }

@@ -75,19 +75,14 @@ func (s liveSource) freshness(ctx context.Context, linearizable bool) (api.Fresh
 
 // unavailable returns an error whose code says where the content may be.
 func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err error) error {
-	if s.peers.Paused(f.ID) {
+	pause := PauseOf(s.members, s.peers, f.ID)
+	if pause.Is(reason.Paused) {
 		const text = "the content is not on this machine, which downloads nothing while %q is paused"
 		return reason.Errorf(reason.FolderPaused, text, f.Name).WithFolder(f.Name)
 	}
-	var paused []string
-	for _, m := range s.members.Nodes() {
-		if s.peers.Online(m) && s.peers.PausedOn(m, f.ID) {
-			paused = append(paused, s.members.Name(m))
-		}
-	}
-	if len(paused) > 0 {
+	if pause != nil {
 		const text = "the content is not on this machine, and a machine that may have it has paused %q"
-		return reason.Errorf(reason.ContentOnPausedMachine, text, f.Name).WithFolder(f.Name).WithNodes(paused...)
+		return reason.Errorf(reason.ContentOnPausedMachine, text, f.Name).WithFolder(f.Name).WithNodes(pause.Nodes...)
 	}
 	if f.IsMirror() {
 		return reason.Errorf(reason.ContentAtOwner, "the content is not on this machine, and the owner did not supply it").WithFolder(f.Name)

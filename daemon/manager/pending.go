@@ -25,6 +25,50 @@ import (
 // quorum. A folder leaves the list only after its engine is registered, so call this before Engines.
 func (m *Manager) Pending() ([]mappings.Pending, error) { return mappings.LoadPending(m.opts.Home) }
 
+// PendingReason says why p has not started yet.
+func PendingReason(p mappings.Pending) *reason.Reason {
+	if p.AwaitsQuorum {
+		return &reason.Reason{Code: reason.FolderAwaitsQuorum, Folder: p.Name}
+	}
+	if p.Error != "" {
+		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
+	}
+	return &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
+}
+
+// withPending adds the pending folders to a list of the cluster's folders.
+func withPending(list []api.Folder, pending []mappings.Pending) []api.Folder {
+	for _, p := range pending {
+		i := slices.IndexFunc(list, func(f api.Folder) bool { return f.Name == p.Name })
+		if i >= 0 && list[i].Path == p.Root {
+			continue // It has just started.
+		}
+		if i < 0 || list[i].Subscribed {
+			i = len(list)
+			list = append(list, api.Folder{Name: p.Name, Settings: map[string]string{}})
+		}
+		f := &list[i]
+		f.Path = p.Root
+		f.State = api.StatePending
+		f.Cause = PendingReason(p)
+		f.Notice = api.Message(f.Cause)
+	}
+	return list
+}
+
+// explainMissing returns missing, an error that denies a folder, unless a pending folder has the given name or
+// contains the given path. Either may be empty.
+func (m *Manager) explainMissing(missing error, name, path string) error {
+	all, _ := m.Pending() // an unreadable list stops the node
+	for _, p := range all {
+		containsPath := path != "" && (within(path, p.Root) || within(resolveParent(path), p.Root))
+		if p.Name == name || containsPath {
+			return reason.Errorf(reason.UnknownFolder, "folder %q has not started syncing yet", p.Name)
+		}
+	}
+	return missing
+}
+
 // pendingStates returns the heartbeat entries of the pending folders that the cluster has.
 func (m *Manager) pendingStates() (out []peers.FolderState) {
 	all, _ := m.Pending() // an unreadable list stops the node

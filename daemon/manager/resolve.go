@@ -19,6 +19,7 @@ func (m *Manager) ByName(name string) (meta.Folder, error) {
 	rec, ok, err := m.lookup(name)
 	if err == nil && !ok {
 		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q", name)
+		err = m.explainMissing(err, name, "")
 	}
 	return rec, err
 }
@@ -78,13 +79,15 @@ func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, e
 			return rec, m.Engine(rec.ID), p, err
 		}
 		if t.Local == "" {
-			return rec, nil, "", reason.Errorf(reason.FolderOrFileName, "there is no folder %q", t.Folder).
+			err := reason.Errorf(reason.FolderOrFileName, "there is no folder %q", t.Folder).
 				WithFolder(t.Folder).WithPath(string(t.Rel))
+			return rec, nil, "", m.explainMissing(err, t.Folder, "")
 		}
 	}
 	f, e, p, err := m.localTarget(string(t.Local))
 	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
 		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local))
+		err = m.explainMissing(err, t.Folder, "")
 	}
 	return f, e, p, err
 }
@@ -107,7 +110,8 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			return rec, e, q, err
 		}
 	}
-	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
+	err := reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
+	return meta.Folder{}, nil, "", m.explainMissing(err, "", path)
 }
 
 // PathIn returns the path that the absolute path has within the folder at root. It reports false if

@@ -57,8 +57,12 @@ func NewService(m *Manager, opts ServiceOptions) *Service {
 }
 
 // Folders lists the cluster's folders, sorted by name.
-func (s *Service) Folders(ctx context.Context, _ api.FoldersRequest) ([]api.Folder, error) {
+func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Folder, error) {
 	s.manager.WaitKnown(ctx)
+	pending, err := s.manager.Pending()
+	if err != nil {
+		return nil, err
+	}
 	v := s.machine.View()
 	defer v.Close()
 	recs, err := v.Folders()
@@ -98,6 +102,9 @@ func (s *Service) Folders(ctx context.Context, _ api.FoldersRequest) ([]api.Fold
 			f.Settings[k.Key] = k.Value
 		}
 		out = append(out, f)
+	}
+	if req.Pending {
+		out = withPending(out, pending)
 	}
 	slices.SortFunc(out, func(a, b api.Folder) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil

@@ -4,8 +4,10 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // wireDrive creates the virtual filesystem behind mounts, WebDAV and links.
@@ -17,6 +19,9 @@ func (n *node) wireDrive() {
 	n.reader = drive.NewReader(drive.ReaderOptions{
 		Machine: n.machine, Chunks: n.chunks, Cache: n.readCache, Folder: n.folders.ByName,
 		Puller: history.NewPuller(n.members, n.quorum, n.peers),
+		Pause: func(f id.Folder) *reason.Reason {
+			return history.PauseOf(n.members, n.peers, f).InFolder(n.folders.Name(f))
+		},
 	})
 	n.writer = drive.NewWriter(drive.WriterOptions{
 		Trees: n.trees, Machine: n.machine, Local: n.local, Chunks: n.chunks, Proposer: n.proposer, ReadTo: n.reader.ReadTo,

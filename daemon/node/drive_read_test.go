@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"io"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -63,6 +64,13 @@ func TestReadCacheOfAMember(t *testing.T) {
 	if err != nil || space.ReadCache == 0 || space.ReadCache > 1<<20 {
 		t.Errorf("the cache takes %d bytes: %v", space.ReadCache, err)
 	}
+
+	x.must(api.OpFolderPause.Call(x.ctx, x.stayer, api.FolderPauseRequest{Name: "docs", Paused: true}))
+	waitUntil(t, "a read that names the pause", func() bool {
+		err := read(note, 0, nil)
+		return api.DriveCode(err) == reason.DrivePaused && strings.Contains(api.ErrorText(err), "folder resume docs")
+	})
+	x.must(api.OpFolderPause.Call(x.ctx, x.stayer, api.FolderPauseRequest{Name: "docs"}))
 
 	stopSource()
 	x.stopLeaver()

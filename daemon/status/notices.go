@@ -184,19 +184,9 @@ func (n *Notices) rejoin() []*reason.Reason {
 func (n *Notices) pendingFolders() (out []*reason.Reason) {
 	all, _ := mappings.LoadPending(n.Home) // an unreadable list stops the node
 	for _, p := range all {
-		out = append(out, pendingReason(p))
+		out = append(out, manager.PendingReason(p))
 	}
 	return out
-}
-
-func pendingReason(p mappings.Pending) *reason.Reason {
-	if p.AwaitsQuorum {
-		return &reason.Reason{Code: reason.FolderAwaitsQuorum, Folder: p.Name}
-	}
-	if p.Error != "" {
-		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
-	}
-	return &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
 }
 
 // refusedMountSaves names the folders that this node does not sync, and whose queued saves the cluster refuses.

@@ -94,8 +94,10 @@ func (c *ClusterReporter) replication(f id.Folder, folder string, r meta.Replica
 		switch {
 		case k.Writer != self && !c.connected(k.Writer):
 			return reason.KeepersOffline
+		case c.Peers.PausedOn(k.Writer, f):
+			return reason.KeepersPaused
 		case c.Keepers.Suspended(k.Writer, f):
-			return reason.KeepersSuspended
+			return reason.KeepersHalted
 		case k.ID == self && failure != nil:
 			return reason.KeeperFailed
 		}

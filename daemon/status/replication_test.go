@@ -12,7 +12,7 @@ import (
 func TestDescribeReplication(t *testing.T) {
 	a, b, offline := id.Node{'a'}, id.Node{'b'}, id.Node{'x'}
 	paused := id.Node{'p'}
-	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline, paused: reason.KeepersSuspended}
+	obstacles := map[id.Node]reason.Code{offline: reason.KeepersOffline, paused: reason.KeepersPaused}
 	const short = "history from revision 4 on has 1 of 2 confirmed copies; "
 	for _, c := range []struct {
 		name   string
@@ -28,7 +28,7 @@ func TestDescribeReplication(t *testing.T) {
 			"missing versions", meta.Keeper{ID: b, Writer: b, Active: true, Watermark: 5, Missing: []meta.Span{meta.SpanOf(3, 4)}},
 			short + `"b" could not obtain some versions`,
 		},
-		{"paused", meta.Keeper{ID: paused, Writer: paused, Active: true, Watermark: 3}, short + `history is not copied while the folder is paused or halted on "p"`},
+		{"paused", meta.Keeper{ID: paused, Writer: paused, Active: true, Watermark: 3}, short + `history is not copied while the folder is paused on "p"`},
 		{
 			"gone", meta.Keeper{ID: offline, Writer: offline, Active: true, Watermark: 5, Gone: true},
 			`history from revision 1 on has 1 of 2 confirmed copies; "x" has been unavailable for three days, so its copy of history does not count`,

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -168,14 +169,14 @@ func (w *Waiter) waitMerged(ctx context.Context, req api.WaitRequest) error {
 		}
 		for _, p := range all {
 			if p.Error != "" {
-				return api.NewError(pendingReason(p))
+				return api.NewError(manager.PendingReason(p))
 			}
 			if p.AwaitsQuorum && !waitsForQuorum {
-				return waitFailed(p.Name, pendingReason(p))
+				return waitFailed(p.Name, manager.PendingReason(p))
 			}
 		}
 		if err := ctxutil.Sleep(ctx, peerPollInterval); errors.Is(err, context.DeadlineExceeded) {
-			return waitTimedOut(all[0].Name, pendingReason(all[0]))
+			return waitTimedOut(all[0].Name, manager.PendingReason(all[0]))
 		} else if err != nil {
 			return err
 		}

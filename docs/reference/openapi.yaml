@@ -854,6 +854,8 @@ components:
           format: int64
           minimum: 0
           type: integer
+        cause:
+          $ref: "#/components/schemas/Reason"
         files:
           format: int64
           minimum: 0
@@ -865,6 +867,8 @@ components:
         id:
           type: string
         name:
+          type: string
+        notice:
           type: string
         path:
           type: string
@@ -1511,6 +1515,9 @@ components:
       type: object
     FoldersRequest:
       additionalProperties: false
+      properties:
+        pending:
+          type: boolean
       type: object
     ForgetIgnoredRequest:
       additionalProperties: false

@@ -23,6 +23,8 @@ const (
 	DriveSavesUncopied Code = "drive_saves_uncopied"
 	// DriveUnavailable means that content is neither on this machine nor reachable.
 	DriveUnavailable Code = "drive_unavailable"
+	// DrivePaused replaces DriveUnavailable if a pause is in the way. Its Cause is a Paused or a SourcesPaused.
+	DrivePaused Code = "drive_paused"
 	// DrivePurged means that a version has been purged since it was opened.
 	DrivePurged Code = "drive_purged"
 )

@@ -2,9 +2,6 @@ package render
 
 import "github.com/lockstep-sync/lockstep/daemon/api/reason"
 
-// recoverHint follows the names of the machines that a quorum needs.
-const recoverHint = "if the missing machines are gone for good, `lockstep recover` on a remaining one carries on"
-
 // clusterMessages describes the state of this node, the other nodes and the quorum.
 var clusterMessages = table{
 	reason.ClusterSuperseded: {
@@ -95,12 +92,12 @@ var clusterMessages = table{
 		hint: "machines that reach each other keep syncing, and their saves are added to history when enough are back",
 	},
 	reason.StartVoters: {
-		text: "to add to history again, switch on or reconnect {nodes:all}",
-		hint: recoverHint,
+		text: "to add to history again, {voters:start}",
+		hint: "{voters:gone}",
 	},
 	reason.StartSomeVoters: {
-		text: "to add to history again, switch on or reconnect any {count} of {nodes:all}",
-		hint: recoverHint,
+		text: "to add to history again, {voters:start}",
+		hint: "{voters:gone}",
 	},
 	reason.HeadUnknown: {text: "this machine cannot check for newer revisions because {cause}"},
 	reason.NoLeader:    {text: "this machine cannot reach the rest of the cluster"},

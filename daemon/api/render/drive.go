@@ -30,6 +30,7 @@ var driveMessages = table{
 		text: "changes made through a mount of {folder} are only on this machine, because the cluster refuses them: {detail}",
 		hint: "they are kept and sent again; if the folder was removed, restore it",
 	},
+	reason.DrivePaused: {text: "{path} cannot be read: {cause}", hint: "{cause:hint}"},
 	reason.DrivePurged: {text: "the content of {path} was purged"},
 	reason.DriveUnavailable: {
 		text: "{path} cannot be read, because no machine that has it can be reached",

@@ -171,7 +171,7 @@ var folderFailures = table{
 var clusterFailures = table{
 	reason.InvalidAddress:  {hint: "for example, nas.example.com:7417 or [2001:db8::1]:7417"},
 	reason.JoinUnconfirmed: {hint: "to finish, run the same command or `lockstep daemon` before the token expires"},
-	reason.JoinUnavailable: {hint: "nothing was changed and the token is still valid; try again when more machines are online"},
+	reason.JoinUnavailable: {hint: "nothing was changed and the token is still valid", retry: true},
 	reason.JoinUndecided: {
 		hint: "this machine will be admitted when enough machines are online, unless the token expires first; " +
 			"to finish, run the same command again with the same home directory ({path:plain})",
@@ -225,7 +225,7 @@ var clusterFailures = table{
 	reason.TokenMalformed:     {hint: "copy the whole token that `lockstep invite` printed"},
 	reason.TokenIsForShare:    {hint: "accept it with `lockstep share accept TOKEN PATH`"},
 	reason.NoLongerMember:     {hint: "your files are untouched, but changes made here are no longer synced"},
-	reason.CommitNotProposed:  {hint: "nothing was changed; try again when enough machines are online"},
+	reason.CommitNotProposed:  {hint: "nothing was changed", retry: true},
 	reason.CommitUnconfirmed:  {hint: "{detail:plain}; see `lockstep node ls`"},
 	reason.NodeRepairing:      {hint: "see `lockstep status` for progress"},
 	reason.NodeStopped:        {hint: "see `lockstep status` for progress"},

@@ -13,6 +13,8 @@ type message struct {
 	text string // empty for the code of a reason.Error, which brings its own
 	one  string // singular form of text, if it differs
 	hint string // what the user can do or expect next
+	// retry makes the advice for an error end with trying again once enough machines are online.
+	retry bool
 }
 
 // table holds the wording of some codes.

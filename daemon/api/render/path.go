@@ -124,7 +124,7 @@ var pathMessages = table{
 	reason.EditedOnBothSides:       {text: "it was changed on more than one machine, so it stays as it is on each until enough machines are back"},
 	reason.ByFormerMachine:         {text: "it was changed by a machine that has been removed or replaced, so it stays as it is until enough machines are back"},
 	reason.InGitDirectory:          {text: "another machine has changed this Git directory, which is updated when enough machines are back"},
-	reason.InGitWorkTree:           {text: "another machine has made a Git commit or switched branches, so the repository and any working files that have not arrived yet are updated when enough machines are back"},
+	reason.InGitWorkTree:           {text: gitWorkTreeWaits},
 	reason.AwaitingPull:            {text: "it is about to be updated"},
 	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},
 	reason.DirectoryNotEmpty:       {text: "the directory is not empty"},
@@ -172,3 +172,7 @@ var pathMessages = table{
 	reason.PathBlocked:   {text: "blocked: {cause}"},
 	reason.Elapsed:       {text: "this started {seconds} ago"},
 }
+
+// gitWorkTreeWaits is shown both on the machine that ran Git and on the others.
+const gitWorkTreeWaits = "a Git commit or branch switch was made on one machine, so the repository and any " +
+	"working files that have not synced yet wait until enough machines are back"

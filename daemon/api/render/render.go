@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,13 +25,9 @@ import (
 func Text(reasons ...*reason.Reason) string {
 	var clauses []string
 	for _, r := range reasons {
-		for _, s := range []string{Message(r), Hint(r)} {
-			if s != "" {
-				clauses = append(clauses, s)
-			}
-		}
+		clauses = append(clauses, Message(r), Hint(r))
 	}
-	return strings.Join(clauses, "; ")
+	return joinClauses(clauses...)
 }
 
 // Message describes r without suggesting what to do. It returns "" for nil, and
@@ -70,17 +67,56 @@ func Hint(r *reason.Reason) string {
 // Advice returns the advice for e. Unlike Hint, it does not fall back on the
 // advice for the cause. If e is due to missing voters, it ends with how to do without them.
 func Advice(e *reason.Error) string {
-	advice := expand(messages[e.Reason.Code].hint, &e.Reason)
-	return WithVoters(advice, e.Reason.MissingVoters())
+	m := messages[e.Reason.Code]
+	advice := expand(m.hint, &e.Reason)
+	voters := e.Reason.MissingVoters()
+	if voters == nil {
+		if m.retry {
+			advice += "; try again when enough machines are online"
+		}
+		return advice
+	}
+	start := startVoters(voters)
+	if m.retry {
+		start += " and try again"
+	}
+	where := ""
+	if isAboutAdmission(&e.Reason) { // Only a member can recover the cluster.
+		where = " on a remaining machine"
+	}
+	return joinClauses(advice, start, recoverWithout(voters, where))
 }
 
-// WithVoters adds to advice which machines to switch on, and what to do if they are gone. Every refusal
-// for lack of a quorum ends like this. voters is a result of summary.VotersNeeded, and may be nil.
+func isAboutAdmission(r *reason.Reason) bool {
+	return r.Is(reason.JoinUnavailable) || r.Is(reason.JoinUndecided) || r.Cause.Is(reason.CopyNotAdmitted)
+}
+
+// WithVoters adds to advice which machines to switch on, and what to do if they are gone. voters is a result
+// of summary.VotersNeeded other than nil.
 func WithVoters(advice string, voters *reason.Reason) string {
-	if advice == "" || voters == nil {
-		return advice + Text(voters)
+	return joinClauses(advice, startVoters(voters), recoverWithout(voters, ""))
+}
+
+func startVoters(voters *reason.Reason) string {
+	switch {
+	case voters.Code == reason.StartVoters:
+		return expand("switch on or reconnect {nodes:all}", voters)
+	case voters.Count == 1:
+		return expand("switch on or reconnect {nodes:any}", voters)
 	}
-	return advice + "; " + Text(voters)
+	return expand("switch on or reconnect any {count} of {nodes:all}", voters)
+}
+
+func recoverWithout(voters *reason.Reason, where string) string {
+	if len(voters.Nodes) == 1 {
+		return "if it is gone for good, run `lockstep recover`" + where + " to carry on without it"
+	}
+	return "if they are gone for good, run `lockstep recover`" + where + " to carry on without them"
+}
+
+// joinClauses separates the clauses that are not empty with semicolons.
+func joinClauses(clauses ...string) string {
+	return strings.Join(slices.DeleteFunc(clauses, func(s string) bool { return s == "" }), "; ")
 }
 
 var placeholder = regexp.MustCompile(`\{[\w:]+\}`)
@@ -142,6 +178,15 @@ func expand(template string, r *reason.Reason) string {
 			return r.Detail
 		case "{cause}":
 			return Message(r.Cause)
+		case "{cause:it}": // for a message that has named the folder already
+			if rest, ok := strings.CutPrefix(Message(r.Cause), "folder "+strconv.Quote(r.Folder)+" "); ok {
+				return "it " + rest
+			}
+			return Message(r.Cause)
+		case "{voters:start}":
+			return startVoters(r)
+		case "{voters:gone}":
+			return recoverWithout(r, "")
 		case "{cause:hint}":
 			return Hint(r.Cause)
 		}

@@ -88,3 +88,24 @@ func TestText(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceWithoutQuorum(t *testing.T) {
+	one := &reason.Reason{Code: reason.StartVoters, Nodes: []string{"a"}, Count: 1}
+	either := &reason.Reason{Code: reason.StartSomeVoters, Nodes: []string{"a", "b"}, Count: 1}
+	for _, tt := range []struct {
+		code   reason.Code
+		voters *reason.Reason
+		want   string
+	}{
+		{reason.CommitNotProposed, nil, "nothing was changed; try again when enough machines are online"},
+		{reason.CommitNotProposed, one, `nothing was changed; switch on or reconnect "a" and try again; ` +
+			"if it is gone for good, run `lockstep recover` to carry on without it"},
+		{reason.JoinUnavailable, either, "nothing was changed and the token is still valid; " +
+			`switch on or reconnect "a" or "b" and try again; ` +
+			"if they are gone for good, run `lockstep recover` on a remaining machine to carry on without them"},
+	} {
+		if got := Advice(reason.Errorf(tt.code, "refused").WithVoters(tt.voters)); got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}

@@ -41,7 +41,8 @@ var storageMessages = table{
 		text: "copying resumes when {nodes} are online",
 		one:  "copying resumes when {nodes} is online",
 	},
-	reason.KeepersSuspended: {text: "history is not copied while the folder is paused or halted on {nodes}"},
+	reason.KeepersPaused: {text: "history is not copied while the folder is paused on {nodes}"},
+	reason.KeepersHalted: {text: "history is not copied while the folder is halted on {nodes}"},
 	reason.KeepersGone: {
 		text: "{nodes} have been unavailable for three days, so their copies of history do not count",
 		one:  "{nodes} has been unavailable for three days, so its copy of history does not count",

@@ -130,7 +130,7 @@ func completeReplication(r *api.Replication) {
 }
 
 func isAboutAbsentKeepers(cause *reason.Reason) bool {
-	return cause.Code == reason.KeepersOffline || cause.Code == reason.KeepersSuspended
+	return cause.Is(reason.KeepersOffline) || cause.Is(reason.KeepersPaused) || cause.Is(reason.KeepersHalted)
 }
 
 // isSavingFirstCopy reports whether the first copy of the latest history is on its way, and no

@@ -29,6 +29,8 @@ type ReaderOptions struct {
 	Puller fetch.Puller
 	// Folder returns the folder that a request names.
 	Folder func(name string) (meta.Folder, error)
+	// Pause returns the pause that keeps a folder's content from being pulled, or nil.
+	Pause func(id.Folder) *reason.Reason
 }
 
 // Reader reads ranges of files, whether or not this machine has their content. It takes no lease, so a version
@@ -80,7 +82,7 @@ type lateWriter func() io.Writer
 func (w lateWriter) Write(b []byte) (int, error) { return w().Write(b) }
 
 // ReadTo writes length bytes of a file from offset, or fewer if the file ends first. All of them are verified.
-// It fails with reason.DriveUnavailable if content cannot be fetched, and with reason.DrivePurged.
+// It fails with reason.DriveUnavailable or reason.DrivePaused if content cannot be fetched, and with reason.DrivePurged.
 func (r *Reader) ReadTo(ctx context.Context, f id.Folder, file api.DriveEntry, offset, length int64, w io.Writer) error {
 	return r.read(ctx, f, file, string(file.Name), offset, length, w)
 }
@@ -107,6 +109,9 @@ func (r *Reader) read(ctx context.Context, f id.Folder, file api.DriveEntry, pat
 	}
 	err = r.fetcher.Read(ctx, content, offset, offset+lengthWithin(file, offset, length), w)
 	if errors.Is(err, ondemand.ErrUnavailable) {
+		if pause := r.opts.Pause(f); pause != nil {
+			return reason.Because(reason.DrivePaused, pause).WithPath(path)
+		}
 		return reason.Errorf(reason.DriveUnavailable, "cannot read %q: %w", path, err).WithPath(path)
 	}
 	return err

@@ -150,7 +150,7 @@ func TestFindings(t *testing.T) {
 		{"version", "newer rules", disconnect(reason.NewerVersion), problem, "b", "upgrade Lockstep on this machine"},
 		{"quorum", "none", func(f *Facts) {
 			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
-		}, problem, "", `any 1 of "b" and "c"`},
+		}, problem, "", `"b" or "c"`},
 		{"quorum", "election", func(f *Facts) { f.Node.Quorum = false }, note, "", "election"},
 		{"quorum", "no spare", func(f *Facts) { f.Node.VotersOnline, f.Node.Offline = 2, []string{"c"} }, note, "", "start c"},
 		{"quorum", "alone", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline, f.Members = 1, 1, nil }, note, "", "lockstep invite"},

@@ -184,7 +184,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 		{"folder", "add", other, "--mode", "receive"}, {"invite"}, {"folder", "rm", folderName, "--everywhere"},
 		{"tag", "v1", folderName + "@1"}, {"status", "--linearizable"},
 	} {
-		words := []string{`switch on or reconnect any 1 of "b" and "c"`, "nothing was changed"}
+		words := []string{`switch on or reconnect "b" or "c"`, "nothing was changed"}
 		all.Go(func() { checkFails(t, ctx, a, 4, words, args...) })
 	}
 	all.Wait()

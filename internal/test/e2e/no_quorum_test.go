@@ -142,7 +142,16 @@ func TestAddFolderWithoutQuorum(t *testing.T) {
 	must(t, laptop.Start(ctx))
 	lockstep(t, ctx, laptop, 0, "up", photos)
 	waitNotice(t, ctx, laptop, `folder "photos" will start syncing`)
-	checkFails(t, ctx, laptop, 1, []string{"will start syncing"}, "wait", "--peers")
+	checkFails(t, ctx, laptop, 1, []string{": it will start syncing"}, "wait", "--peers")
+	for _, args := range [][]string{{"folder", "ls"}, {"folder", "ls", "--json"}} {
+		out := lockstep(t, ctx, laptop, 0, args...).Stdout
+		if !strings.Contains(out, "pending") || !strings.Contains(out, "will start syncing") {
+			t.Errorf("%q: %s", args, out)
+		}
+	}
+	for _, args := range [][]string{{"why", photos}, {"log", "photos"}, {"log", "photos:file"}, {"folder", "pause", "photos"}} {
+		checkFails(t, ctx, laptop, 1, []string{`"photos" has not started syncing yet`}, args...)
+	}
 
 	must(t, desktop.Start(ctx))
 	lockstep(t, ctx, laptop, 0, "wait", "--timeout", "1m")

@@ -71,7 +71,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	}
 	for command, code := range map[string]int{"status": 0, "node ls": 0, "doctor": 5} {
 		out := strings.Join(strings.Fields(lockstep(t, ctx, a, code, strings.Fields(command)...).Stdout), " ")
-		if !strings.Contains(out, `switch on or reconnect any 1 of "b" and "c"`) || !strings.Contains(out, "is unreachable") {
+		if !strings.Contains(out, `switch on or reconnect "b" or "c"`) || !strings.Contains(out, "is unreachable") {
 			t.Errorf("%s does not say which machine to switch on: %s", command, out)
 		}
 	}

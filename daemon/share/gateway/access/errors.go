@@ -60,6 +60,7 @@ var driveErrors = map[reason.Code]*publicError{
 	reason.DriveReadOnly:     {http.StatusForbidden, "This login or link may not change files."},
 	reason.DriveIgnored:      {http.StatusForbidden, "The folder ignores this name, or one inside this directory, so nothing was saved."},
 	reason.DriveNoSpace:      {http.StatusInsufficientStorage, "The server does not have enough free space."},
+	reason.DrivePaused:       {http.StatusServiceUnavailable, "The file cannot be read while syncing is paused."},
 	reason.DriveUnavailable:  {http.StatusServiceUnavailable, "The file is on a machine that cannot be reached. Try again later."},
 	reason.InvalidRequest:    {http.StatusBadRequest, "The request is not valid."},
 }
