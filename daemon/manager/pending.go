@@ -56,9 +56,8 @@ func withPending(list []api.Folder, pending []mappings.Pending) []api.Folder {
 	return list
 }
 
-// explainMissing returns missing, an error that denies a folder, unless a pending folder has the given name or
-// contains the given path. Either may be empty.
-func (m *Manager) explainMissing(missing error, name, path string) error {
+// checkNotPending fails if a pending folder has the given name or contains the given path. Either may be empty.
+func (m *Manager) checkNotPending(name, path string) error {
 	all, _ := m.Pending() // an unreadable list stops the node
 	for _, p := range all {
 		containsPath := path != "" && (within(path, p.Root) || within(resolveParent(path), p.Root))
@@ -66,7 +65,7 @@ func (m *Manager) explainMissing(missing error, name, path string) error {
 			return reason.Errorf(reason.UnknownFolder, "folder %q has not started syncing yet", p.Name)
 		}
 	}
-	return missing
+	return nil
 }
 
 // pendingStates returns the heartbeat entries of the pending folders that the cluster has.

@@ -18,8 +18,10 @@ import (
 func (m *Manager) ByName(name string) (meta.Folder, error) {
 	rec, ok, err := m.lookup(name)
 	if err == nil && !ok {
+		if err := m.checkNotPending(name, ""); err != nil {
+			return rec, err
+		}
 		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q", name)
-		err = m.explainMissing(err, name, "")
 	}
 	return rec, err
 }
@@ -78,16 +80,17 @@ func (m *Manager) Resolve(t api.Target) (meta.Folder, *folder.Engine, id.Path, e
 			p, err := ParseRelative(string(t.Rel))
 			return rec, m.Engine(rec.ID), p, err
 		}
+		if err := m.checkNotPending(t.Folder, ""); err != nil {
+			return rec, nil, "", err
+		}
 		if t.Local == "" {
-			err := reason.Errorf(reason.FolderOrFileName, "there is no folder %q", t.Folder).
+			return rec, nil, "", reason.Errorf(reason.FolderOrFileName, "there is no folder %q", t.Folder).
 				WithFolder(t.Folder).WithPath(string(t.Rel))
-			return rec, nil, "", m.explainMissing(err, t.Folder, "")
 		}
 	}
 	f, e, p, err := m.localTarget(string(t.Local))
 	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
 		err = reason.Errorf(reason.UnknownFolder, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local))
-		err = m.explainMissing(err, t.Folder, "")
 	}
 	return f, e, p, err
 }
@@ -110,8 +113,10 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			return rec, e, q, err
 		}
 	}
-	err := reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
-	return meta.Folder{}, nil, "", m.explainMissing(err, "", path)
+	if err := m.checkNotPending("", path); err != nil {
+		return meta.Folder{}, nil, "", err
+	}
+	return meta.Folder{}, nil, "", reason.Errorf(reason.UnknownFolder, "%s %w", path, errNotInFolder)
 }
 
 // PathIn returns the path that the absolute path has within the folder at root. It reports false if
