@@ -82,7 +82,8 @@ type lateWriter func() io.Writer
 func (w lateWriter) Write(b []byte) (int, error) { return w().Write(b) }
 
 // ReadTo writes length bytes of a file from offset, or fewer if the file ends first. All of them are verified.
-// It fails with reason.DriveUnavailable or reason.DrivePaused if content cannot be fetched, and with reason.DrivePurged.
+// It fails with reason.DriveUnavailable or reason.DrivePaused if content cannot be fetched, and with
+// reason.DrivePurged.
 func (r *Reader) ReadTo(ctx context.Context, f id.Folder, file api.DriveEntry, offset, length int64, w io.Writer) error {
 	return r.read(ctx, f, file, string(file.Name), offset, length, w)
 }

@@ -149,7 +149,9 @@ func TestAddFolderWithoutQuorum(t *testing.T) {
 			t.Errorf("%q: %s", args, out)
 		}
 	}
-	for _, args := range [][]string{{"why", photos}, {"log", "photos"}, {"log", "photos:file"}, {"folder", "pause", "photos"}} {
+	for _, args := range [][]string{
+		{"why", photos}, {"log", "photos"}, {"log", "photos:file"}, {"folder", "pause", "photos"},
+	} {
 		checkFails(t, ctx, laptop, 1, []string{`"photos" has not started syncing yet`}, args...)
 	}
 
