@@ -161,7 +161,7 @@ const (
 	CopiesTooLow      Code = "copies_too_low"     // Folder, Count, Total
 	KeepersCopying    Code = "keepers_copying"    // Nodes
 	KeepersOffline    Code = "keepers_offline"    // Nodes
-	KeepersPaused     Code = "keepers_paused"     // Nodes
+	KeepersPaused     Code = "keepers_suspended"  // Nodes
 	KeepersHalted     Code = "keepers_halted"     // Nodes
 	KeepersGone       Code = "keepers_gone"       // Nodes
 	KeeperFailed      Code = "keeper_failed"      // Detail
