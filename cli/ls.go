@@ -23,6 +23,7 @@ queued saves. You can omit PATH if this machine syncs only one folder.
 With --deleted, list the paths that "lockstep undelete" can recover. Both
 --deleted and --search include subdirectories. A deleted file is listed under
 the path that it had then, even if its directory has been renamed since.
+Temporary files, such as swap files, are listed only if you name or search them.
 
 See "lockstep help revisions" for the syntax of PATH@REV. If the last name in
 PATH contains an @, add @head.`,
@@ -182,6 +183,7 @@ committed.
 A deleted directory returns without the files that were deleted more than a
 minute before it was, unless you use --all or --since. Conflict copies that
 "lockstep conflicts resolve" removed return only if you name them or use --all.
+So do temporary files, such as swap files and the backups made during a save.
 
 Local changes are committed first, except with --dry-run. While too few machines
 are online, the files return on this machine and sync later. To see what can be

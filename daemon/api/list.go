@@ -12,7 +12,8 @@ type ListRequest struct {
 	// Rev defaults to the head.
 	Rev Rev `json:"rev,omitzero"`
 	// Deleted lists the paths that had been deleted by Rev instead of those that existed. It omits
-	// paths that were renamed or forgotten, and those whose last version is no longer retained.
+	// paths that were renamed or forgotten, and those whose last version is no longer retained. It also
+	// omits temporary files, unless Target or Search selects them.
 	Deleted bool `json:"deleted,omitempty"`
 	// Recursive includes the contents of subdirectories.
 	Recursive bool `json:"recursive,omitempty"`
@@ -70,7 +71,8 @@ type Deletion struct {
 // were deleted more than a minute before their directory was.
 type UndeleteRequest struct {
 	Target Target `json:"target"`
-	// All recovers paths whenever they were deleted, and versions that a conflict resolution discarded.
+	// All recovers paths whenever they were deleted, temporary files, and versions that a conflict resolution
+	// discarded.
 	All bool `json:"all,omitempty"`
 	// Since, if set, recovers the paths deleted at or after it, and no earlier ones even with All.
 	Since  time.Time `json:"since,omitzero"`

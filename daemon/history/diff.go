@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -40,8 +41,24 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 			head.Tags = append(head.Tags, t.Name)
 		}
 	}
+	finder := saves.NewFinder(v, f.ID, v.Entries(f.ID))
+	save := finder.ListedAs(c.Revision, p)
+	if err := finder.Err(); err != nil {
+		return err
+	}
+	if save != nil {
+		head.Changes = 1
+	}
 	if err := emit(api.ShowItem{Commit: &head}); err != nil {
 		return err
+	}
+	if save != nil { // As in the log, since the last step alone may only delete a backup.
+		old, saved, err := versionsOf(v, f.ID, save)
+		if err != nil {
+			return err
+		}
+		change := pathChange(v, f.ID, f.ID, old, saved, "")
+		return emit(api.ShowItem{Change: &change})
 	}
 	remaining := r.Limit
 	err = v.Log(f.ID, p, c.Revision, c.Revision, meta.MaxChanges, func(before, after meta.Version) error {

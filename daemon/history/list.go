@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -69,6 +70,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	search := strings.ToLower(r.Search)
 	scanned := 0
 	origins := make(map[id.Revision]origin)
+	finder := saves.NewFinder(v, f.ID, v.Entries(f.ID))
 	visit := func(x meta.Version) error {
 		if len(page.List) == limit || scanned == maxListScan {
 			page.Next = formatCursor(page.Revision, after)
@@ -79,12 +81,29 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		if r.Deleted != (x.Entry.Kind == entry.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
 			return nil
 		}
-		e, ok, err := s.listEntry(v, f.ID, x, origins)
+		var deleted *api.Deletion
+		if r.Deleted {
+			d, ok, err := deletionOf(v, f.ID, x)
+			if err != nil {
+				return err
+			}
+			isAskedFor := x.Path == p || search != ""
+			if !ok || !isAskedFor && finder.WasTemporary(d.last, x.Revision) {
+				return ctx.Err()
+			}
+			deleted = &api.Deletion{
+				Revision: publicNumber(v, f.ID, x.Revision), Time: d.commit.Time, Node: s.source.nodeName(d.commit.Node),
+				Save: s.saveOf(v, d.commit), LastRevision: publicNumber(v, f.ID, d.until),
+			}
+			x = d.last
+		}
+		e, err := s.listEntry(v, f.ID, x, origins)
 		if err != nil {
 			return err
 		}
+		e.Deleted = deleted
 		isListedDir := x.Path == p && e.Kind == entry.Dir.String()
-		if ok && !isListedDir {
+		if !isListedDir {
 			page.List = append(page.List, e)
 		}
 		return ctx.Err()
@@ -95,7 +114,7 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 	}
 	err = v.List(f.ID, meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
-	return page, ignoreStop(err)
+	return page, cmp.Or(ignoreStop(err), finder.Err())
 }
 
 // origin says when and where a revision was made.
@@ -105,28 +124,13 @@ type origin struct {
 	save api.Save
 }
 
-// listEntry describes x. It reports false if x is absent and cannot be undeleted. It adds to origins, because
-// the entries of a large directory share few revisions.
-func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version, origins map[id.Revision]origin) (e api.ListEntry, ok bool, err error) {
-	if x.Entry.Kind == entry.Absent {
-		d, ok, err := deletionOf(v, f, x)
-		if err != nil {
-			return e, false, err
-		}
-		if !ok {
-			return e, false, nil
-		}
-		e.Deleted = &api.Deletion{
-			Revision: publicNumber(v, f, x.Revision), Time: d.commit.Time, Node: s.source.nodeName(d.commit.Node),
-			Save: s.saveOf(v, d.commit), LastRevision: publicNumber(v, f, d.until),
-		}
-		x = d.last
-	}
+// listEntry describes x. It adds to origins, because the entries of a large directory share few revisions.
+func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version, origins map[id.Revision]origin) (e api.ListEntry, err error) {
 	o, known := origins[x.Revision]
 	if !known {
 		c, _, err := v.Commit(f, x.Revision)
 		if err != nil {
-			return e, false, err
+			return e, err
 		}
 		o = origin{time: c.Time, node: s.source.nodeName(c.Node), save: s.saveOf(v, c)}
 		origins[x.Revision] = o
@@ -136,7 +140,7 @@ func (s *reader) listEntry(v *meta.View, f id.Folder, x meta.Version, origins ma
 	e.Time = o.time
 	e.Node = o.node
 	e.Save = o.save
-	return e, true, nil
+	return e, nil
 }
 
 // formatCursor encodes a listing's revision and the last path that it examined.

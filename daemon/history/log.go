@@ -143,7 +143,7 @@ func (l *logQuery) saveAt(r id.Revision) *saves.Save {
 	return l.saves.Of(r)
 }
 
-// completesSave reports whether revision r stands for a save.
+// completesSave reports whether revision r gives a saved file its content.
 func (l *logQuery) completesSave(r id.Revision) bool {
 	save := l.saveAt(r)
 	return save != nil && save.Revision == r
@@ -152,8 +152,8 @@ func (l *logQuery) completesSave(r id.Revision) bool {
 // emitCommit emits c, which follows a run of prunedBefore pruned revisions, unless it is only a step.
 func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 	save := l.saveAt(c.Revision)
-	isStep := save != nil && save.Revision != c.Revision
-	isScratch := l.joinsSteps() && l.saves.OnlyScratch(c)
+	isStep := save != nil && l.saves.Last(save) != c.Revision
+	isScratch := save == nil && l.joinsSteps() && l.saves.OnlyScratch(c)
 	isMinor := isStep || isScratch
 	if isMinor && prunedBefore == 0 { // The gap is worth showing.
 		return nil
@@ -167,7 +167,7 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 			return api.LogEntry{Commit: x}, err
 		}
 		x.Changes = 1
-		old, saved, err := l.versionsOf(save)
+		old, saved, err := versionsOf(l.v, l.f.ID, save)
 		if l.req.Sample > 0 {
 			x.Sample = []api.PathChange{pathChange(l.v, l.f.ID, l.f.ID, old, saved, "")}
 		}
@@ -176,28 +176,30 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 }
 
 // versionsOf returns the file before and after a save.
-func (l *logQuery) versionsOf(save *saves.Save) (old, saved meta.Version, err error) {
-	old, err = previousVersion(l.v, l.f.ID, save.Path, save.Ended.Revision)
+func versionsOf(v *meta.View, f id.Folder, save *saves.Save) (old, saved meta.Version, err error) {
+	old, err = previousVersion(v, f, save.Path, save.Ended.Revision)
 	if err != nil {
 		return old, saved, err
 	}
-	saved, _, err = l.v.At(l.f.ID, save.Path, save.Revision)
+	saved, _, err = v.At(f, save.Path, save.Revision)
 	saved.Entry.Attributes = save.After.Attributes
 	return old, saved, err
 }
 
-// emitStep emits a whole save for the version that completes it, and nothing for its other versions.
+// emitStep emits a whole save for the version that has its content, and nothing for its other versions.
 func (l *logQuery) emitStep(save *saves.Save, x meta.Version) error {
 	if x.Revision != save.Revision || x.Path != save.Path {
 		return nil
 	}
-	c, err := l.commit(x.Revision)
+	c, err := l.commit(l.saves.Last(save))
 	if err != nil {
 		return err
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
-		old, saved, err := l.versionsOf(save)
-		return api.LogEntry{Version: l.s.logVersion(l.v, c, saved, old)}, err
+		old, saved, err := versionsOf(l.v, l.f.ID, save)
+		out := l.s.logVersion(l.v, c, saved, old)
+		out.Revision = publicNumber(l.v, l.f.ID, c.Revision)
+		return api.LogEntry{Version: out}, err
 	})
 }
 
@@ -308,7 +310,19 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 	if err != nil {
 		return err
 	}
+	head, err := l.v.Head(l.f.ID)
+	if err != nil {
+		return err
+	}
+	nextListed := last + 1
+	continuesPage := l.joinsSteps() && last < head.Revision && publicNumber(l.v, l.f.ID, nextListed) == l.req.Before
 	return l.v.Lineage(l.f.ID, p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
+		if continuesPage {
+			// A save is found by its content, which can be older than the number that ended the previous page.
+			if save := l.saves.ListedAs(nextListed, p); save != nil {
+				last = save.Revision - 1
+			}
+		}
 		switch {
 		case newest < first:
 			return errStop

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -99,6 +100,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	}
 	plan.offline = offline
 	plan.view = v
+	plan.saves = saves.NewFinder(v, f.ID, v.Entries(f.ID))
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
 	plan.res.Previous = publicNumber(v, f.ID, head.Revision)
@@ -199,6 +201,7 @@ func undeleteCommands(paths []deletion) (cmds []meta.RollbackCmd) {
 type undeletePlan struct {
 	req    api.UndeleteRequest
 	view   *meta.View
+	saves  *saves.Finder
 	folder id.Folder
 	head   id.Revision
 	target id.Path
@@ -230,6 +233,14 @@ func (u *undeletePlan) add(x meta.Version) error {
 		return err
 	}
 	if !ok {
+		return nil
+	}
+	isAskedFor := x.Path == u.target || u.req.All
+	isTemporary := !isAskedFor && u.saves.WasTemporary(d.last, x.Revision)
+	if err := u.saves.Err(); err != nil {
+		return err
+	}
+	if isTemporary {
 		return nil
 	}
 	if d.last.Purged {

@@ -11,7 +11,8 @@ import (
 // wholeSave returns what to take back for the changes of one revision within p. If that is a step of a
 // save, the state before it is of no use, and the whole save is taken back as if it had been one edit.
 func (u undoSelector) wholeSave(p id.Path, changes []pastChange) ([]pastChange, error) {
-	save := saves.NewFinder(u.view, u.folder.ID, u.tree).Of(changes[0].revision)
+	finder := saves.NewFinder(u.view, u.folder.ID, u.tree)
+	save := finder.Of(changes[0].revision)
 	if save == nil || !save.Path.Within(p) {
 		return changes, u.tree.Err()
 	}
@@ -19,14 +20,15 @@ func (u undoSelector) wholeSave(p id.Path, changes []pastChange) ([]pastChange, 
 	if err != nil {
 		return nil, err
 	}
-	edit := u.changeOf(save.Change, save.Revision, base)
+	listed := finder.Last(save)
+	edit := u.changeOf(save.Change, listed, base)
 	edit.after.Gap = save.Ended.Gap
 	if heir, ok := u.tree.Child(save.After.Location); ok && !u.tree.Head(save.After.ID).IsLive() {
 		edit.after.ID = heir // A later save has replaced the entry again.
 	}
 	changes = []pastChange{edit}
 	if save.Backup.After.IsLive() && save.Backup.After.ID != edit.after.ID {
-		changes = append(changes, u.changeOf(save.Backup, save.Revision, base))
+		changes = append(changes, u.changeOf(save.Backup, listed, base))
 	}
 	return changes, u.tree.Err()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -37,6 +38,9 @@ func (u undoSelector) revision(p id.Path, r id.Revision) ([]pastChange, error) {
 	if !retained {
 		return nil, reason.Errorf(reason.NotInHistory, "revision %d of folder %q cannot be undone, because its retention policy has pruned it", r, u.folder.Name).
 			WithDetail(u.name(p))
+	}
+	if save := saves.NewFinder(u.view, u.folder.ID, u.tree).ListedAs(r, p); save != nil {
+		r = save.Revision // The last step need not have changed anything within p.
 	}
 	changes, err := u.changesIn(p, r)
 	if err != nil {

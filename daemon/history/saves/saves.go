@@ -26,6 +26,8 @@ import (
 const (
 	// stepTime is the longest pause between two steps of a save.
 	stepTime = 10 * time.Second
+	// draftTime replaces it for a file with the name of a draft, because an upload can be slow.
+	draftTime = time.Hour
 	// reach is how many revisions a step can be away from the one that gives the file its content.
 	reach = 64
 	// maxRemembered bounds the revisions about which a Finder keeps what it has read.
@@ -34,7 +36,7 @@ const (
 
 // Save is several revisions that together create or edit one file.
 type Save struct {
-	// Revision gave the file its new content, and stands for the whole save.
+	// Revision gave the file its new content. Temporary files can outlast it; see [Finder.Last].
 	Revision id.Revision
 	// Path is that of the file at Revision.
 	Path id.Path
@@ -96,18 +98,75 @@ func (f *Finder) forget() {
 	f.candidates = map[id.Revision]*Save{}
 }
 
+func (f *Finder) limitMemory() {
+	if len(f.commits) > maxRemembered {
+		f.forget()
+	}
+}
+
 // Err returns the first error.
 func (f *Finder) Err() error { return f.tree.Err() }
 
 // Of returns the save of which revision r is a step, or nil if r stands alone.
 func (f *Finder) Of(r id.Revision) *Save {
-	if len(f.commits) > maxRemembered {
-		f.forget()
-	}
+	f.limitMemory()
 	if s := f.step(r); !s.writes() && !s.deletes() {
 		return nil
 	}
 	return f.claim(r, earliestStep(r))
+}
+
+// Last returns the revision that stands for s. That is its last step, so that the temporary files are gone,
+// unless the file was changed or moved again before then.
+func (f *Finder) Last(s *Save) id.Revision {
+	last := s.Revision
+	for _, r := range s.steps {
+		if r <= last {
+			continue
+		}
+		isUnchanged := f.tree.At(s.After.ID, r).Revision <= s.After.Revision
+		if !isUnchanged || f.tree.PathOf(s.After.Location, r) != s.Path {
+			continue
+		}
+		if owner := f.Of(r); owner != nil && owner.Revision == s.Revision {
+			last = r
+		}
+	}
+	return last
+}
+
+// ListedAs returns the save for which revision r stands, or nil if there is none within p.
+func (f *Finder) ListedAs(r id.Revision, p id.Path) *Save {
+	s := f.Of(r)
+	if s == nil || !s.Path.Within(p) || f.Last(s) != r {
+		return nil
+	}
+	return s
+}
+
+// WasTemporary reports whether x, which the revision deleted has deleted, was a scratch file or existed only
+// for the save of another file.
+func (f *Finder) WasTemporary(x meta.Version, deleted id.Revision) bool {
+	if IsScratch(x.Entry.At(entry.Location{Name: x.Path.Base()})) {
+		return true
+	}
+	// A listing asks about every deleted file, and most are too old to be worth a search.
+	if x.Revision+backupReach+reach < deleted {
+		return false
+	}
+	f.limitMemory()
+	if !f.areClose(x.Revision, deleted, draftTime) || f.step(deleted).deleted.Before.ID != x.ID {
+		return false
+	}
+	// It does not matter which save gets the step, so the nearest is enough.
+	for distance := range id.Revision(reach + 1) {
+		for _, r := range []id.Revision{max(deleted, distance+1) - distance, min(deleted+distance, f.head)} {
+			if s := f.candidate(r); s != nil && s.Path != x.Path && slices.Contains(s.steps, deleted) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // OnlyScratch reports whether a commit changes nothing but scratch files, however it was made.
@@ -228,7 +287,7 @@ func (f *Finder) addTemporary(s *Save, x history.Record, end id.Revision) bool {
 		}
 		pause := stepTime
 		if isDraftOf(version.Name, s.After.Name) {
-			pause = time.Hour // An upload can be slow.
+			pause = draftTime
 		}
 		if !f.step(r).isSimple() || !f.areClose(r, next, pause) {
 			return false
@@ -302,6 +361,9 @@ func (f *Finder) addIfRelated(s *Save, r id.Revision) {
 		return
 	}
 	gone := x.deleted.Before
+	if r < s.Revision && gone.Revision < s.Before.Revision {
+		return // It was left over from the previous save, which is not complete without this step.
+	}
 	holdsNothingElse := gone.Size == 0 || gone.SameContent(s.Before.Entry) || gone.SameContent(s.After.Entry)
 	if s.Before.IsLive() && holdsNothingElse && f.areClose(s.Revision, r, stepTime) {
 		f.addTemporary(s, gone, r)
