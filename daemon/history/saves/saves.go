@@ -155,12 +155,22 @@ func (f *Finder) WasTemporary(x meta.Version, deleted id.Revision) bool {
 		return false
 	}
 	f.limitMemory()
-	if !f.areClose(x.Revision, deleted, draftTime) || f.step(deleted).deleted.Before.ID != x.ID {
+	if !f.areClose(x.Revision, deleted, draftTime) {
 		return false
+	}
+	end := f.step(deleted)
+	if end.deleted.Before.ID != x.ID {
+		return false
+	}
+	if end.writes() { // It was renamed over another file, so that is the only save to consider.
+		return f.addTemporary(&Save{Revision: deleted, Change: end.written}, end.deleted.Before, deleted)
 	}
 	// It does not matter which save gets the step, so the nearest is enough.
 	for distance := range id.Revision(reach + 1) {
 		for _, r := range []id.Revision{max(deleted, distance+1) - distance, min(deleted+distance, f.head)} {
+			if !f.areClose(r, deleted, backupTime) {
+				continue
+			}
 			if s := f.candidate(r); s != nil && s.Path != x.Path && slices.Contains(s.steps, deleted) {
 				return true
 			}
