@@ -88,7 +88,8 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 				return err
 			}
 			isAskedFor := x.Path == p || search != ""
-			if !ok || !isAskedFor && finder.WasTemporary(d.last, x.Revision) {
+			isTemporary := ok && !isAskedFor && finder.WasTemporary(d.last, x.Revision)
+			if !ok || isTemporary {
 				return ctx.Err()
 			}
 			deleted = &api.Deletion{
@@ -114,7 +115,10 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 	}
 	err = v.List(f.ID, meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
-	return page, cmp.Or(ignoreStop(err), finder.Err())
+	if err := ignoreStop(err); err != nil {
+		return page, err
+	}
+	return page, finder.Err()
 }
 
 // origin says when and where a revision was made.
