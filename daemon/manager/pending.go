@@ -60,7 +60,8 @@ func withPending(list []api.Folder, pending []mappings.Pending) []api.Folder {
 func (m *Manager) checkNotPending(name, path string) error {
 	all, _ := m.Pending() // an unreadable list stops the node
 	for _, p := range all {
-		containsPath := path != "" && (within(path, p.Root) || within(resolveParent(path), p.Root))
+		isWithin := within(path, p.Root) || within(resolveParent(path), p.Root)
+		containsPath := path != "" && isWithin
 		if p.Name == name || containsPath {
 			return reason.Errorf(reason.UnknownFolder, "folder %q has not started syncing yet", p.Name)
 		}
