@@ -35,6 +35,7 @@ func TestResolveConflictsWithoutQuorum(t *testing.T) {
 	const base, ours, theirs = "1\n2\n3\n4\n5\n", "desktop\n2\n3\n4\n5\n", "1\n2\n3\n4\nlaptop\n"
 	writeAll(desktop, base)
 	waitSynced(t, ctx, c, desktop)
+	lockstep(t, ctx, desktop, 0, "wait", folderName, "--copies", "2") // The laptop needs the base to merge.
 	must(t, laptop.Stop(ctx))
 	writeAll(desktop, ours)
 	writeAll(laptop, theirs)
