@@ -212,7 +212,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	}
 	// Both nodes can retry with their original tokens.
 	for n, tok := range map[*harness.Node]string{d: early, e: late} {
-		lockstep(t, ctx, n, 0, "join", tok, "--name", n.Name, "--listen", "127.0.0.1:0")
+		lockstep(t, ctx, n, 0, "join", tok, "--name", n.Name, "--listen", testutil.PrivateLoopback())
 		must(t, n.Start(ctx))
 		lockstep(t, ctx, n, 0, "status", "--linearizable")
 	}
