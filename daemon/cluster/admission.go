@@ -27,7 +27,7 @@ type AdmissionOptions struct {
 	Members  *Members
 	Quorum   *Quorum
 	Machine  *meta.Machine
-	Peers    *peers.Peers
+	Peers    *peers.Presence
 	Proposer *propose.Proposer
 	Log      *slog.Logger
 	Now      func() time.Time

@@ -30,11 +30,12 @@ type LineageChecker interface {
 
 // LogFollowerOptions holds the dependencies of a LogFollower.
 type LogFollowerOptions struct {
-	Members *Members
-	Raft    *raftnode.Node
-	Peers   *peers.Peers
-	Lineage LineageChecker
-	Log     *slog.Logger
+	Members  *Members
+	Raft     *raftnode.Node
+	Peers    *peers.Presence
+	Requests *peers.Requests
+	Lineage  LineageChecker
+	Log      *slog.Logger
 }
 
 // LogFollower keeps a node without a leader level with the connected member that is furthest ahead, and
@@ -157,7 +158,7 @@ func chooseSource(ahead map[id.Node]uint64, sources map[id.Node]logSource, now t
 // catchUp follows a peer that has reported an applied index, and returns the peer's new state.
 func (f *LogFollower) catchUp(ctx context.Context, peer id.Node, reported uint64, s logSource) logSource {
 	err := f.opts.Raft.CatchUp(ctx, func(ctx context.Context, request []byte) (io.ReadCloser, error) {
-		return f.opts.Peers.FetchLog(ctx, peer, request)
+		return f.opts.Requests.FetchLog(ctx, peer, request)
 	})
 	f.opts.Peers.Kick() // others may follow this node
 	name := f.opts.Members.Name(peer)

@@ -12,7 +12,7 @@ import (
 // node runs no timers that would find this out.
 type Liveness struct {
 	Transport *transport.Transport
-	Peers     *peers.Peers
+	Peers     *peers.Presence
 	Raft      *raftnode.Node
 }
 

@@ -25,7 +25,7 @@ type QuorumOptions struct {
 	Members  *Members
 	Machine  *meta.Machine
 	Raft     *raftnode.Node
-	Peers    *peers.Peers
+	Peers    *peers.Presence
 	Proposer *propose.Proposer
 	Now      func() time.Time
 }

@@ -44,7 +44,7 @@ type StandingsOptions struct {
 	Quorum    *Quorum
 	Machine   *meta.Machine
 	Local     *local.DB
-	Peers     *peers.Peers
+	Peers     *peers.Presence
 	Transport *transport.Transport
 	Proposer  *propose.Proposer
 	Addresses *addrbook.Book

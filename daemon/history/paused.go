@@ -19,8 +19,8 @@ func namePausedFolder(err error, name string) error {
 
 // PauseOf returns the pause that may keep content of folder f from this node: a reason.Paused for its own, or a
 // reason.SourcesPaused for those of online members. It returns nil if there is none.
-func PauseOf(members *cluster.Members, network *peers.Peers, f id.Folder) *reason.Reason {
-	if network.Paused(f) {
+func PauseOf(members *cluster.Members, network *peers.Presence, f id.Folder) *reason.Reason {
+	if network.PausedOn(members.Self(), f) {
 		return reason.New(reason.Paused)
 	}
 	var paused []string

@@ -14,12 +14,13 @@ import (
 type Puller struct {
 	members *cluster.Members
 	quorum  *cluster.Quorum
-	peers   *peers.Peers
+	peers   *peers.Presence
+	objects *peers.Objects
 }
 
 // NewPuller returns a Puller.
-func NewPuller(m *cluster.Members, q *cluster.Quorum, p *peers.Peers) *Puller {
-	return &Puller{members: m, quorum: q, peers: p}
+func NewPuller(m *cluster.Members, q *cluster.Quorum, p *peers.Presence, o *peers.Objects) *Puller {
+	return &Puller{members: m, quorum: q, peers: p, objects: o}
 }
 
 // Connect polls the members that are still connecting, as after a restart, so that their online
@@ -33,5 +34,5 @@ func (p *Puller) Connect(ctx context.Context) {
 // Pull implements fetch.Puller.
 func (p *Puller) Pull(ctx context.Context, f id.Folder, prefer []id.Node, want []peers.Want, got func(int, []byte) error) ([]int, error) {
 	p.Connect(ctx)
-	return p.peers.Pull(ctx, f, prefer, want, got)
+	return p.objects.Pull(ctx, f, prefer, want, got)
 }

@@ -52,7 +52,7 @@ type source interface {
 type liveSource struct {
 	manager *manager.Manager
 	members *cluster.Members
-	peers   *peers.Peers
+	peers   *peers.Presence
 	quorum  Quorum
 }
 

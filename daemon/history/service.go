@@ -39,7 +39,7 @@ type Options struct {
 	Local   *local.DB
 	Chunks  *chunks.Store
 	Members *cluster.Members
-	Peers   *peers.Peers
+	Peers   *peers.Presence
 	Folders *manager.Manager
 	Quorum  Quorum
 	Leases  *Leases

@@ -41,7 +41,9 @@ type Options struct {
 	Local     *local.DB
 	Chunks    *chunks.Store
 	Share     *fetch.Share
-	Peers     *peers.Peers
+	Peers     *peers.Presence
+	Objects   *peers.Objects
+	Pauses    *peers.Pauses
 	Proposer  *propose.Proposer
 	Log       *slog.Logger
 	// Raft, if set, lets the engines sync tentatively while there is no leader.
@@ -246,7 +248,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.opts.Peers.SetPaused(f, set.Paused)
+	m.opts.Pauses.SetPaused(f, set.Paused)
 	wake, unwatch := m.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
 	cancel := func() {
@@ -257,7 +259,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	o := folder.Options{
 		FS: dir.Opener(m.opts.Local, f), ReadOnly: dir.IsReadOnly(),
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
-		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
+		Lane: lane, Peers: m.opts.Objects, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
 		Room: func() error { return diskguard.CheckSpace(m.opts.Home) }, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
@@ -274,7 +276,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 			return err == nil && k.Active && k.Willing()
 		},
 		Upload: func() content.Upload {
-			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
+			return content.Upload{Sent: m.opts.Objects.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
 	}
 	if failpoint.Hit("manager/short-queue") != nil {
@@ -343,7 +345,7 @@ func (m *Manager) close(f id.Folder) {
 		r.cancel()
 		<-r.done
 		r.engine.End(errRemoved)
-		m.opts.Peers.SetPaused(f, false) // Nothing could resume it any more.
+		m.opts.Pauses.SetPaused(f, false) // Nothing could resume it any more.
 		m.opts.Changed()
 	}
 }

@@ -20,7 +20,7 @@ import (
 func (n *node) api() api.Handlers {
 	folders := n.folderService()
 	memberAdmin := admin.New(admin.Options{
-		Members: n.members, Quorum: n.quorum, Machine: n.machine, Local: n.local, Raft: n.raft, Peers: n.peers,
+		Members: n.members, Quorum: n.quorum, Machine: n.machine, Local: n.local, Raft: n.raft, Peers: n.peers.Presence,
 		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
 		Keepers: n.keepers, Admission: n.admission, Home: n.home, Wait: n.waiter.Wait,
 	})

@@ -18,9 +18,9 @@ func (n *node) wireDrive() {
 	})
 	n.reader = drive.NewReader(drive.ReaderOptions{
 		Machine: n.machine, Chunks: n.chunks, Cache: n.readCache, Folder: n.folders.ByName,
-		Puller: history.NewPuller(n.members, n.quorum, n.peers),
+		Puller: n.newPuller(),
 		Pause: func(f id.Folder) *reason.Reason {
-			return history.PauseOf(n.members, n.peers, f).InFolder(n.folders.Name(f))
+			return history.PauseOf(n.members, n.peers.Presence, f).InFolder(n.folders.Name(f))
 		},
 	})
 	n.writer = drive.NewWriter(drive.WriterOptions{

@@ -33,21 +33,23 @@ func (n *node) guestRole(share *guest.Share) role {
 		sender: func(toLeader propose.Sender) propose.Sender {
 			sender = guest.NewSender(guest.SenderOptions{
 				Share: share, Self: n.self, Machine: n.machine, Local: toLeader, Apply: apply, Log: n.log,
-				Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks}, Pauses: n.peers,
+				Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks}, Pauses: n.peers.Pauses,
 			})
 			return sender
 		},
 		quorum:       func() history.Quorum { return guest.Quorum{Quorum: n.quorum, Share: share} },
 		awaitHistory: share.AwaitMirror,
 		services: func() []func(context.Context) error {
-			up, down := n.peers.Limits()
+			up, down := n.peers.Objects.Limits()
 			link := guest.NewLink(guest.LinkOptions{
 				Share: share, Identity: n.ident, Machine: n.machine, Apply: apply, Limits: protocol.Limits{Up: up, Down: down}, Log: n.log,
 				Reserve: n.settings.Reserve, Uploader: &transfer.Uploader{Machine: n.machine, Chunks: n.chunks},
-				Pauses: n.peers,
+				Pauses: n.peers.Pauses,
 			})
 			notify := func(ctx context.Context) error {
-				return share.Notify(ctx, guest.Events{Changed: n.changes.Notify, RightsChanged: n.rightsChanged, Connected: n.peers.OriginChanged})
+				return share.Notify(ctx, guest.Events{
+					Changed: n.changes.Notify, RightsChanged: n.rightsChanged, Connected: n.peers.Objects.OriginChanged,
+				})
 			}
 			tell := func(ctx context.Context) error {
 				return share.TellQuota(ctx, guest.Holdups{Has: n.keepsBack, Changed: n.changes.Changed})

@@ -5,15 +5,15 @@ import (
 	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/share/gateway/access"
 	"github.com/lockstep-sync/lockstep/daemon/share/host"
+	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/daemon/share/transfer"
 )
 
 // wireHost creates the server for guests.
 func (n *node) wireHost() {
-	puller := history.NewPuller(n.members, n.quorum, n.peers)
+	puller := n.newPuller()
 	waitLeader := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout) // the guest can then try another member
 		defer cancel()
@@ -23,9 +23,11 @@ func (n *node) wireHost() {
 		Machine: n.machine, Chunks: n.chunks, Peers: puller, Proposer: n.proposer, WaitLeader: waitLeader, Collect: n.collector.Collect,
 		Dir: filepath.Join(n.home.ScratchDir(), "uploads"), Reserve: n.settings.Reserve, Now: n.quorum.LeaderTime,
 	})
+	up, down := n.peers.Objects.Limits()
 	n.host = host.New(host.Options{
 		Listener: n.transport.GuestListener(), Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
-		Peers: n.peers, Proposer: n.proposer, Addresses: n.addresses, Changed: n.changes.Notify, Log: n.log,
+		Peers: n.peers.Presence, Pauses: n.peers.Pauses, Limits: protocol.Limits{Up: up, Down: down},
+		Proposer: n.proposer, Addresses: n.addresses, Changed: n.changes.Notify, Log: n.log,
 		Source: &transfer.Source{Machine: n.machine, Chunks: n.chunks, Peers: puller}, Receiver: n.receiver,
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, StatusChanged: n.changes.Changed,
 	})

@@ -237,7 +237,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.peers.Run,
 		n.members.Run,
 		n.raft.Run,
-		cluster.Liveness{Transport: n.transport, Peers: n.peers, Raft: n.raft}.Run,
+		cluster.Liveness{Transport: n.transport, Peers: n.peers.Presence, Raft: n.raft}.Run,
 	)
 
 	joinServer := join.NewServer(join.ServerOptions{
@@ -278,7 +278,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 			n.log.Warn("cannot transfer leadership", "error", err)
 		}
 		cancel()
-		n.peers.Flush()
+		n.peers.Presence.Flush()
 	}
 	stopNetwork()
 	networkErr := network.Wait()

@@ -243,7 +243,7 @@ func TestInviteWithClockSkew(t *testing.T) {
 				t.Helper()
 				passed.Add(int64(d))
 				waitUntil(t, "the leader's clock", func() bool { // an older heartbeat may still be in flight
-					c, ok := inviter.peers.Clock(leader.self)
+					c, ok := inviter.peers.Presence.Clock(leader.self)
 					return ok && inviter.raft.Leader() == leader.self && (c.Ahead-ahead).Abs() < time.Minute
 				})
 			}

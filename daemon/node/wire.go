@@ -127,7 +127,9 @@ func (n *node) wireCluster() error {
 		return err
 	}
 	// The clock must be loaded before Raft applies any entries.
-	n.clock, err = gc.NewClock(gc.ClockOptions{Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Log: n.log, Now: n.now})
+	n.clock, err = gc.NewClock(gc.ClockOptions{
+		Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers.Presence, Log: n.log, Now: n.now,
+	})
 	if err != nil {
 		return err
 	}
@@ -142,16 +144,19 @@ func (n *node) wireCluster() error {
 	session := id.NewSession()
 	n.detector, err = rejoin.NewDetector(rejoin.DetectorOptions{
 		Session: session, Members: n.members, Addresses: n.addresses,
-		Machine: n.machine, Local: n.local, Peers: n.peers, Transport: n.transport, Log: n.log, Fail: n.failed.send,
+		Machine: n.machine, Local: n.local, Peers: n.peers.Presence, Transport: n.transport,
+		Log: n.log, Fail: n.failed.send,
 	})
 	if err != nil {
 		return err
 	}
-	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{Path: n.home.Path(home.UptimeFile), Peers: n.members.Nodes, Online: n.peers.Online, Log: n.log})
+	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{
+		Path: n.home.Path(home.UptimeFile), Peers: n.members.Nodes, Online: n.peers.Presence.Online, Log: n.log,
+	})
 	n.raft, err = raftnode.Open(raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.metaStore,
 		Stream: n.detector.Gate(n.transport.Raft()), Bootstrap: n.cfg.First, Committed: committed,
-		Online: n.peers.Online, PeerView: n.peers.RaftView, Log: n.log, Now: n.now,
+		Online: n.peers.Presence.Online, PeerView: n.peers.Presence.RaftView, Log: n.log, Now: n.now,
 		// Raft calls these only once it runs, by which time n.quorum is set.
 		Ping:    func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
 		Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) },
@@ -162,28 +167,33 @@ func (n *node) wireCluster() error {
 	}
 	n.proposer = propose.New(propose.Options{
 		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Log: n.log,
-		Sender: n.role.sender(replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers}),
+		Sender: n.role.sender(replication.Sender{Self: n.self, Raft: n.raft, Requests: n.peers.Requests}),
 		OnDurable: func(f id.Folder) {
 			n.exchange.QueueGrew(f)
 			n.trees.QueueGrew(f)
 		},
 	})
 	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{
-		Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers,
+		Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers.Presence,
 		Proposer: n.proposer, Now: n.now,
 	})
 	n.admission = cluster.NewAdmission(cluster.AdmissionOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Quorum: n.quorum, Machine: n.machine,
-		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Addresses: n.addresses, Fail: n.failed.send,
+		Peers: n.peers.Presence, Proposer: n.proposer, Log: n.log, Now: n.now, Addresses: n.addresses,
+		Fail:    n.failed.send,
 		Answers: n.transport.Answers,
 	})
 	n.introducer = &cluster.Introducer{
 		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Addresses: n.addresses, Log: n.log,
 	}
-	n.follower = cluster.NewLogFollower(cluster.LogFollowerOptions{Members: n.members, Raft: n.raft, Peers: n.peers, Lineage: n.detector, Log: n.log})
+	n.follower = cluster.NewLogFollower(cluster.LogFollowerOptions{
+		Members: n.members, Raft: n.raft, Lineage: n.detector, Log: n.log,
+		Peers: n.peers.Presence, Requests: n.peers.Requests,
+	})
 	n.standings, err = cluster.NewStandings(cluster.StandingsOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Admission: n.admission, Members: n.members, Quorum: n.quorum, Machine: n.machine,
-		Local: n.local, Peers: n.peers, Transport: n.transport, Proposer: n.proposer, Addresses: n.addresses, Log: n.log,
+		Local: n.local, Peers: n.peers.Presence, Transport: n.transport, Proposer: n.proposer,
+		Addresses: n.addresses, Log: n.log,
 		Changed: func() { n.changes.Notify() },
 	})
 	return err
@@ -194,20 +204,23 @@ func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
 	n.folders = manager.NewManager(manager.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local,
-		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Raft: n.raft, Log: n.log,
+		Chunks: n.chunks, Share: n.share, Proposer: n.proposer, Raft: n.raft, Log: n.log,
+		Peers: n.peers.Presence, Objects: n.peers.Objects, Pauses: n.peers.Pauses,
 		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, Guest: n.role.policy, CacheRoom: func() int64 { return n.collector.CacheRoom() },
 		HeldBack: n.checkpoints.Keeps, Changed: func() { n.changes.Notify(); n.keepers.Wake(); n.exchange.Wake() },
 		AskKeepers: func(ctx context.Context, f id.Folder) { n.keepers.Ask(ctx, f) },
 	})
 	n.keepers = keeper.New(keeper.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members, Quorum: n.quorum,
-		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Uptime: n.memberUptime, Log: n.log,
+		Peers: n.peers.Presence, Objects: n.peers.Objects, Requests: n.peers.Requests,
+		Proposer: n.proposer, Folders: n.folders, Uptime: n.memberUptime, Log: n.log,
 		BucketsDown: func() []id.Node { return n.remotes.Down() }, ConfirmOwner: n.role.confirmOwner,
 	})
 	n.exchange = exchange.New(exchange.Options{
-		Key: n.ident.Key(), Machine: n.machine, Raft: n.raft, Members: n.members, Peers: n.peers, Proposer: n.proposer,
+		Key: n.ident.Key(), Machine: n.machine, Raft: n.raft, Members: n.members, Proposer: n.proposer,
+		Peers: n.peers.Presence, Requests: n.peers.Requests,
 		Engines: n.folders.Engines, Allowed: n.detector.Allowed, Changed: n.changes.Notify, Log: n.log,
-		Store: keeper.QueuedStore{Chunks: n.chunks, Peers: n.peers}.Store,
+		Store: keeper.QueuedStore{Chunks: n.chunks, Peers: n.peers.Objects}.Store,
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()
@@ -217,20 +230,22 @@ func (n *node) wireFolders() error {
 func (n *node) wireStorage() (err error) {
 	n.remotes, err = remote.New(remote.Options{
 		Cluster: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Quorum: n.quorum,
-		Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Keepers: n.keepers, Changed: n.changes.Notify, Fatal: n.fatal, Log: n.log,
+		Peers: n.peers.Presence, Objects: n.peers.Objects, Pauses: n.peers.Pauses,
+		Proposer: n.proposer, Folders: n.folders, Keepers: n.keepers, Changed: n.changes.Notify, Fatal: n.fatal, Log: n.log,
 		EraseDelay: n.settings.EraseDelay, Clock: n.clock, Now: n.now,
 	})
 	if err != nil {
 		return err
 	}
-	puller := history.NewPuller(n.members, n.quorum, n.peers)
+	puller := n.newPuller()
 	n.leases = history.NewLeases(n.machine, n.chunks, n.raft)
 	marker := gc.NewMarker(gc.MarkerOptions{
 		ClusterID: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local,
 		Checkpoints: n.checkpoints, WaitReady: n.folders.WaitReady, Fatal: n.fatal, Log: n.log,
 	})
 	n.repairer = scrub.NewRepairer(scrub.RepairerOptions{
-		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
+		Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders,
+		Peers: n.peers.Presence, Objects: n.peers.Objects,
 		Marker: marker, Changed: n.changes.Notify, Local: n.local, Lost: n.keepers.VoidNode, Log: n.log,
 	})
 	if n.scrubber, err = scrub.New(n.scrubOptions()); err != nil {
@@ -238,24 +253,25 @@ func (n *node) wireStorage() (err error) {
 	}
 	n.pruner = gc.NewPruner(gc.PrunerOptions{
 		Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
-		Peers: n.peers, Folders: n.folders, Clock: n.clock, Log: n.log,
+		Peers: n.peers.Presence, Folders: n.folders, Clock: n.clock, Log: n.log,
 	})
 	n.readCache = readcache.New(readcache.Options{Dir: n.home.ReadCacheDir(), Size: n.settings.CacheSize, Reserve: n.settings.Reserve, Log: n.log})
 	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders, n.checkpoints, n.readCache)
 	n.forecast = &gc.Forecast{Local: n.local, PackDirs: n.chunks.PackDirs, Path: n.packDirPath, Log: n.log}
 	n.collector = gc.New(gc.Options{
 		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
-		Peers: n.peers, Folders: n.folders, Marker: marker, Pruner: n.pruner,
+		Peers: n.peers.Presence, Requests: n.peers.Requests, Folders: n.folders, Marker: marker, Pruner: n.pruner,
 		Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
 		CacheSize: n.settings.CacheSize, Checkpoints: n.checkpoints, ReadCache: n.readCache,
 	})
 	n.purger = purge.New(purge.Options{
 		Machine: n.machine, Local: n.local, Members: n.members, Quorum: n.quorum, Proposer: n.proposer,
 		Folders: n.folders, Collector: n.collector, Keepers: n.keepers, Clock: n.clock, Checkpoints: n.checkpoints, Log: n.log,
-		Peers: n.peers, Buckets: n.remotes.States, ReadCache: n.readCache,
+		Peers: n.peers.Presence, Buckets: n.remotes.States, ReadCache: n.readCache,
 	})
 	n.history = history.New(history.Options{
-		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
+		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Folders: n.folders,
+		Peers:  n.peers.Presence,
 		Quorum: n.role.quorum(), Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
 		Guest: n.role.policy, Proposer: n.proposer,
 	})
@@ -288,8 +304,9 @@ func (n *node) checkpointSizes(ctx context.Context) (map[string]int64, error) {
 func (n *node) scrubOptions() scrub.Options {
 	return scrub.Options{
 		Home: n.home, Machine: n.machine, MetaStore: n.metaStore, Local: n.local, Chunks: n.chunks,
-		Members: n.members, Quorum: n.quorum, Peers: n.peers, Folders: n.folders, Repairer: n.repairer,
-		Connect:      history.NewPuller(n.members, n.quorum, n.peers).Connect,
+		Members: n.members, Quorum: n.quorum, Folders: n.folders, Repairer: n.repairer,
+		Peers: n.peers.Presence, Objects: n.peers.Objects, Requests: n.peers.Requests,
+		Connect:      n.newPuller().Connect,
 		IntervalDays: n.settings.ScrubDays, Rate: n.settings.ScrubRate, Fail: n.failed.send, Changed: n.changes.Notify, Log: n.log,
 	}
 }
@@ -317,7 +334,8 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 		Refusals: n.proposer.Refusals,
 	}
 	members := &status.ClusterReporter{
-		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
+		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Quorum: n.quorum,
+		Peers: n.peers.Presence, Objects: n.peers.Objects,
 		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
 		Keepers: n.keepers, Superseded: n.remotes.Superseded, Standings: n.standings,
 	}
@@ -330,6 +348,11 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	n.observer = status.NewObserver(reporter, n.log)
 	n.waiter = status.NewWaiter(reporter, n.keepers.Flush, n.exchange)
 	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders, Remotes: n.remotes.List}
+}
+
+// newPuller returns a puller for callers that do not retry.
+func (n *node) newPuller() *history.Puller {
+	return history.NewPuller(n.members, n.quorum, n.peers.Presence, n.peers.Objects)
 }
 
 // wireBackend routes requests from peers to the components.
@@ -346,7 +369,7 @@ func (n *node) memberUptime(m id.Node) int {
 	if m == n.self {
 		return n.uptime.Percent()
 	}
-	h, _ := n.peers.Last(m)
+	h, _ := n.peers.Presence.Last(m)
 	return h.Uptime
 }
 

@@ -25,7 +25,8 @@ type ClusterReporter struct {
 	ID        id.Cluster
 	Raft      *raftnode.Node
 	Members   *cluster.Members
-	Peers     *peers.Peers
+	Peers     *peers.Presence
+	Objects   *peers.Objects
 	Quorum    *cluster.Quorum
 	Transport *transport.Transport
 	Addresses *addrbook.Book
@@ -218,7 +219,7 @@ func peerNode(name string, online bool, st peers.FolderState) api.FolderNode {
 // sources names the members that recently sent data for a folder.
 func (c *ClusterReporter) sources(f id.Folder) (names []string) {
 	const window = 5 * time.Second
-	for _, m := range c.Peers.Sources(f, window) {
+	for _, m := range c.Objects.Sources(f, window) {
 		names = append(names, c.Members.Name(m))
 	}
 	slices.Sort(names)

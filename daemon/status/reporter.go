@@ -213,7 +213,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if err != nil {
 		return st, err
 	}
-	watch, traffic := e.Watching(), r.Cluster.Peers.Traffic(f)
+	watch, traffic := e.Watching(), r.Cluster.Objects.Traffic(f)
 	st = api.FolderStatus{
 		Name: rec.Name, ID: f.String(), Path: info.Root, Mode: string(info.Mode), Only: info.Only,
 		State: manager.State(info, hasQuorum), Cause: haltCause(info.Err).InFolder(rec.Name),

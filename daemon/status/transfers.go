@@ -11,7 +11,7 @@ import (
 
 // transfers names the files of folder f that are using the network. copies has the names of its buckets.
 func (c *ClusterReporter) transfers(v *meta.View, f id.Folder, copies meta.Replication) (out []api.Transfer, err error) {
-	running := c.Peers.Transfers(f)
+	running := c.Objects.Transfers(f)
 	if len(running) == 0 {
 		return nil, nil
 	}

@@ -32,13 +32,17 @@ type Members interface {
 	Name(id.Node) string
 }
 
-// Peers is the part of *peers.Peers that a Service uses.
+// Peers is the part of *peers.Presence that a Service uses.
 type Peers interface {
 	Online(id.Node) bool
 	Last(id.Node) (peers.Heartbeat, bool)
 	Watch() (changed <-chan struct{}, cancel func())
 	Kick()
 	Hurry()
+}
+
+// Requests is the part of *peers.Requests that a Service uses.
+type Requests interface {
 	Saves(context.Context, id.Node, peers.SavesRequest) (peers.SaveBatch, error)
 }
 
@@ -54,6 +58,7 @@ type Options struct {
 	Raft     *raftnode.Node
 	Members  Members
 	Peers    Peers
+	Requests Requests
 	Proposer *propose.Proposer
 	// Engines returns the folders that this node syncs. Call Wake when the result changes.
 	Engines func() map[id.Folder]*folder.Engine

@@ -41,7 +41,7 @@ type DetectorOptions struct {
 	Addresses *addrbook.Book
 	Machine   *meta.Machine
 	Local     *local.DB
-	Peers     *peers.Peers
+	Peers     *peers.Presence
 	Transport *transport.Transport
 	Log       *slog.Logger
 	// Fail stops the node with an error.

@@ -25,7 +25,7 @@ type round struct {
 	over  chan struct{}
 }
 
-func (p *Peers) newRound() *round {
+func (p *Presence) newRound() *round {
 	return &round{
 		seq:   p.seq.Load(),
 		state: sync.OnceValue(func() Heartbeat { return p.withAwaited(p.backend.State().normalized()) }),
@@ -35,7 +35,7 @@ func (p *Peers) newRound() *round {
 
 // Kick checks for changes to this node's state now. Call it after a state change that peers
 // may be waiting for.
-func (p *Peers) Kick() {
+func (p *Presence) Kick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	close(p.round.over)
@@ -44,7 +44,7 @@ func (p *Peers) Kick() {
 
 // KickSoon calls Kick within half a second, so that changes in quick succession share a heartbeat.
 // It does not block.
-func (p *Peers) KickSoon() {
+func (p *Presence) KickSoon() {
 	select {
 	case p.soon <- struct{}{}:
 	default:
@@ -52,7 +52,7 @@ func (p *Peers) KickSoon() {
 }
 
 // Hurry is like Kick, but does not keep a gap between heartbeats. Call it if an edit waits for them.
-func (p *Peers) Hurry() {
+func (p *Presence) Hurry() {
 	p.mu.Lock()
 	close(p.hurry)
 	p.hurry = make(chan struct{})
@@ -61,14 +61,14 @@ func (p *Peers) Hurry() {
 }
 
 // currentRound returns the round, and the channel that the next call of Hurry closes.
-func (p *Peers) currentRound() (r *round, hurry <-chan struct{}) {
+func (p *Presence) currentRound() (r *round, hurry <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.round, p.hurry
 }
 
 // runHeartbeats runs a heartbeatLoop for each peer until ctx is canceled.
-func (p *Peers) runHeartbeats(ctx context.Context) {
+func (p *Presence) runHeartbeats(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	running := make(map[*link]context.CancelFunc)
@@ -110,7 +110,7 @@ func (p *Peers) runHeartbeats(ctx context.Context) {
 }
 
 // collectChanges waits for kickDelay, or until a connection changes. The caller must then call Kick.
-func (p *Peers) collectChanges(ctx context.Context, connectionChanged <-chan struct{}) {
+func (p *Presence) collectChanges(ctx context.Context, connectionChanged <-chan struct{}) {
 	select {
 	case <-ctx.Done():
 	case <-connectionChanged:
@@ -122,13 +122,13 @@ func (p *Peers) collectChanges(ctx context.Context, connectionChanged <-chan str
 	}
 }
 
-func (p *Peers) connected(l *link) bool {
+func (p *Presence) connected(l *link) bool {
 	return p.transport.Link(l.node).Route != transport.Unreachable
 }
 
 // heartbeatLoop keeps one peer informed until ctx is canceled. Tests use the failpoint to simulate
 // delayed heartbeats.
-func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
+func (p *Presence) heartbeatLoop(ctx context.Context, l *link) {
 	for ctx.Err() == nil {
 		r, hurry := p.currentRound()
 		started := time.Now()
@@ -151,7 +151,7 @@ func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
 
 // heartbeatDue reports whether a connected peer may lack something that it needs to know about this
 // node, or the other way around.
-func (p *Peers) heartbeatDue(l *link, r *round) bool {
+func (p *Presence) heartbeatDue(l *link, r *round) bool {
 	if !p.connected(l) {
 		return false
 	}

@@ -41,7 +41,7 @@ func noteAnswers(ctx context.Context, members []candidate) {
 	answered := map[id.Node]bool{}
 	for _, c := range members {
 		if !c.dead && c.failures == 0 {
-			answered[c.link.node] = true
+			answered[c.source.node] = true
 		}
 	}
 	a.mu.Lock()

@@ -28,8 +28,8 @@ func TestAnswersTellLackingFromUnreachable(t *testing.T) {
 // checkFailedRequest checks that a later pull that fails takes back a peer's answer for good.
 func checkFailedRequest(ctx context.Context, t *testing.T, answers *Answers, peer id.Node) {
 	t.Helper()
-	noteAnswers(ctx, []candidate{{link: &link{node: peer}, failures: 1}})
-	noteAnswers(ctx, []candidate{{link: &link{node: peer}}})
+	noteAnswers(ctx, []candidate{{source: &source{node: peer}, failures: 1}})
+	noteAnswers(ctx, []candidate{{source: &source{node: peer}}})
 	if !answers.Unanswered(peer) {
 		t.Error("a failed request counts as an answer")
 	}

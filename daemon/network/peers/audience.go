@@ -62,7 +62,7 @@ func (s FolderState) follows(earlier FolderState) bool {
 // RefreshProgress makes Last show how far the online peers have got with the current heads of folders.
 // It asks those that seem to be behind and do not report here anyway, and waits briefly for their
 // answers. If this node syncs the folder, they keep reporting until they have applied that head.
-func (p *Peers) RefreshProgress(ctx context.Context, folders ...id.Folder) {
+func (p *Presence) RefreshProgress(ctx context.Context, folders ...id.Folder) {
 	ask := make(map[id.Node]bool)
 	for _, f := range folders {
 		for _, node := range p.await(f) {
@@ -82,11 +82,11 @@ func (p *Peers) RefreshProgress(ctx context.Context, folders ...id.Folder) {
 
 // AwaitProgress is like RefreshProgress, but does not block. The request goes out with the next heartbeat
 // to each peer, within half a second, and Watch announces the answers.
-func (p *Peers) AwaitProgress(f id.Folder) { p.await(f) }
+func (p *Presence) AwaitProgress(f id.Folder) { p.await(f) }
 
 // await returns the peers that have yet to be asked to report until they have the head of a folder.
 // If there are any, later heartbeats carry that request.
-func (p *Peers) await(f id.Folder) (ask []id.Node) {
+func (p *Presence) await(f id.Folder) (ask []id.Node) {
 	head := p.backend.Head(f)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,7 +106,7 @@ func (p *Peers) await(f id.Folder) (ask []id.Node) {
 }
 
 // withAwaited returns h with FolderState.Awaited filled in.
-func (p *Peers) withAwaited(h Heartbeat) Heartbeat {
+func (p *Presence) withAwaited(h Heartbeat) Heartbeat {
 	h.Folders = slices.Clone(h.Folders)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -77,13 +77,13 @@ func TestProgressGoesToTheLeaderAndAmongVoters(t *testing.T) {
 		state.Raft.Commit = 2
 		state.Folders = []FolderState{{Folder: sharedFolder, Revision: 2, Hash: id.Digest{2}, Applied: 2}}
 		got := 0
-		all[i].mu.Lock()
+		all[i].Presence.mu.Lock()
 		for _, l := range all[i].links {
 			if l.needs(state) {
 				got++
 			}
 		}
-		all[i].mu.Unlock()
+		all[i].Presence.mu.Unlock()
 		if got != want {
 			t.Errorf("node %d reports a commit to %d peers, want %d", i, got, want)
 		}
@@ -174,9 +174,9 @@ func TestShortAbsenceIsAnnounced(t *testing.T) {
 		t.Error("progress was announced as a change of presence")
 	}
 
-	n.mu.Lock()
+	n.Presence.mu.Lock()
 	n.links[peer].seen = time.Time{} // as if the session had been replaced, and refreshLinks had not run yet
-	n.mu.Unlock()
+	n.Presence.mu.Unlock()
 	n.recordReceived(peer, h)
 	if len(changed) == 0 {
 		t.Error("the peer's return was not announced")

@@ -18,13 +18,13 @@ type Clock struct {
 // A clockEstimate is a Clock and the local time at which it was measured.
 type clockEstimate struct {
 	Clock
-	shown     time.Time // by Peers.now
+	shown     time.Time // by Presence.now
 	monotonic time.Time // by time.Now
 }
 
 // Clock returns the latest estimate of node's clock offset. It returns false if there is none, or if
 // the local clock has been set or the machine suspended since.
-func (p *Peers) Clock(node id.Node) (Clock, bool) {
+func (p *Presence) Clock(node id.Node) (Clock, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
@@ -35,13 +35,13 @@ func (p *Peers) Clock(node id.Node) (Clock, bool) {
 }
 
 // knowsClock reports whether l has an estimate that still holds. The caller must hold mu.
-func (p *Peers) knowsClock(l *link) bool {
+func (p *Presence) knowsClock(l *link) bool {
 	return !l.clock.monotonic.IsZero() && !p.clockJumpedSince(l.clock.shown, l.clock.monotonic)
 }
 
 // clockJumpedSince reports whether the local clock has been set, or the machine suspended, since a
-// moment when Peers.now returned shown and time.Now returned monotonic. It returns false if shown is zero.
-func (p *Peers) clockJumpedSince(shown, monotonic time.Time) bool {
+// moment when Presence.now returned shown and time.Now returned monotonic. It returns false if shown is zero.
+func (p *Presence) clockJumpedSince(shown, monotonic time.Time) bool {
 	if shown.IsZero() {
 		return false
 	}
@@ -59,7 +59,7 @@ const (
 
 // recordClock records a peer's timestamp that was taken between the local times start and now.
 // For a one-way heartbeat, start is zero.
-func (p *Peers) recordClock(node id.Node, sent, start, now time.Time) {
+func (p *Presence) recordClock(node id.Node, sent, start, now time.Time) {
 	oneWay := start.IsZero()
 	if oneWay {
 		start = now

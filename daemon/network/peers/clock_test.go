@@ -24,9 +24,9 @@ func TestClocks(t *testing.T) {
 func TestRecordClock(t *testing.T) {
 	t.Parallel()
 	other := id.Node{1}
-	l := newLink(other)
+	l := newLink(other, newWatchers())
 	at := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
-	p := &Peers{links: map[id.Node]*link{other: l}, now: clockFrom(at.Add(2 * time.Second))}
+	p := &Presence{links: map[id.Node]*link{other: l}, now: clockFrom(at.Add(2 * time.Second))}
 	for _, c := range []struct {
 		sent  time.Time
 		ahead time.Duration
@@ -61,7 +61,7 @@ func TestSettingTheClockEndsTheEstimate(t *testing.T) {
 	t.Parallel()
 	for _, jump := range []time.Duration{365 * 24 * time.Hour, -time.Hour} {
 		other := id.Node{1}
-		p := &Peers{links: map[id.Node]*link{other: newLink(other)}, now: time.Now}
+		p := &Presence{links: map[id.Node]*link{other: newLink(other, newWatchers())}, now: time.Now}
 		at := p.now()
 		p.recordClock(other, at, at, at)
 

@@ -2,6 +2,10 @@
 // forward proposals to the leader and exchange heartbeats. It runs HTTP/1.1 over
 // the transport's authenticated connections. Every request is an idempotent POST.
 //
+// [New] assembles four parts, each with its own state. [Presence] exchanges heartbeats,
+// [Objects] pulls and serves objects, [Requests] sends and answers all other requests,
+// and [Pauses] knows which folders this node has paused.
+//
 // # Trust
 //
 // An object is verified against its ID before it is delivered. Membership is
@@ -10,7 +14,7 @@
 //
 // # Pulls
 //
-// [Peers.Pull] spreads batches of objects over the online peers, preferring the
+// [Objects.Pull] spreads batches of objects over the online peers, preferring the
 // author and peers that are in sync. It hedges slow requests and backs off from
 // peers that fail or send corrupt data. Nodes that pull the same large change
 // form a swarm and get most chunks from each other.
@@ -19,21 +23,21 @@
 // their turn at the caller, which keeps about a second of data outstanding at each
 // peer. A node also delays its background uploads while it serves other pulls.
 //
-// A node that has paused a folder neither pulls nor serves its objects; see [Peers.SetPaused].
+// A node that has paused a folder neither pulls nor serves its objects; see [Pauses.SetPaused].
 //
 // Bandwidth limits apply only to objects. Objects that are stored uncompressed
 // are compressed in transit if the link is slow enough for that to save time.
 //
 // # Heartbeats
 //
-// Two nodes exchange their state when they connect, and when [Peers.Kick] or
-// [Peers.KickSoon] finds that it has changed. Idle nodes exchange it every ten minutes.
+// Two nodes exchange their state when they connect, and when [Presence.Kick] or
+// [Presence.KickSoon] finds that it has changed. Idle nodes exchange it every ten minutes.
 // A peer is online from its first heartbeat until the transport loses it.
 //
 // Progress is the part of the state that every commit changes. While there is a
 // leader, progress alone causes heartbeats only to and from the leader and among
 // voters. What other nodes know of each other's progress can be too low, but never
-// too high. [Peers.RefreshProgress] brings it up to date.
+// too high. [Presence.RefreshProgress] brings it up to date.
 //
 // # Wire format
 //

@@ -47,24 +47,29 @@ func FuzzExchanges(f *testing.F) {
 	carrier := transport.New(transport.Options{Identity: identity, Members: m})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := New(Options{Transport: carrier, Backend: fullBackend{new(fakeBackend)}, Members: m})
+		q := p.Requests
 		ctx := context.WithValue(t.Context(), nodeKey{}, other)
-		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveHas, p.serveReads, p.serveCatchUp, p.serveLog} {
+		for _, serve := range []http.HandlerFunc{
+			p.Objects.serveObjects, p.Presence.serveHeartbeat,
+			q.servePropose, q.serveHas, q.serveReads, q.serveCatchUp, q.serveLog,
+		} {
 			serve(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/?folder="+id.Folder{7}.String(), bytes.NewReader(b)))
 		}
-		p.streams = new(http.Transport)
-		p.streams.RegisterProtocol("http", fixedResponse(b))
-		if has, err := p.Has(ctx, other, want); err == nil && len(has) != len(want) {
+		client := new(http.Transport)
+		client.RegisterProtocol("http", fixedResponse(b))
+		q.client, p.Presence.client = client, client
+		if has, err := q.Has(ctx, other, want); err == nil && len(has) != len(want) {
 			t.Errorf("Has = %v, want %d results", has, len(want))
 		}
-		if _, reads, err := p.ReadsPruned(ctx, other, 1); err == nil && reads != (len(b) == readLen) {
+		if _, reads, err := q.ReadsPruned(ctx, other, 1); err == nil && reads != (len(b) == readLen) {
 			t.Errorf("reading = %v for a response of %d bytes", reads, len(b))
 		}
-		_ = p.CatchUp(ctx, other, id.Folder{7}, 1)
-		if log, err := p.FetchLog(ctx, other, nil); err == nil {
+		_ = q.CatchUp(ctx, other, id.Folder{7}, 1)
+		if log, err := q.FetchLog(ctx, other, nil); err == nil {
 			_, _ = io.Copy(io.Discard, log)
 			log.Close()
 		}
-		_, _ = p.sendState(ctx, other)
-		_, _, _ = p.proposeTo(ctx, other, id.Folder{7}, nil)
+		_, _ = p.Presence.sendState(ctx, other)
+		_, _, _ = q.proposeTo(ctx, other, id.Folder{7}, nil)
 	})
 }

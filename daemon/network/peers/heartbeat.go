@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"slices"
 	"sync"
@@ -153,7 +154,7 @@ func (s FolderState) Suspended() bool { return s.Paused || s.Halted || s.NoSpace
 
 // Refresh exchanges heartbeats with node now. If it succeeds, Last returns a state that is no
 // older than the call.
-func (p *Peers) Refresh(ctx context.Context, node id.Node) error {
+func (p *Presence) Refresh(ctx context.Context, node id.Node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errStalled)
 	defer cancel()
 	defer p.KickSoon() // to retry after a failure, or to react to the response
@@ -170,7 +171,7 @@ func (p *Peers) Refresh(ctx context.Context, node id.Node) error {
 
 // Flush sends this node's state to the online peers, waiting for up to half a second. Call it
 // before stopping the transport.
-func (p *Peers) Flush() {
+func (p *Presence) Flush() {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -185,7 +186,7 @@ func (p *Peers) Flush() {
 // newHeartbeat numbers a heartbeat and then calls state for its content. This order ensures
 // that a state from before a Refresh never replaces that Refresh's result. Of two concurrent
 // heartbeats, the one with newer content may be ignored, which the next heartbeat corrects.
-func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
+func (p *Presence) newHeartbeat(state func() Heartbeat) Heartbeat {
 	seq := p.seq.Add(1)
 	h := p.withAwaited(state().normalized())
 	h.Node = p.transport.Self()
@@ -198,7 +199,7 @@ func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
 }
 
 // sendState sends this node's state, as a delta if possible, and returns the state of node.
-func (p *Peers) sendState(ctx context.Context, node id.Node) (Heartbeat, error) {
+func (p *Presence) sendState(ctx context.Context, node id.Node) (Heartbeat, error) {
 	sent, last := p.exchanged(node)
 	h := p.newHeartbeat(func() Heartbeat { return p.backend.Tailor(node, p.backend.State()) })
 	if last.Format == 0 {
@@ -220,7 +221,7 @@ func (p *Peers) sendState(ctx context.Context, node id.Node) (Heartbeat, error) 
 }
 
 // postHeartbeat sends h and returns the response in full. last is the latest heartbeat of node.
-func (p *Peers) postHeartbeat(ctx context.Context, node id.Node, h, last Heartbeat) (Heartbeat, error) {
+func (p *Presence) postHeartbeat(ctx context.Context, node id.Node, h, last Heartbeat) (Heartbeat, error) {
 	h.Heard = last.tag()
 	body, err := json.Marshal(h)
 	if err != nil {
@@ -230,7 +231,7 @@ func (p *Peers) postHeartbeat(ctx context.Context, node id.Node, h, last Heartbe
 	if h.Base != 0 {
 		path = deltaPath
 	}
-	data, err := p.call(ctx, p.streams, node, path, bytes.NewReader(body), maxHeartbeat)
+	data, err := call(ctx, p.client, node, path, bytes.NewReader(body), maxHeartbeat)
 	if err != nil {
 		return Heartbeat{}, err
 	}
@@ -239,6 +240,39 @@ func (p *Peers) postHeartbeat(ctx context.Context, node id.Node, h, last Heartbe
 		return Heartbeat{}, err
 	}
 	return response.expand(last)
+}
+
+func (p *Presence) serveHeartbeat(w http.ResponseWriter, r *http.Request) {
+	data, ok := readBody(w, r, maxHeartbeat)
+	if !ok {
+		return
+	}
+	from := caller(r)
+	request, err := decodeHeartbeat(from, data)
+	if err != nil {
+		http.Error(w, "bad heartbeat", http.StatusBadRequest)
+		return
+	}
+	sent, last := p.exchanged(from)
+	h, err := request.expand(last)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	if request.Heard != sent.tag() {
+		sent = Heartbeat{}
+	}
+	defer p.KickSoon()
+	p.recordReceived(from, h)
+	p.recordClock(from, h.Sent, time.Time{}, p.now())
+	response := p.newHeartbeat(func() Heartbeat { return p.backend.Heartbeat(from, h) })
+	body, err := json.Marshal(response.delta(sent))
+	if err != nil {
+		http.Error(w, "cannot encode heartbeat", http.StatusInternalServerError)
+		return
+	}
+	p.recordSent(from, response)
+	_, _ = w.Write(body)
 }
 
 func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {

@@ -17,7 +17,7 @@ const (
 	logTimeout = 2 * time.Minute
 )
 
-// LogServer is an optional interface of a Backend that serves Peers.FetchLog.
+// LogServer is an optional interface of a Backend that serves Requests.FetchLog.
 type LogServer interface {
 	// ServeLog answers a member's request with raftnode.Node.ServeLog, or refuses it.
 	ServeLog(ctx context.Context, from id.Node, request []byte, w io.Writer) error
@@ -25,11 +25,11 @@ type LogServer interface {
 
 // FetchLog passes the request of a raftnode.LogSource to a peer. It returns ErrStatus if the peer refuses.
 // The caller must close the response.
-func (p *Peers) FetchLog(ctx context.Context, node id.Node, request []byte) (io.ReadCloser, error) {
+func (q *Requests) FetchLog(ctx context.Context, node id.Node, request []byte) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	watchdog := time.AfterFunc(logTimeout, func() { cancel(errStalled) })
 	defer watchdog.Stop()
-	resp, err := p.post(ctx, p.streams, node, logPath, bytes.NewReader(request))
+	resp, err := post(ctx, q.client, node, logPath, bytes.NewReader(request))
 	if err != nil {
 		defer cancel(nil)
 		return nil, cause(ctx, err)
@@ -62,17 +62,17 @@ func (r *logResponse) Close() error {
 	return r.body.Close()
 }
 
-func (p *Peers) serveLog(w http.ResponseWriter, r *http.Request) {
+func (q *Requests) serveLog(w http.ResponseWriter, r *http.Request) {
 	request, ok := readBody(w, r, int64(raftnode.LogRequestLen))
 	if !ok {
 		return
 	}
-	server, ok := p.backend.(LogServer)
+	server, ok := q.backend.(LogServer)
 	if !ok {
 		http.NotFound(w, r)
 		return
 	}
-	out := &logWriter{w: w, isMember: func() bool { return p.transport.IsMember(caller(r)) }}
+	out := &logWriter{w: w, isMember: func() bool { return q.transport.IsMember(caller(r)) }}
 	err := server.ServeLog(r.Context(), caller(r), request, out)
 	if err == nil {
 		return

@@ -4,12 +4,26 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // ErrPaused is the reason why a transfer has ended if one of its two machines has paused the folder.
 var ErrPaused = errors.New("the folder is paused")
+
+// Pauses knows which folders are paused on this node. For those of other nodes, see Presence.PausedOn.
+// It is safe for concurrent use.
+type Pauses struct {
+	watchers *watchers
+
+	mu      sync.Mutex
+	folders map[id.Folder]pauseState
+}
+
+func newPauses(w *watchers) *Pauses {
+	return &Pauses{watchers: w, folders: make(map[id.Folder]pauseState)}
+}
 
 // pauseState says whether a folder is paused on this node. Each change replaces it.
 type pauseState struct {
@@ -26,53 +40,38 @@ func newPauseState(paused bool) pauseState {
 
 // SetPaused pauses or resumes the transfers of a folder's objects, to and from this node. Pausing also
 // ends those that are under way. To pulls, it is as if all sources were offline.
-func (p *Peers) SetPaused(folder id.Folder, paused bool) {
+func (p *Pauses) SetPaused(folder id.Folder, paused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.pauseLocked(folder)
 	if old.paused == paused {
 		return
 	}
-	p.pauses[folder] = newPauseState(paused)
+	p.folders[folder] = newPauseState(paused)
 	old.end()
-	p.notify()
+	p.watchers.notify()
 }
 
-func (p *Peers) pause(folder id.Folder) pauseState {
+func (p *Pauses) pause(folder id.Folder) pauseState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.pauseLocked(folder)
 }
 
-func (p *Peers) pauseLocked(folder id.Folder) pauseState {
-	state, ok := p.pauses[folder]
+func (p *Pauses) pauseLocked(folder id.Folder) pauseState {
+	state, ok := p.folders[folder]
 	if !ok {
 		state = newPauseState(false)
-		p.pauses[folder] = state
+		p.folders[folder] = state
 	}
 	return state
 }
 
 // Paused reports whether a folder is paused on this node.
-func (p *Peers) Paused(folder id.Folder) bool { return p.pause(folder).paused }
-
-// PausedOn reports whether a folder is paused on a member, as of its last heartbeat.
-func (p *Peers) PausedOn(node id.Node, folder id.Folder) bool {
-	if node == p.transport.Self() {
-		return p.Paused(folder)
-	}
-	last, _ := p.Last(node)
-	state, _ := last.folder(folder)
-	return state.Paused
-}
-
-// CanAsk reports whether a member is online, and neither it nor this node has paused the folder.
-func (p *Peers) CanAsk(node id.Node, folder id.Folder) bool {
-	return p.Online(node) && !p.Paused(folder) && !p.PausedOn(node, folder)
-}
+func (p *Pauses) Paused(folder id.Folder) bool { return p.pause(folder).paused }
 
 // UntilPaused returns a context that ends, with the cause ErrPaused, once a folder is paused on this node.
-func (p *Peers) UntilPaused(ctx context.Context, folder id.Folder) (context.Context, context.CancelFunc) {
+func (p *Pauses) UntilPaused(ctx context.Context, folder id.Folder) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	state := p.pause(folder)
 	if state.paused {
@@ -86,7 +85,7 @@ func (p *Peers) UntilPaused(ctx context.Context, folder id.Folder) (context.Cont
 }
 
 // AwaitResumed waits while a folder is paused on this node.
-func (p *Peers) AwaitResumed(ctx context.Context, folder id.Folder) error {
+func (p *Pauses) AwaitResumed(ctx context.Context, folder id.Folder) error {
 	state := p.pause(folder)
 	if !state.paused {
 		return nil
@@ -97,6 +96,21 @@ func (p *Peers) AwaitResumed(ctx context.Context, folder id.Folder) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// PausedOn reports whether a folder is paused on a member, as of its last heartbeat.
+func (p *Presence) PausedOn(node id.Node, folder id.Folder) bool {
+	if node == p.transport.Self() {
+		return p.isPaused(folder)
+	}
+	last, _ := p.Last(node)
+	state, _ := last.folder(folder)
+	return state.Paused
+}
+
+// CanAsk reports whether a member is online, and neither it nor this node has paused the folder.
+func (p *Presence) CanAsk(node id.Node, folder id.Folder) bool {
+	return p.Online(node) && !p.isPaused(folder) && !p.PausedOn(node, folder)
 }
 
 // pausedFolders returns the folders that the sender has paused.
@@ -117,7 +131,7 @@ func samePauses(a, b Heartbeat) bool { return maps.Equal(a.pausedFolders(), b.pa
 // but its kernel would go on sending the megabytes that it has buffered.
 func (l *pull) stopPausedRequests() {
 	for f := range l.requests {
-		if l.peers.PausedOn(l.members[f.member].link.node, l.folder) {
+		if l.objects.presence.PausedOn(l.members[f.member].source.node, l.folder) {
 			f.stop(ErrPaused)
 		}
 	}

@@ -5,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
-	"net"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,14 +43,31 @@ const (
 
 // A Backend handles requests from peers. It must be safe for concurrent use.
 type Backend interface {
+	StateSource
+	ObjectSource
+	Proposer
+}
+
+// ObjectSource is the part of a Backend that Objects uses.
+type ObjectSource interface {
 	// Objects returns a reader for one object request. It is closed after the response.
-	Objects() Objects
+	Objects() ObjectReader
+}
+
+// Proposer is the part of a Backend that serves Requests.Propose.
+type Proposer interface {
 	// Propose handles a peer's proposal. If this node is not the leader, it returns
 	// ErrNotLeader and the leader's ID, or zero if that is unknown.
-	Propose(ctx context.Context, from id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error)
+	Propose(
+		ctx context.Context, from id.Node, env meta.Envelope, body meta.Body,
+	) (out meta.Outcome, leader id.Node, err error)
+}
+
+// StateSource is the part of a Backend that Presence uses.
+type StateSource interface {
 	// Heartbeat receives a peer's heartbeat and returns this node's. It must not block.
 	Heartbeat(from id.Node, h Heartbeat) Heartbeat
-	// State returns the part of a heartbeat that is the same for all peers. Peers fills in the
+	// State returns the part of a heartbeat that is the same for all peers. Presence fills in the
 	// protocol fields such as Node and Seq. Call Kick or KickSoon when the result changes.
 	State() Heartbeat
 	// Tailor adds to a result of State what concerns only one peer. It must not modify what state
@@ -64,8 +77,8 @@ type Backend interface {
 	Head(f id.Folder) id.Revision
 }
 
-// Objects reads the objects for one response. It is used by one goroutine.
-type Objects interface {
+// An ObjectReader reads the objects for one response. It is used by one goroutine.
+type ObjectReader interface {
 	// Object returns an object in its stored form, which is compressed if zstd is true. The
 	// caller does not modify data or use it after the next call. The error matches
 	// chunks.ErrMissing if the object is absent and ErrSoon if it is being pulled. Other errors
@@ -74,7 +87,7 @@ type Objects interface {
 	Close() error
 }
 
-// ErrSoon is returned by Objects.Object for an object that this node is still pulling. The peer
+// ErrSoon is returned by ObjectReader.Object for an object that this node is still pulling. The peer
 // may retry instead of asking another node.
 var ErrSoon = errors.New("object is still being pulled")
 
@@ -106,77 +119,66 @@ type Options struct {
 	Decode func(k chunks.Kind, d id.Digest, data []byte, zstd bool, n int, buf []byte) ([]byte, error)
 }
 
-// Peers is a node's client and server for the peer protocol. It is safe for concurrent use.
-type Peers struct {
-	transport  *transport.Transport
-	backend    Backend
-	membership Members
-	origin     Origin
-	log        *slog.Logger
-
-	interval, stallAfter, hedgeAfter time.Duration
-	now                              func() time.Time
-	decode                           func(chunks.Kind, id.Digest, []byte, bool, int, []byte) ([]byte, error)
-
-	// Large pulls use bulk, so that they do not delay the other requests, which use streams.
-	bulk, streams *http.Transport
-	memory        *semaphore.Weighted
-	remoteSlots   *semaphore.Weighted // limits requests for objects in buckets
-	up, down      *throttle           // nil if unlimited
-	compressor    compressor
-	flows         flows
-
-	run uint64        // Heartbeat.Run
-	seq atomic.Uint64 // the last Heartbeat.Seq
-
-	soon chan struct{} // signaled by KickSoon; capacity 1
-
-	mu       sync.Mutex // guards the fields below
-	links    map[id.Node]*link
-	serving  map[id.Node]*peerQuota
-	traffic  map[id.Folder]*counters
-	watchers map[chan struct{}]interest
-	awaited  map[id.Folder]id.Revision // see FolderState.Awaited
-	pauses   map[id.Folder]pauseState
-	round    *round        // ended and replaced by Kick
-	hurry    chan struct{} // closed and replaced by Hurry
+// identities is the part of the transport that knows who this node and the members are.
+type identities interface {
+	Self() id.Node
+	IsMember(id.Node) bool
 }
 
-// New returns a Peers. Call Run to start it. Pull uses a peer only after a heartbeat has been
+// Peers assembles and runs the parts of the peer protocol. Other components take only the parts that they need.
+type Peers struct {
+	Presence *Presence
+	Objects  *Objects
+	Requests *Requests
+	Pauses   *Pauses
+
+	server        *server
+	bulk, streams *http.Transport
+}
+
+// New returns a Peers. Call Run to start it. Pulls use a peer only after a heartbeat has been
 // exchanged with it.
 func New(o Options) *Peers {
-	p := &Peers{
-		transport: o.Transport, backend: o.Backend, membership: o.Members, origin: o.Origin, log: o.Log,
-		interval: o.HeartbeatEvery, stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, now: o.Now, decode: o.Decode,
+	o = o.withDefaults()
+	bulk := newClient(o.Transport.DialBulk)
+	streams := newClient(o.Transport.DialPeer)
+	watchers := newWatchers()
+	traffic := &trafficTable{folders: make(map[id.Folder]*counters)}
+	serving := &quotas{serving: make(map[id.Node]*peerQuota)}
+	pauses := newPauses(watchers)
+	presence := newPresence(o, streams, watchers, pauses, serving)
+	objects := &Objects{
+		transport: o.Transport, backend: o.Backend, origin: o.Origin, log: o.Log,
+		presence: presence, pauses: pauses, watchers: watchers, traffic: traffic,
+		stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, decode: o.Decode, bulk: bulk, streams: streams,
 		memory: semaphore.NewWeighted(memoryInFlight), remoteSlots: semaphore.NewWeighted(streamsPerMember),
 		up: newUpload(o.LimitUp), down: newDownload(o.LimitDown),
-		links:    make(map[id.Node]*link),
-		serving:  make(map[id.Node]*peerQuota),
-		traffic:  make(map[id.Folder]*counters),
-		watchers: make(map[chan struct{}]interest),
-		awaited:  make(map[id.Folder]id.Revision),
-		pauses:   make(map[id.Folder]pauseState),
-		soon:     make(chan struct{}, 1),
-		hurry:    make(chan struct{}),
-		run:      rand.Uint64(),
 	}
-	p.round = p.newRound()
-	if p.log == nil {
-		p.log = slog.New(slog.DiscardHandler)
+	requests := &Requests{
+		transport: o.Transport, client: streams, backend: o.Backend, traffic: traffic, log: o.Log,
+		stallAfter: o.StallAfter, saveSlots: presence.saveSlots,
 	}
-	p.log = p.log.With("component", "peers")
-	setDefault(&p.interval, heartbeatEvery)
-	setDefault(&p.stallAfter, stallAfter)
-	setDefault(&p.hedgeAfter, hedgeAfter)
-	if p.now == nil {
-		p.now = time.Now
+	return &Peers{
+		Presence: presence, Objects: objects, Requests: requests, Pauses: pauses, bulk: bulk, streams: streams,
+		server: &server{transport: o.Transport, routes: routes(presence, objects, requests), quotas: serving, log: o.Log},
 	}
-	if p.decode == nil {
-		p.decode = chunks.Decode
+}
+
+func (o Options) withDefaults() Options {
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
 	}
-	p.bulk = newClient(p.transport.DialBulk)
-	p.streams = newClient(p.transport.DialPeer)
-	return p
+	o.Log = o.Log.With("component", "peers")
+	setDefault(&o.HeartbeatEvery, heartbeatEvery)
+	setDefault(&o.StallAfter, stallAfter)
+	setDefault(&o.HedgeAfter, hedgeAfter)
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Decode == nil {
+		o.Decode = chunks.Decode
+	}
+	return o
 }
 
 func setDefault(d *time.Duration, fallback time.Duration) {
@@ -185,46 +187,16 @@ func setDefault(d *time.Duration, fallback time.Duration) {
 	}
 }
 
-// client returns an HTTP transport that treats host names as node IDs. The underlying
-// connections are already encrypted and authenticated.
-func newClient(dial func(context.Context, id.Node) (net.Conn, error)) *http.Transport {
-	return &http.Transport{
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			host, _, err := net.SplitHostPort(addr)
-			if err != nil {
-				return nil, err
-			}
-			node, err := id.ParseNode(host)
-			if err != nil {
-				return nil, err
-			}
-			return dial(ctx, node)
-		},
-		DisableCompression:     true,
-		MaxIdleConnsPerHost:    streamsPerMember,
-		MaxConnsPerHost:        2 * servingPerMember,
-		IdleConnTimeout:        idleConn,
-		MaxResponseHeaderBytes: 8 << 10,
-		Protocols:              http1(),
-	}
-}
-
-func http1() *http.Protocols {
-	var p http.Protocols
-	p.SetHTTP1(true)
-	return &p
-}
-
 // Run serves requests and sends heartbeats until ctx is canceled. It then waits for its
 // goroutines. It returns nil after cancellation.
 func (p *Peers) Run(ctx context.Context) error {
 	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return p.serve(gctx) })
-	g.Go(func() error { p.runHeartbeats(gctx); return nil })
+	g.Go(func() error { return p.server.serve(gctx) })
+	g.Go(func() error { p.Presence.runHeartbeats(gctx); return nil })
 	err := g.Wait()
 	p.bulk.CloseIdleConnections()
 	p.streams.CloseIdleConnections()
-	p.stopTimers()
+	p.Presence.stopTimers()
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -77,7 +77,7 @@ type fakeBackend struct {
 	served  atomic.Int64
 }
 
-func (f *fakeBackend) Objects() Objects { return f }
+func (f *fakeBackend) Objects() ObjectReader { return f }
 
 func (f *fakeBackend) Close() error { return nil }
 
@@ -162,9 +162,13 @@ func (f *fakeBackend) put(objects ...[]byte) (want []Want) {
 
 // node is one running node.
 type node struct {
-	*Peers
+	*Presence
+	*Objects
+	*Requests
+	*Pauses
 	t       *transport.Transport
 	backend *fakeBackend
+	quotas  *quotas
 	stop    func()
 }
 
@@ -189,12 +193,14 @@ func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	for _, f := range change {
 		f(&o)
 	}
-	n.Peers = New(o)
+	p := New(o)
+	n.Presence, n.Objects, n.Requests, n.Pauses = p.Presence, p.Objects, p.Requests, p.Pauses
+	n.quotas = p.server.quotas
 	m.update(func() { m.books[n.t], m.addr[n.id()] = book, l.Addr().String() })
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if err := n.Run(ctx); err != nil {
+		if err := p.Run(ctx); err != nil {
 			t.Errorf("Run: %v", err)
 		}
 	})
@@ -324,7 +330,7 @@ func TestOversizedRequests(t *testing.T) {
 }
 
 func (n *node) callBytes(ctx context.Context, to id.Node, path string, body []byte) ([]byte, error) {
-	return n.call(ctx, n.streams, to, path, bytes.NewReader(body), 1<<20)
+	return call(ctx, n.streams, to, path, bytes.NewReader(body), 1<<20)
 }
 
 // isReset reports whether the server closed the connection, as it may while an oversized

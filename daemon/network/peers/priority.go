@@ -58,7 +58,7 @@ const (
 
 // A line orders the object requests to one peer. What has been requested cannot be held back any more,
 // because it sits in socket buffers and routers. So requests wait here, and are kept short; see
-// link.batch. A line is safe for concurrent use, and its zero value is ready.
+// source.batch. A line is safe for concurrent use, and its zero value is ready.
 type line struct {
 	mu      sync.Mutex
 	running []*turn

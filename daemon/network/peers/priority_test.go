@@ -139,7 +139,7 @@ func TestUrgentPullOvertakes(t *testing.T) {
 }
 
 func TestRequestsFitTheLink(t *testing.T) {
-	l := newLink(id.Node{1})
+	l := newSource(id.Node{1}, newWatchers())
 	for _, c := range []struct{ request, total, want int64 }{
 		{0, 0, 256 << 10},
 		{1 << 20, 1 << 20, 256 << 10}, // one request had the line to itself

@@ -26,8 +26,8 @@ func NoteProgress(ctx context.Context) {
 // noteQueued counts it as progress if a request waits for its turn at a peer that is sending other objects.
 func (l *pull) noteQueued(ctx context.Context) {
 	for f := range l.requests {
-		heard := time.Unix(0, l.members[f.member].link.in.heard.Load())
-		if f.sentAt.Load() == 0 && time.Since(heard) < l.peers.hedgeAfter {
+		heard := time.Unix(0, l.members[f.member].source.in.heard.Load())
+		if f.sentAt.Load() == 0 && time.Since(heard) < l.objects.hedgeAfter {
 			NoteProgress(ctx)
 		}
 	}

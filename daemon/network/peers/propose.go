@@ -76,16 +76,16 @@ var msgpackHandle = func() *codec.MsgpackHandle {
 // leader that responded. The outcome only means that the caller can stop resending; the local
 // state machine is authoritative. After any error, the proposal may or may not have been
 // committed.
-func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error) {
-	if env.Node != p.transport.Self() {
+func (q *Requests) Propose(ctx context.Context, to id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error) {
+	if env.Node != q.transport.Self() {
 		return meta.Outcome{}, to, fmt.Errorf("cannot propose on behalf of machine %s", env.Node.Short())
 	}
 	data := encodeProposal(env, body)
 	for range maxHops {
-		if to == p.transport.Self() {
+		if to == q.transport.Self() {
 			return meta.Outcome{}, to, ErrSelf
 		}
-		out, next, err := p.proposeTo(ctx, to, env.Lane, data)
+		out, next, err := q.proposeTo(ctx, to, env.Lane, data)
 		if err == nil {
 			return out, to, nil
 		}
@@ -97,12 +97,12 @@ func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body
 	return meta.Outcome{}, to, fmt.Errorf("propose: %w after %d hints", ErrNotLeader, maxHops)
 }
 
-func (p *Peers) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data []byte) (meta.Outcome, id.Node, error) {
+func (q *Requests) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data []byte) (meta.Outcome, id.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout+sendTime(int64(len(data))))
 	defer cancel()
-	c := p.counters(lane)
+	c := q.traffic.counters(lane)
 	c.sent.Add(uint64(len(data)) + requestOverhead)
-	raw, err := p.call(ctx, p.streams, to, proposePath, bytes.NewReader(data), maxOutcome)
+	raw, err := call(ctx, q.client, to, proposePath, bytes.NewReader(data), maxOutcome)
 	if err != nil {
 		return meta.Outcome{}, id.Node{}, err
 	}
@@ -110,7 +110,7 @@ func (p *Peers) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data 
 	return decodeResponse(raw)
 }
 
-func (p *Peers) servePropose(w http.ResponseWriter, r *http.Request) {
+func (q *Requests) servePropose(w http.ResponseWriter, r *http.Request) {
 	data, ok := readBody(w, r, maxProposal)
 	if !ok {
 		return
@@ -125,12 +125,12 @@ func (p *Peers) servePropose(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "cannot propose on behalf of another machine", http.StatusForbidden)
 		return
 	}
-	c := p.counters(env.Lane)
+	c := q.traffic.counters(env.Lane)
 	c.received.Add(uint64(len(data)) + requestOverhead)
-	out, leader, err := p.backend.Propose(r.Context(), from, env, body)
+	out, leader, err := q.backend.Propose(r.Context(), from, env, body)
 	response := encodeResponse(out, leader, err)
 	if err != nil && !errors.Is(err, ErrNotLeader) {
-		p.log.Warn("cannot commit a peer's proposal", "node", from, "sequence", env.Sequence, "err", err)
+		q.log.Warn("cannot commit a peer's proposal", "node", from, "sequence", env.Sequence, "err", err)
 	}
 	c.sent.Add(uint64(len(response)) + requestOverhead)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout))

@@ -31,8 +31,8 @@ const (
 // Pull calls got once for each verified object, possibly concurrently. got must not retain
 // data. If got returns an error or ctx is canceled, Pull waits for running calls of got and
 // returns that error.
-func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error) {
-	return p.PullObjects(ctx, folder, prefer, want, func(i int, o Object) error { return got(i, o.Data) })
+func (o *Objects) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error) {
+	return o.PullObjects(ctx, folder, prefer, want, func(i int, object Object) error { return got(i, object.Data) })
 }
 
 // Object is the verified content of an object.
@@ -43,16 +43,16 @@ type Object struct {
 }
 
 // PullObjects is like Pull, but also delivers the compressed form of the objects that had one.
-func (p *Peers) PullObjects(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, o Object) error) (missing []int, err error) {
+func (o *Objects) PullObjects(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, object Object) error) (missing []int, err error) {
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
-	unpaused, cancel := p.UntilPaused(ctx, folder)
+	unpaused, cancel := o.pauses.UntilPaused(ctx, folder)
 	defer cancel()
 	delivered := make([]atomic.Bool, len(want))
 	if unpaused.Err() == nil {
-		missing, err = p.pullFromAny(unpaused, folder, prefer, want, func(i int, o Object) error {
-			err := got(i, o)
+		missing, err = o.pullFromAny(unpaused, folder, prefer, want, func(i int, object Object) error {
+			err := got(i, object)
 			delivered[i].Store(err == nil)
 			return err
 		})
@@ -76,25 +76,25 @@ func (p *Peers) PullObjects(ctx context.Context, folder id.Folder, prefer []id.N
 }
 
 // pullFromAny tries each kind of source in turn.
-func (p *Peers) pullFromAny(
+func (o *Objects) pullFromAny(
 	ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(int, Object) error,
 ) (missing []int, err error) {
-	if p.origin != nil {
-		return p.pullFromOrigin(ctx, folder, want, got)
+	if o.origin != nil {
+		return o.pullFromOrigin(ctx, folder, want, got)
 	}
 	fromPeers := func(remote bool) Source[Object] {
 		return func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
-			return p.pull(ctx, folder, prefer, remote, want, got)
+			return o.pull(ctx, folder, prefer, remote, want, got)
 		}
 	}
 	fromBuckets := func(ctx context.Context, want []Want, got func(int, Object) error) ([]int, error) {
-		return p.readRemotes(ctx, want, func(i int, data []byte) error { return got(i, Object{Data: data}) })
+		return o.readRemotes(ctx, want, func(i int, data []byte) error { return got(i, Object{Data: data}) })
 	}
 	return ReadFirst(ctx, []Source[Object]{fromPeers(false), fromBuckets, fromPeers(true)}, want, got)
 }
 
 // pull reads from the disks of peers or, if remote is set, from their buckets.
-func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, Object) error) (missing []int, err error) {
+func (o *Objects) pull(ctx context.Context, folder id.Folder, prefer []id.Node, remote bool, want []Want, got func(int, Object) error) (missing []int, err error) {
 	var size int64
 	for _, w := range want {
 		size += int64(w.maxLen())
@@ -105,10 +105,10 @@ func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, re
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	l := &pull{
-		peers: p, folder: folder, want: want, got: got, cancel: cancel, meter: p.counters(folder),
+		objects: o, folder: folder, want: want, got: got, cancel: cancel, meter: o.traffic.counters(folder),
 		state:      make([]atomic.Uint32, len(want)),
 		tried:      make([]uint64, len(want)),
-		members:    p.candidates(folder, prefer),
+		members:    o.presence.candidates(folder, prefer),
 		results:    make(chan *request),
 		small:      size <= smallPull,
 		rank:       rankOf(ctx, size),
@@ -117,7 +117,7 @@ func (p *Peers) pull(ctx context.Context, folder id.Folder, prefer []id.Node, re
 	}
 	if remote {
 		l.remote = true
-		l.members = p.bucketWriters(l.members)
+		l.members = o.bucketWriters(l.members)
 	}
 	l.assign()
 	l.meter.startPull(want)
@@ -148,15 +148,15 @@ const (
 // pull is the state of one call to Pull. The calling goroutine does all scheduling. Request
 // goroutines only update state and send their request to results when done.
 type pull struct {
-	peers  *Peers
-	folder id.Folder
-	want   []Want
-	rank   rank
-	small  bool // see smallPull
-	remote bool // see remoteQuery
-	got    func(int, Object) error
-	cancel context.CancelCauseFunc
-	meter  *counters
+	objects *Objects
+	folder  id.Folder
+	want    []Want
+	rank    rank
+	small   bool // see smallPull
+	remote  bool // see remoteQuery
+	got     func(int, Object) error
+	cancel  context.CancelCauseFunc
+	meter   *counters
 
 	state   []atomic.Uint32
 	results chan *request
@@ -172,7 +172,7 @@ type pull struct {
 
 // A candidate is one pull's state for a peer.
 type candidate struct {
-	link     *link
+	source   *source
 	rank     int // lower is asked first
 	busy     int // requests of this pull in progress
 	failures int
@@ -212,7 +212,7 @@ func (l *pull) run(ctx context.Context) {
 	for i := range l.pending {
 		l.pending[i] = i
 	}
-	tick := time.NewTicker(l.peers.hedgeAfter / 2)
+	tick := time.NewTicker(l.objects.hedgeAfter / 2)
 	defer tick.Stop()
 	wake := time.NewTimer(time.Hour)
 	defer wake.Stop()
@@ -279,14 +279,14 @@ func (l *pull) dispatch(ctx context.Context) {
 		l.requests[f] = struct{}{}
 		c := &l.members[f.member]
 		c.busy++
-		c.link.inFlight.Add(1)
+		c.source.inFlight.Add(1)
 		f.owned = append([]int(nil), f.index...)
 		fctx, stop := context.WithCancelCause(ctx)
 		f.stop = stop
 		go func() {
-			f.err = l.send(fctx, f, c.link)
+			f.err = l.send(fctx, f, c.source)
 			stop(nil)
-			c.link.inFlight.Add(-1)
+			c.source.inFlight.Add(-1)
 			l.results <- f
 		}()
 	}
@@ -309,7 +309,7 @@ func (l *pull) next() *request {
 		if f == nil {
 			if m := l.pick(i, now, -1); m >= 0 {
 				f = &request{member: m, started: now}
-				limit = l.members[m].link.batch()
+				limit = l.members[m].source.batch()
 			}
 		}
 		if f != nil && len(f.index) < batchObjects && fits(i) && l.tier(i, f.member, now) >= 0 {
@@ -349,29 +349,29 @@ func (l *pull) handleResult(f *request, canceled bool) {
 	}
 	c.corrupt += f.corrupt
 	if f.corrupt > 0 {
-		l.peers.sentCorrupt(c.link)
+		c.source.sentCorrupt()
 		c.dead = c.dead || c.corrupt > maxCorrupt
 	}
 	if since := f.sentAt.Load(); since > 0 && !l.remote {
-		c.link.observe(f.bytes.Load(), time.Since(time.Unix(0, since)))
+		c.source.observe(f.bytes.Load(), time.Since(time.Unix(0, since)))
 	}
 	switch {
 	case canceled: // not the peer's fault
 	case f.err == nil:
 		c.failures = 0
 		if f.corrupt == 0 {
-			l.peers.succeeded(c.link)
+			c.source.succeeded()
 		}
 	case errors.Is(f.err, errSuperseded): // not the peer's fault
 	case errors.Is(f.err, ErrPaused): // Without a backoff, the peer goes on serving other folders.
 		c.dead = true
 	default:
-		l.peers.log.Debug("pull failed", "node", c.link.node, "err", f.err)
+		l.objects.log.Debug("pull failed", "node", c.source.node, "err", f.err)
 		c.failures++
 		if c.failures >= maxFails || c.inSwarm {
 			c.dead = true
 		}
-		l.peers.failed(c.link, f.err)
+		c.source.failed(f.err)
 	}
 	for _, i := range f.owned {
 		if l.state[i].Load() == wantOpen {
@@ -431,11 +431,11 @@ func (l *pull) hedge() {
 // overdue reports whether a request has stalled, or is so slow that an idle peer would finish
 // it sooner.
 func (l *pull) overdue(f *request, now time.Time) bool {
-	timeout := l.peers.hedgeAfter
+	timeout := l.objects.hedgeAfter
 	if since := f.waiting.Load(); since > 0 && now.Sub(time.Unix(0, since)) >= timeout {
 		return true
 	}
-	if l.peers.down != nil {
+	if l.objects.down != nil {
 		return false // the local download limit may be the cause
 	}
 	sentAt := f.sentAt.Load()
@@ -467,12 +467,12 @@ func (l *pull) overdue(f *request, now time.Time) bool {
 
 // idleSeed reports whether the peer is healthy, outside the swarm and serving no pull.
 func (c *candidate) idleSeed() bool {
-	return !c.dead && !c.slow && !c.inSwarm && c.link.inFlight.Load() == 0
+	return !c.dead && !c.slow && !c.inSwarm && c.source.inFlight.Load() == 0
 }
 
 // mayExceed reports whether the peer's transfer rate is unknown or above rate.
 func (c *candidate) mayExceed(rate float64) bool {
-	known := c.link.rate.Load()
+	known := c.source.rate.Load()
 	return known == 0 || float64(known) > rate
 }
 
@@ -487,7 +487,7 @@ func (l *pull) pick(i int, now time.Time, except int) int {
 		if t < 0 || m == except {
 			continue
 		}
-		load := l.members[m].link.inFlight.Load()
+		load := l.members[m].source.inFlight.Load()
 		lessBusy := t == bestTier && load < bestLoad
 		if best < 0 || t < bestTier || lessBusy {
 			best = m

@@ -318,11 +318,14 @@ func TestBackoff(t *testing.T) {
 	if missing, err := a.Pull(t.Context(), id.Folder{}, nil, want, g.got); err != nil || len(missing) != 1 {
 		t.Fatal(missing, err)
 	}
-	a.mu.Lock()
-	if a.links[b.id()].fails == 0 {
+	a.Presence.mu.Lock()
+	fromB := a.links[b.id()].source
+	a.Presence.mu.Unlock()
+	fromB.mu.Lock()
+	if fromB.fails == 0 {
 		t.Error("not backed off")
 	}
-	a.mu.Unlock()
+	fromB.mu.Unlock()
 	b.backend.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) { return good[d], false, nil })
 	ch, cancel := a.Watch()
 	defer cancel()
@@ -382,7 +385,7 @@ func TestServingIsBounded(t *testing.T) {
 	waitOnline(t, a, b)
 	taken := 0
 	waitFor(t, b, "all request slots", func() bool { // heartbeats briefly occupy slots
-		for taken < servingPerMember && b.enter(a.id()) != nil {
+		for taken < servingPerMember && b.quotas.enter(a.id()) != nil {
 			taken++
 		}
 		return taken == servingPerMember
@@ -391,7 +394,7 @@ func TestServingIsBounded(t *testing.T) {
 		t.Errorf("over the bound: %v", err)
 	}
 	for range servingPerMember {
-		b.leave(a.id())
+		b.quotas.leave(a.id())
 	}
 	if _, err := a.ping(t.Context(), b.id()); err != nil {
 		t.Error(err)
@@ -508,12 +511,12 @@ func TestPullPrefersTheLatestAuthor(t *testing.T) {
 func TestFailuresDuringBackoffAreIgnored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, l := &Peers{}, newLink(id.Node{1})
+		s := newSource(id.Node{1}, newWatchers())
 		for range 16 {
-			p.failed(l, errStalled)
+			s.failed(errStalled)
 		}
-		l.retry.Stop()
-		if got := time.Until(l.backoffUntil); got != firstBackoff {
+		s.stopTimer()
+		if got := time.Until(s.backoffUntil); got != firstBackoff {
 			t.Errorf("backoff = %v, want %v", got, firstBackoff)
 		}
 	})

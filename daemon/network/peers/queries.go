@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Holder is an optional interface of a Backend that serves Peers.Has.
+// Holder is an optional interface of a Backend that serves Requests.Has.
 type Holder interface {
 	// Holds reports for each object whether it is indexed, without reading it. Its disk may be absent.
 	Holds(want []Want) []bool
@@ -19,10 +19,10 @@ type Holder interface {
 
 // Has asks a peer which of up to MaxBatch objects it has. It returns ErrOldVersion if the peer
 // does not support the request, and times out after Options.StallAfter.
-func (p *Peers) Has(ctx context.Context, node id.Node, want []Want) ([]bool, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
+func (q *Requests) Has(ctx context.Context, node id.Node, want []Want) ([]bool, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, q.stallAfter, errStalled)
 	defer cancel()
-	data, err := p.call(ctx, p.streams, node, hasPath, bytes.NewReader(encodeWants(want)), int64(len(want)))
+	data, err := call(ctx, q.client, node, hasPath, bytes.NewReader(encodeWants(want)), int64(len(want)))
 	if err != nil {
 		return nil, cause(ctx, err)
 	}
@@ -37,12 +37,12 @@ func (p *Peers) Has(ctx context.Context, node id.Node, want []Want) ([]bool, err
 }
 
 // serveHas responds with one byte per object: 1 if it is present, otherwise 0.
-func (p *Peers) serveHas(w http.ResponseWriter, r *http.Request) {
+func (q *Requests) serveHas(w http.ResponseWriter, r *http.Request) {
 	data, ok := readBody(w, r, maxWantsBody)
 	if !ok {
 		return
 	}
-	h, ok := p.backend.(Holder)
+	h, ok := q.backend.(Holder)
 	if !ok {
 		http.NotFound(w, r)
 		return
@@ -84,10 +84,10 @@ type HistoryReader interface {
 
 // ReadsPruned calls HistoryReader.ReadsPruned on a peer. It returns ErrOldVersion if the peer
 // does not support the request, and times out after Options.StallAfter.
-func (p *Peers) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Read, bool, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
+func (q *Requests) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Read, bool, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, q.stallAfter, errStalled)
 	defer cancel()
-	data, err := p.call(ctx, p.streams, node, readsPath, bytes.NewReader(binary.BigEndian.AppendUint64(nil, index)), int64(readLen))
+	data, err := call(ctx, q.client, node, readsPath, bytes.NewReader(binary.BigEndian.AppendUint64(nil, index)), int64(readLen))
 	switch {
 	case err != nil || len(data) == 0:
 		return Read{}, false, cause(ctx, err)
@@ -98,12 +98,12 @@ func (p *Peers) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Re
 }
 
 // serveReads responds with an encoded Read, or an empty body if there is none.
-func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
+func (q *Requests) serveReads(w http.ResponseWriter, r *http.Request) {
 	data, ok := readBody(w, r, 8)
 	if !ok {
 		return
 	}
-	h, ok := p.backend.(HistoryReader)
+	h, ok := q.backend.(HistoryReader)
 	if !ok {
 		http.NotFound(w, r)
 		return
@@ -121,7 +121,7 @@ func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Keeper is an optional interface of a Backend that serves Peers.CatchUp.
+// Keeper is an optional interface of a Backend that serves Requests.CatchUp.
 type Keeper interface {
 	// CatchUp returns when the node's keepers have tried to store all versions up to a log index,
 	// and have committed their watermarks. A zero f means all folders.
@@ -131,17 +131,17 @@ type Keeper interface {
 const catchUpLen = len(id.Folder{}) + 8
 
 // CatchUp calls Keeper.CatchUp on a peer, without a time limit. It returns ErrStatus if that fails.
-func (p *Peers) CatchUp(ctx context.Context, node id.Node, f id.Folder, index uint64) error {
-	_, err := p.call(ctx, p.streams, node, catchUpPath, bytes.NewReader(binary.BigEndian.AppendUint64(f[:], index)), 0)
+func (q *Requests) CatchUp(ctx context.Context, node id.Node, f id.Folder, index uint64) error {
+	_, err := call(ctx, q.client, node, catchUpPath, bytes.NewReader(binary.BigEndian.AppendUint64(f[:], index)), 0)
 	return err
 }
 
-func (p *Peers) serveCatchUp(w http.ResponseWriter, r *http.Request) {
+func (q *Requests) serveCatchUp(w http.ResponseWriter, r *http.Request) {
 	data, ok := readBody(w, r, int64(catchUpLen))
 	if !ok {
 		return
 	}
-	k, ok := p.backend.(Keeper)
+	k, ok := q.backend.(Keeper)
 	if !ok || len(data) != catchUpLen {
 		http.Error(w, "malformed catch-up request", http.StatusBadRequest)
 		return

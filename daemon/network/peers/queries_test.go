@@ -89,7 +89,7 @@ func TestReadsPruned(t *testing.T) {
 	}
 	for size := range 20 {
 		w := httptest.NewRecorder()
-		(&Peers{backend: historyReader{}}).serveReads(w, httptest.NewRequest("POST", readsPath, bytes.NewReader(make([]byte, size))))
+		(&Requests{backend: historyReader{}}).serveReads(w, httptest.NewRequest("POST", readsPath, bytes.NewReader(make([]byte, size))))
 		if (w.Code == http.StatusOK) != (size == 8) {
 			t.Errorf("request of %d bytes: status %d", size, w.Code)
 		}

@@ -56,12 +56,12 @@ func (r *remoteStates) UnmarshalJSON(b []byte) error {
 
 // RemoteReader is an optional interface of a Backend that writes buckets.
 type RemoteReader interface {
-	// ReadRemotes is like Peers.Pull for this node's buckets. The objects of a bucket that fails or
+	// ReadRemotes is like Objects.Pull for this node's buckets. The objects of a bucket that fails or
 	// stalls count as missing.
 	ReadRemotes(ctx context.Context, want []Want, got func(i int, data []byte) error) (missing []int, err error)
 }
 
-// A Source delivers objects in the way that Peers.Pull does.
+// A Source delivers objects in the way that Objects.Pull does.
 type Source[T any] func(ctx context.Context, want []Want, got func(i int, object T) error) (missing []int, err error)
 
 // ReadFirst asks each source in turn for the objects that the earlier ones lack.
@@ -89,18 +89,18 @@ func ReadFirst[T any](ctx context.Context, sources []Source[T], want []Want, got
 }
 
 // readRemotes reads from this node's buckets.
-func (p *Peers) readRemotes(ctx context.Context, want []Want, got func(int, []byte) error) ([]int, error) {
-	if r, ok := p.backend.(RemoteReader); ok {
+func (o *Objects) readRemotes(ctx context.Context, want []Want, got func(int, []byte) error) ([]int, error) {
+	if r, ok := o.backend.(RemoteReader); ok {
 		return r.ReadRemotes(ctx, want, got)
 	}
 	return ReadFirst(ctx, nil, want, got)
 }
 
 // bucketWriters returns the candidates that write a bucket.
-func (p *Peers) bucketWriters(all []candidate) (out []candidate) {
+func (o *Objects) bucketWriters(all []candidate) (out []candidate) {
 	for _, c := range all {
-		if h, _ := p.Last(c.link.node); len(h.Remotes) > 0 {
-			out = append(out, candidate{link: c.link})
+		if h, _ := o.presence.Last(c.source.node); len(h.Remotes) > 0 {
+			out = append(out, candidate{source: c.source})
 		}
 	}
 	return out
@@ -122,7 +122,7 @@ func (a *objectResponse) sendRemote(want []Want) error {
 	reading.Go(func() {
 		defer close(found)
 		// It fails only when the response is abandoned.
-		_, _ = a.p.readRemotes(ctx, want, func(i int, data []byte) error {
+		_, _ = a.objects.readRemotes(ctx, want, func(i int, data []byte) error {
 			select {
 			case found <- object{i, slices.Clone(data)}:
 			case <-ctx.Done():

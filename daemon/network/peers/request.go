@@ -22,44 +22,44 @@ var (
 )
 
 // send performs one request of a pull. It sets all result fields of f except err.
-func (l *pull) send(ctx context.Context, f *request, to *link) error {
+func (l *pull) send(ctx context.Context, f *request, to *source) error {
 	leave, err := l.awaitTurn(ctx, to)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	if down := l.peers.down; down != nil && !l.remote {
+	if down := l.objects.down; down != nil && !l.remote {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
 		}
 		defer down.turns.Release(1)
 	}
-	client := l.peers.bulk
+	client := l.objects.bulk
 	if l.small {
-		client = l.peers.streams
+		client = l.objects.streams
 	}
 	want := make([]Want, len(f.index))
 	for k, i := range f.index {
 		want[k] = l.want[i]
 	}
-	end := l.peers.flows.begin(Transfer{Flow{Folder: l.folder, Node: to.node, Background: l.rank.priority == Background}, want[0].Entry})
+	end := l.objects.flows.begin(Transfer{Flow{Folder: l.folder, Node: to.node, Background: l.rank.priority == Background}, want[0].Entry})
 	defer end(0)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The watchdog runs only while waiting for the peer, not for memory or the got callback.
-	watchdog := time.AfterFunc(l.peers.stallAfter, func() { cancel(errStalled) })
+	watchdog := time.AfterFunc(l.objects.stallAfter, func() { cancel(errStalled) })
 	defer watchdog.Stop()
 	// Connecting through a relay takes several round trips and has its own timeout.
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { watchdog.Stop() },
-		GotConn: func(httptrace.GotConnInfo) { watchdog.Reset(l.peers.stallAfter) },
+		GotConn: func(httptrace.GotConnInfo) { watchdog.Reset(l.objects.stallAfter) },
 	})
 
 	body := encodeWants(want)
 	now := time.Now().UnixNano()
 	f.sentAt.Store(now)
 	f.waiting.Store(now)
-	resp, err := l.peers.post(ctx, client, to.node, objectsPath+l.query(to, want[0].Entry), bytes.NewReader(body))
+	resp, err := post(ctx, client, to.node, objectsPath+l.query(to, want[0].Entry), bytes.NewReader(body))
 	f.waiting.Store(0)
 	if err != nil {
 		return cause(ctx, err)
@@ -74,7 +74,7 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	if resp.StatusCode != http.StatusOK {
 		return statusError(resp)
 	}
-	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.peers.stallAfter, count: &l.meter.received, down: l.peers.down}
+	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.objects.stallAfter, count: &l.meter.received, down: l.objects.down}
 	if err := l.receive(ctx, f, newFrameReader(r, want), r); err != nil {
 		return cause(ctx, err)
 	}
@@ -82,19 +82,19 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 }
 
 // awaitTurn waits until a request may be sent. Unless it fails, the caller must call leave afterwards.
-func (l *pull) awaitTurn(ctx context.Context, to *link) (leave func(), err error) {
+func (l *pull) awaitTurn(ctx context.Context, to *source) (leave func(), err error) {
 	if !l.remote {
 		return to.line.enter(ctx, l.rank, l.small)
 	}
 	// A slow bucket must not delay other pulls.
-	if err := l.peers.remoteSlots.Acquire(ctx, 1); err != nil {
+	if err := l.objects.remoteSlots.Acquire(ctx, 1); err != nil {
 		return nil, context.Cause(ctx)
 	}
-	return func() { l.peers.remoteSlots.Release(1) }, nil
+	return func() { l.objects.remoteSlots.Release(1) }, nil
 }
 
 // query returns the URL query for an object request that begins with a part of file e.
-func (l *pull) query(to *link, e entry.ID) string {
+func (l *pull) query(to *source, e entry.ID) string {
 	q := "?folder=" + l.folder.String() + "&" + soonQuery
 	if l.remote {
 		q += "&" + remoteQuery
@@ -105,7 +105,7 @@ func (l *pull) query(to *link, e entry.ID) string {
 	if e != entry.Root {
 		q += "&" + entryQuery + "=" + e.String()
 	}
-	if rate := to.in.advertised(l.peers.down); rate > 0 {
+	if rate := to.in.advertised(l.objects.down); rate > 0 {
 		q += "&" + rateQuery + "=" + strconv.FormatInt(rate, 10)
 	}
 	return q
@@ -138,9 +138,9 @@ func (l *pull) receive(ctx context.Context, f *request, frames *frameReader, r i
 			return err
 		}
 		if corrupt == nil {
-			l.meter.sources.record(l.members[f.member].link.node)
+			l.meter.sources.record(l.members[f.member].source.node)
 		} else {
-			l.peers.log.Warn("peer sent a corrupt object", "node", l.members[f.member].link.node, "err", corrupt)
+			l.objects.log.Warn("peer sent a corrupt object", "node", l.members[f.member].source.node, "err", corrupt)
 			f.tried = append(f.tried, i)
 			f.corrupt++
 			continue
@@ -165,10 +165,10 @@ func (l *pull) receiveObject(ctx context.Context, i int, h frame, r io.Reader) (
 	if h.state == frameZstd {
 		need += int64(w.maxLen())
 	}
-	if err := l.peers.memory.Acquire(ctx, need); err != nil {
+	if err := l.objects.memory.Acquire(ctx, need); err != nil {
 		return nil, err
 	}
-	defer l.peers.memory.Release(need)
+	defer l.objects.memory.Release(need)
 	stored := getBuffer(h.size)
 	defer putBuffer(stored)
 	if _, err := io.ReadFull(r, *stored); err != nil {
@@ -186,7 +186,7 @@ func (l *pull) receiveObject(ctx context.Context, i int, h frame, r io.Reader) (
 		defer putBuffer(b)
 		plain = *b
 	}
-	data, corrupt := l.peers.decode(w.Kind, w.ID, *stored, h.state == frameZstd, w.Len, plain)
+	data, corrupt := l.objects.decode(w.Kind, w.ID, *stored, h.state == frameZstd, w.Len, plain)
 	if corrupt != nil {
 		return corrupt, nil
 	}

@@ -81,43 +81,41 @@ type SaveBatch struct {
 	Blocked bool
 }
 
-// SaveSource is an optional interface of a Backend that serves Peers.Saves.
+// SaveSource is an optional interface of a Backend that serves Requests.Saves.
 type SaveSource interface {
 	// Saves returns the next batch for a peer. An error declines the request.
 	Saves(to id.Node, r SavesRequest) (SaveBatch, error)
 }
 
 // Saves asks a peer for a batch of its queued saves. It times out after two minutes.
-func (p *Peers) Saves(ctx context.Context, node id.Node, r SavesRequest) (SaveBatch, error) {
-	p.mu.Lock()
-	l := p.links[node]
-	p.mu.Unlock()
-	if l == nil {
+func (q *Requests) Saves(ctx context.Context, node id.Node, r SavesRequest) (SaveBatch, error) {
+	slots := q.saveSlots(node)
+	if slots == nil {
 		return SaveBatch{}, fmt.Errorf("machine %s is not a known peer", node.Short())
 	}
-	if err := l.saves.Acquire(ctx, 1); err != nil {
+	if err := slots.Acquire(ctx, 1); err != nil {
 		return SaveBatch{}, err
 	}
-	defer l.saves.Release(1)
+	defer slots.Release(1)
 
 	ctx, cancel := context.WithTimeoutCause(ctx, writeTimeout, errStalled)
 	defer cancel()
-	data, err := p.call(ctx, p.streams, node, savesPath, bytes.NewReader(encodeSavesRequest(r)), int64(maxSavesReply))
+	data, err := call(ctx, q.client, node, savesPath, bytes.NewReader(encodeSavesRequest(r)), int64(maxSavesReply))
 	if err != nil {
 		return SaveBatch{}, cause(ctx, err)
 	}
-	c := p.counters(r.Folder)
+	c := q.traffic.counters(r.Folder)
 	c.sent.Add(uint64(savesRequestLen) + requestOverhead)
 	c.received.Add(uint64(len(data)) + requestOverhead)
 	return decodeSaveBatch(data)
 }
 
-func (p *Peers) serveSaves(w http.ResponseWriter, r *http.Request) {
+func (q *Requests) serveSaves(w http.ResponseWriter, r *http.Request) {
 	data, ok := readBody(w, r, int64(savesRequestLen))
 	if !ok {
 		return
 	}
-	source, ok := p.backend.(SaveSource)
+	source, ok := q.backend.(SaveSource)
 	if !ok {
 		http.NotFound(w, r)
 		return
@@ -133,7 +131,7 @@ func (p *Peers) serveSaves(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	reply := encodeSaveBatch(batch)
-	c := p.counters(request.Folder)
+	c := q.traffic.counters(request.Folder)
 	c.received.Add(uint64(len(data)) + requestOverhead)
 	c.sent.Add(uint64(len(reply)) + requestOverhead)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))

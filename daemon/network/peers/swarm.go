@@ -78,7 +78,7 @@ func (l *pull) assign() {
 			swarmPeers++
 		default:
 			seeds++
-			if rate := c.link.in.rate.Load(); rate == 0 || rate > int64(size) {
+			if rate := c.source.in.rate.Load(); rate == 0 || rate > int64(size) {
 				slowSeeds = false
 			}
 		}
@@ -94,18 +94,18 @@ func (l *pull) assign() {
 		c := &l.members[m]
 		c.inSwarm = c.behind && !c.suspended
 		c.pause = minPause
-		if c.inSwarm && now >= c.link.laggingUntil.Load() {
+		if c.inSwarm && now >= c.source.laggingUntil.Load() {
 			eligible = append(eligible, m)
 		}
 	}
-	self := l.peers.transport.Self()
+	self := l.objects.transport.Self()
 	for i, w := range l.want {
 		if w.Kind != chunks.Chunk {
 			continue
 		}
 		best := rendezvousScore(self, w.ID)
 		for _, m := range eligible {
-			if s := rendezvousScore(l.members[m].link.node, w.ID); s > best {
+			if s := rendezvousScore(l.members[m].source.node, w.ID); s > best {
 				best = s
 				l.owner[i] = int8(m)
 			}
@@ -236,8 +236,8 @@ func (l *pull) reclaim(now time.Time) {
 		took := now.Sub(l.started)
 		left := time.Duration(float64(took) * float64(len(wants)) / float64(max(c.delivered, 1)))
 		switch {
-		case c.dead || silent > l.peers.hedgeAfter:
-		case now.Sub(l.idleSince) > l.peers.hedgeAfter/3 && left > max(l.peers.hedgeAfter, took/4):
+		case c.dead || silent > l.objects.hedgeAfter:
+		case now.Sub(l.idleSince) > l.objects.hedgeAfter/3 && left > max(l.objects.hedgeAfter, took/4):
 			wants = wants[len(wants)/2:] // the half that the peer would fetch last
 		default:
 			continue
@@ -245,35 +245,10 @@ func (l *pull) reclaim(now time.Time) {
 		// Compare progress instead of time, since load can slow down every node.
 		c.reclaims++
 		if c.reclaims >= maxReclaims && lagRatio*c.delivered < c.assigned {
-			c.link.laggingUntil.Store(now.Add(lagPenalty).UnixNano())
+			c.source.laggingUntil.Store(now.Add(lagPenalty).UnixNano())
 		}
 		for _, i := range wants {
 			l.owner[i] = unassigned
 		}
 	}
-}
-
-// batch returns the size in bytes of a request to this peer. The running requests together are about
-// one second of transfer, so that the line is soon free for a pull with a higher priority.
-func (l *link) batch() int {
-	rate := l.rate.Load()
-	if rate == 0 {
-		return batchBytes / 16
-	}
-	if total := l.in.rate.Load(); total > 0 { // A request that ran alone was faster than those to come.
-		rate = min(rate, total/streamsPerMember)
-	}
-	return int(min(max(rate, batchBytes/64), batchBytes))
-}
-
-// observe updates the estimate of the peer's transfer rate.
-func (l *link) observe(bytes int64, took time.Duration) {
-	if bytes < batchBytes/64 || took <= 0 {
-		return // too small a sample
-	}
-	now := int64(float64(bytes) / took.Seconds())
-	if old := l.rate.Load(); old > 0 {
-		now = (old + now) / 2
-	}
-	l.rate.Store(max(now, 1))
 }

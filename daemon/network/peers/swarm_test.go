@@ -162,7 +162,7 @@ func TestSwarmExcludesSuspendedPeers(t *testing.T) {
 		b.backend.set(Heartbeat{Folders: []FolderState{c.state}})
 		b.Kick()
 		waitFor(t, a, "peer state", func() bool { h, _ := a.Last(b.id()); return slices.Equal(h.Folders, []FolderState{c.state}) })
-		l := &pull{peers: a.Peers, want: want, members: a.candidates(sharedFolder, []id.Node{author.id()}), swarmState: swarmState{owner: make([]int8, len(want))}}
+		l := &pull{objects: a.Objects, want: want, members: a.candidates(sharedFolder, []id.Node{author.id()}), swarmState: swarmState{owner: make([]int8, len(want))}}
 		l.assign()
 		left := 0
 		for _, o := range l.owner {

@@ -79,7 +79,7 @@ func (t *throttle) wait(ctx context.Context, n int) error {
 type Limit struct{ throttle *throttle }
 
 // Limits returns Options.LimitUp and Options.LimitDown. What passes through them counts towards the totals.
-func (p *Peers) Limits() (up, down Limit) { return Limit{p.up}, Limit{p.down} }
+func (o *Objects) Limits() (up, down Limit) { return Limit{o.up}, Limit{o.down} }
 
 // NewLimit returns a limit of its own in bytes per second. Zero is unlimited.
 func NewLimit(bytesPerSecond int64) Limit { return Limit{newUpload(bytesPerSecond)} }

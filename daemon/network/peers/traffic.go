@@ -60,19 +60,32 @@ func (c *counters) finishPull(want []Want, state []atomic.Uint32) {
 	}
 }
 
+// A trafficTable holds the counters of each folder. It is safe for concurrent use.
+type trafficTable struct {
+	mu      sync.Mutex
+	folders map[id.Folder]*counters
+}
+
+// find returns the counters of folder f, or nil if it has none.
+func (t *trafficTable) find(f id.Folder) *counters {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.folders[f]
+}
+
 // counters returns the counters of folder f. Folders beyond maxCounted share those of the zero
 // folder.
-func (p *Peers) counters(f id.Folder) *counters {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	c := p.traffic[f]
+func (t *trafficTable) counters(f id.Folder) *counters {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.folders[f]
 	if c == nil {
-		if len(p.traffic) >= maxCounted {
+		if len(t.folders) >= maxCounted {
 			f = id.Folder{}
 		}
-		if c = p.traffic[f]; c == nil {
+		if c = t.folders[f]; c == nil {
 			c = &counters{}
-			p.traffic[f] = c
+			t.folders[f] = c
 		}
 	}
 	return c
@@ -80,10 +93,8 @@ func (p *Peers) counters(f id.Folder) *counters {
 
 // Traffic returns the counters of folder f. Cluster-wide proposals count towards the zero
 // folder.
-func (p *Peers) Traffic(f id.Folder) Traffic {
-	p.mu.Lock()
-	c := p.traffic[f]
-	p.mu.Unlock()
+func (o *Objects) Traffic(f id.Folder) Traffic {
+	c := o.traffic.find(f)
 	if c == nil {
 		return Traffic{}
 	}
@@ -112,10 +123,8 @@ func (g *sourceLog) record(n id.Node) {
 
 // Sources returns the peers that delivered objects of folder f within the given time, sorted by
 // ID.
-func (p *Peers) Sources(f id.Folder, within time.Duration) (out []id.Node) {
-	p.mu.Lock()
-	c := p.traffic[f]
-	p.mu.Unlock()
+func (o *Objects) Sources(f id.Folder, within time.Duration) (out []id.Node) {
+	c := o.traffic.find(f)
 	if c == nil {
 		return nil
 	}

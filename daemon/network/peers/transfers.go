@@ -129,21 +129,21 @@ func (f *flows) yield(ctx context.Context) error {
 
 // Transfers returns, in no particular order, what has been sent or received for folder f for the last
 // two seconds or more.
-func (p *Peers) Transfers(f id.Folder) []Transfer { return p.flows.lasting(f) }
+func (o *Objects) Transfers(f id.Folder) []Transfer { return o.flows.lasting(f) }
 
 // BeginUpload makes Transfers report that a version of e is being sent to a bucket, until end is called.
-func (p *Peers) BeginUpload(f id.Folder, bucket id.Node, e entry.ID) (end func()) {
-	finish := p.flows.begin(Transfer{Flow{Folder: f, Node: bucket, Sending: true, Background: true}, e})
+func (o *Objects) BeginUpload(f id.Folder, bucket id.Node, e entry.ID) (end func()) {
+	finish := o.flows.begin(Transfer{Flow{Folder: f, Node: bucket, Sending: true, Background: true}, e})
 	return func() { finish(0) }
 }
 
 // WaitUpload blocks until n more bytes may be sent to a bucket, or ctx is done. Such uploads give way
 // to the pulls of peers, and count towards Options.LimitUp.
-func (p *Peers) WaitUpload(ctx context.Context, n int) error {
-	if err := p.flows.yield(ctx); err != nil {
+func (o *Objects) WaitUpload(ctx context.Context, n int) error {
+	if err := o.flows.yield(ctx); err != nil {
 		return err
 	}
-	return p.up.wait(ctx, n)
+	return o.up.wait(ctx, n)
 }
 
 // parseEntry returns the value of entryQuery, or zero if it is absent or malformed.

@@ -39,7 +39,7 @@ type Options struct {
 	Machine  *meta.Machine
 	Local    *local.DB
 	Raft     *raftnode.Node
-	Peers    *peers.Peers
+	Peers    *peers.Presence
 	Proposer *propose.Proposer
 	Folders  *manager.Manager
 	// Addresses stores the addresses that the user sets.

@@ -57,7 +57,7 @@ var (
 
 // Objects returns a reader for stored objects and for chunks of files that are still being
 // pulled.
-func (b *Backend) Objects() peers.Objects {
+func (b *Backend) Objects() peers.ObjectReader {
 	return &objects{share: b.Share, stored: b.Chunks.Reader(), shared: b.Share.Reader()}
 }
 
@@ -173,5 +173,5 @@ func (o *objects) Object(ctx context.Context, k chunks.Kind, d id.Digest) (data 
 	return data, zstd, err
 }
 
-// Close implements peers.Objects.
+// Close implements peers.ObjectReader.
 func (o *objects) Close() error { return errors.Join(o.stored.Close(), o.shared.Close()) }

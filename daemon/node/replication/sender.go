@@ -13,9 +13,9 @@ import (
 // Sender delivers proposals to the leader, whether that is this node or a peer.
 // It implements propose.Sender.
 type Sender struct {
-	Self  id.Node
-	Raft  *raftnode.Node
-	Peers *peers.Peers
+	Self     id.Node
+	Raft     *raftnode.Node
+	Requests *peers.Requests
 }
 
 var errNoLeader = errors.New("no leader is known")
@@ -32,6 +32,6 @@ func (s Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body) 
 	}
 	ctx, cancel := s.Raft.WhileLeader(ctx, notLeader.Leader) // do not wait for a leader that has gone to sleep
 	defer cancel()
-	out, _, err = s.Peers.Propose(ctx, notLeader.Leader, env, body)
+	out, _, err = s.Requests.Propose(ctx, notLeader.Leader, env, body)
 	return out, err
 }

@@ -287,7 +287,7 @@ func (s *Sender) awaitRevision(ctx context.Context, revision uint64) error {
 	}
 }
 
-// Pauses tells when a folder is paused on this machine. *peers.Peers implements it.
+// Pauses tells when a folder is paused on this machine. *peers.Pauses implements it.
 type Pauses interface {
 	AwaitResumed(ctx context.Context, f id.Folder) error
 	UntilPaused(ctx context.Context, f id.Folder) (context.Context, context.CancelFunc)

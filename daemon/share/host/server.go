@@ -39,7 +39,9 @@ type Options struct {
 	Raft      *raftnode.Node
 	Members   *cluster.Members
 	Quorum    *cluster.Quorum
-	Peers     *peers.Peers
+	Peers     *peers.Presence
+	Pauses    *peers.Pauses
+	Limits    protocol.Limits
 	Proposer  *propose.Proposer
 	Addresses *addrbook.Book
 	Source    *transfer.Source
@@ -92,10 +94,9 @@ func New(o Options) *Server {
 
 // Run serves guests until ctx is done. It must be called at most once.
 func (s *Server) Run(ctx context.Context) error {
-	up, down := s.opts.Peers.Limits()
 	options := protocol.ServeOptions{
 		Admit: s.admit, MayCommit: s.mayCommit, Told: s.told, Prove: s.prove, Recall: s.recall, Supply: s.supply,
-		Limits: protocol.Limits{Up: up, Down: down}, Failed: s.logFailure,
+		Limits: s.opts.Limits, Failed: s.logFailure,
 	}
 	ownerFor := func(key id.Node) protocol.Owner { return owner{s, key} }
 	g, ctx := errgroup.WithContext(ctx)
@@ -167,7 +168,7 @@ func (s *Server) activeShare(v *meta.View, key id.Node) (meta.Share, error) {
 // so the guest keeps its saves and tries the other members.
 func (s *Server) servedShare(v *meta.View, key id.Node) (meta.Share, error) {
 	share, err := s.activeShare(v, key)
-	if err == nil && s.opts.Peers.Paused(share.Folder) {
+	if err == nil && s.opts.Pauses.Paused(share.Folder) {
 		return share, peers.ErrPaused
 	}
 	return share, err

@@ -60,7 +60,7 @@ type ClockOptions struct {
 	Machine *meta.Machine
 	Local   *local.DB
 	Members *cluster.Members
-	Peers   *peers.Peers
+	Peers   *peers.Presence
 	Log     *slog.Logger
 	// Now is the system clock. It defaults to time.Now.
 	Now func() time.Time
@@ -72,7 +72,7 @@ type Clock struct {
 	machine *meta.Machine
 	local   *local.DB
 	members *cluster.Members
-	peers   *peers.Peers
+	peers   *peers.Presence
 	log     *slog.Logger
 	now     func() time.Time
 

@@ -45,7 +45,8 @@ type Options struct {
 	Chunks      *chunks.Store
 	Raft        *raftnode.Node
 	Members     *cluster.Members
-	Peers       *peers.Peers
+	Peers       *peers.Presence
+	Requests    *peers.Requests
 	Folders     *manager.Manager
 	Marker      *Marker
 	Pruner      *Pruner
@@ -67,7 +68,8 @@ type Collector struct {
 	chunks      *chunks.Store
 	raft        *raftnode.Node
 	members     *cluster.Members
-	peers       *peers.Peers
+	peers       *peers.Presence
+	requests    *peers.Requests
 	folders     *manager.Manager
 	marker      *Marker
 	pruner      *Pruner
@@ -91,6 +93,7 @@ func New(o Options) *Collector {
 		raft:        o.Raft,
 		members:     o.Members,
 		peers:       o.Peers,
+		requests:    o.Requests,
 		folders:     o.Folders,
 		marker:      o.Marker,
 		pruner:      o.Pruner,
@@ -298,7 +301,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 			continue
 		}
 		g.Go(func() error {
-			read, ok, err := c.peers.ReadsPruned(groupCtx, m, index)
+			read, ok, err := c.requests.ReadsPruned(groupCtx, m, index)
 			if err != nil && groupCtx.Err() == nil {
 				c.log.Info("could not ask peer whether it is reading pruned history", "node", c.members.Name(m), "error", err)
 			}
@@ -366,7 +369,7 @@ func (c *Collector) confirmUnrecoverable(ctx context.Context, lost []id.Digest) 
 			for i, d := range part {
 				want[i] = peers.Want{Kind: chunks.Node, ID: d}
 			}
-			has, err := c.peers.Has(ctx, m.ID, want)
+			has, err := c.requests.Has(ctx, m.ID, want)
 			if err != nil {
 				return reason.Errorf(reason.HolderUnresponsive, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
 					WithNodes(m.Name)

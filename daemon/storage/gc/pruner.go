@@ -31,7 +31,7 @@ type PrunerOptions struct {
 	Raft    *raftnode.Node
 	Members *cluster.Members
 	Quorum  *cluster.Quorum
-	Peers   *peers.Peers
+	Peers   *peers.Presence
 	Folders *manager.Manager
 	Clock   *Clock
 	Log     *slog.Logger
@@ -45,7 +45,7 @@ type Pruner struct {
 	raft    *raftnode.Node
 	members *cluster.Members
 	quorum  *cluster.Quorum
-	peers   *peers.Peers
+	peers   *peers.Presence
 	folders *manager.Manager
 	clock   *Clock
 	log     *slog.Logger

@@ -32,7 +32,7 @@ type feeder struct {
 	local   localTarget // nil for a bucket
 	machine *meta.Machine
 	folders *manager.Manager
-	peers   *peers.Peers
+	peers   *peers.Presence
 	isLost  func(ctx context.Context, f id.Folder, c meta.Content, confirmed bool) bool
 
 	storing sync.Mutex // held from reading a batch until it is stored

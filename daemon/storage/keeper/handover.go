@@ -66,7 +66,7 @@ func (s *Service) catchUpOn(ctx context.Context, member id.Node, f id.Folder, in
 	if member == s.self {
 		return s.CatchUp(ctx, f, index)
 	}
-	return s.opts.Peers.CatchUp(ctx, member, f, index)
+	return s.opts.Requests.CatchUp(ctx, member, f, index)
 }
 
 // SetLeaving starts or ends the departure of a member. Its keepers get successors, and no other
@@ -243,7 +243,7 @@ func (s *Service) isLost(ctx context.Context, f id.Folder, c meta.Content, confi
 			if !s.opts.Peers.CanAsk(m, f) {
 				return !confirmed
 			}
-			has, err := s.opts.Peers.Has(ctx, m, []peers.Want{want})
+			has, err := s.opts.Requests.Has(ctx, m, []peers.Want{want})
 			if err != nil {
 				return !confirmed
 			}

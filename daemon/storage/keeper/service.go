@@ -40,7 +40,9 @@ type Options struct {
 	Raft     *raftnode.Node
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
-	Peers    *peers.Peers
+	Peers    *peers.Presence
+	Objects  *peers.Objects
+	Requests *peers.Requests
 	Proposer *propose.Proposer
 	Folders  *manager.Manager
 	// Uptime returns the percentage of time for which a member is online.
@@ -70,7 +72,7 @@ type Service struct {
 // New returns a Service.
 func New(o Options) *Service {
 	s := &Service{opts: o, self: o.Members.Self(), review: make(chan struct{}, 1), proposing: semaphore.NewWeighted(1)}
-	target := nodeTarget{chunks: o.Chunks, folders: o.Folders, puller: o.Peers}
+	target := nodeTarget{chunks: o.Chunks, folders: o.Folders, puller: o.Objects}
 	s.node = newWorker(Config{ID: s.self, Target: target, Interval: nodeInterval}, o, s)
 	s.workers = map[id.Node]*worker{s.self: s.node}
 	return s

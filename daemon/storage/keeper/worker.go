@@ -36,7 +36,7 @@ type worker struct {
 	feeder      *feeder
 	machine     *meta.Machine
 	members     *cluster.Members
-	peers       *peers.Peers
+	peers       *peers.Presence
 	chunks      *chunks.Store
 	log         *slog.Logger
 	// local is the Target if that is this node's chunk store. It is nil for a bucket.

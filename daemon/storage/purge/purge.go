@@ -50,7 +50,7 @@ type Options struct {
 	Clock       *gc.Clock
 	Checkpoints *checkpoint.Store
 	ReadCache   *readcache.Cache
-	Peers       *peers.Peers
+	Peers       *peers.Presence
 	// Buckets describes the buckets that this node writes.
 	Buckets func() []peers.RemoteState
 	Log     *slog.Logger

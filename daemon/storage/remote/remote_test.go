@@ -107,12 +107,15 @@ func TestSupersessionFromPeers(t *testing.T) {
 	t.Parallel()
 	f := historytest.New(t)
 	log := slog.New(slog.DiscardHandler)
+	network := peers.New(peers.Options{Members: f.Members, Log: log})
 	options := remote.Options{
 		Home:    home.Dir(t.TempDir()),
 		Machine: f.Machine,
 		Local:   f.Local,
 		Members: f.Members,
-		Peers:   peers.New(peers.Options{Members: f.Members, Log: log}),
+		Peers:   network.Presence,
+		Objects: network.Objects,
+		Pauses:  network.Pauses,
 		Changed: func() {},
 		Log:     log,
 	}

@@ -45,7 +45,9 @@ type Options struct {
 	Chunks   *chunks.Store
 	Members  *cluster.Members
 	Quorum   *cluster.Quorum
-	Peers    *peers.Peers
+	Peers    *peers.Presence
+	Objects  *peers.Objects
+	Pauses   *peers.Pauses
 	Proposer *propose.Proposer
 	Folders  *manager.Manager
 	Keepers  *keeper.Service
@@ -180,7 +182,7 @@ func (s *Service) bucketOptions(c Config) bucket.Options {
 	o.Dir = filepath.Join(s.opts.Home.Path(home.RemotesDir), c.ID.String())
 	o.CheckHeads = s.checkHeads
 	o.Local = s.opts.Chunks
-	o.Throttle = s.opts.Peers.WaitUpload
+	o.Throttle = s.opts.Objects.WaitUpload
 	o.Now = s.opts.Now
 	o.Log = s.opts.Log
 	o.Fatal = s.opts.Fatal

@@ -161,7 +161,7 @@ func (t *target) Store(ctx context.Context, f id.Folder, batch []meta.Content) (
 
 func (t *target) Commit(ctx context.Context, f id.Folder, upTo id.Revision) error {
 	return t.exclusive(ctx, func(v *meta.View) error {
-		defer t.opts.Peers.BeginUpload(f, t.remote.ID, t.buffered[f])()
+		defer t.opts.Objects.BeginUpload(f, t.remote.ID, t.buffered[f])()
 		delete(t.buffered, f)
 		if p, _ := t.remote.state(); upTo <= t.saved[f] && p.Snapshot.Generation == t.repo.Generation() {
 			return t.repo.Flush(ctx) // One snapshot serves all folders.

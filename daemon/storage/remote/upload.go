@@ -81,7 +81,7 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 		if err := u.checkNotPaused(); err != nil {
 			return err
 		}
-		if err := fetch.PullNodes(ctx, u.Chunks, u.Peers, u.folder, nil, fetch.Nodes(version.ID, chunks.File{}, ids...)); err != nil {
+		if err := fetch.PullNodes(ctx, u.Chunks, u.Objects, u.folder, nil, fetch.Nodes(version.ID, chunks.File{}, ids...)); err != nil {
 			return err
 		}
 	}
@@ -111,7 +111,7 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 }
 
 func (u *uploader) checkNotPaused() error {
-	if !u.Peers.Paused(u.folder) {
+	if !u.Pauses.Paused(u.folder) {
 		return nil
 	}
 	name := u.Folders.Name(u.folder)
@@ -126,7 +126,7 @@ func (u *uploader) put(ctx context.Context, w peers.Want, data []byte, zstd bool
 		return err
 	}
 	u.last = w.Entry
-	defer u.Peers.BeginUpload(u.folder, u.bucket, w.Entry)()
+	defer u.Objects.BeginUpload(u.folder, u.bucket, w.Entry)()
 	return u.repo.Put(ctx, objectOf(w), data, zstd)
 }
 
@@ -149,7 +149,7 @@ func (u *uploader) flush(ctx context.Context) error {
 	}
 	// A callback that waited for the bucket would hold connections and buffers that live sync needs.
 	pulled := make([][]byte, len(want))
-	_, err := u.Peers.Pull(ctx, u.folder, nil, want, func(i int, data []byte) error {
+	_, err := u.Objects.Pull(ctx, u.folder, nil, want, func(i int, data []byte) error {
 		pulled[i] = slices.Clone(data)
 		return nil
 	})

@@ -32,7 +32,9 @@ type contentCheck struct {
 	self     id.Node
 	chunks   *chunks.Store
 	members  *cluster.Members
-	peers    *peers.Peers
+	peers    *peers.Presence
+	objects  *peers.Objects
+	requests *peers.Requests
 	repairer *Repairer
 	log      *slog.Logger
 
@@ -91,6 +93,8 @@ func (s *Scrubber) newContentCheck(v *verification, view *meta.View, f meta.Fold
 		chunks:       s.chunks,
 		members:      s.members,
 		peers:        s.peers,
+		objects:      s.objects,
+		requests:     s.requests,
 		repairer:     s.repairer,
 		log:          s.log,
 		pass:         v,
@@ -228,7 +232,7 @@ func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 // pullNodes implements chunks.Fetch. Like a repair it names no folder, so that a pause does not make
 // a manifest look lost.
 func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
-	return fetch.PullNodes(ctx, c.chunks, c.peers, id.Folder{}, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
+	return fetch.PullNodes(ctx, c.chunks, c.objects, id.Folder{}, nil, fetch.Nodes(entry.ID{}, chunks.File{}, ids...))
 }
 
 // missing yields the objects of f that are not stored locally, stopping at the first missing
@@ -327,7 +331,7 @@ func (c *contentCheck) queryPeers(ctx context.Context) error {
 		if m.ID == c.self || !c.peers.Online(m.ID) || c.unresponsive[m.ID] {
 			continue
 		}
-		has, err := c.peers.Has(ctx, m.ID, want)
+		has, err := c.requests.Has(ctx, m.ID, want)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -55,7 +55,8 @@ type RepairerOptions struct {
 	Local   *local.DB
 	Chunks  *chunks.Store
 	Members *cluster.Members
-	Peers   *peers.Peers
+	Peers   *peers.Presence
+	Objects *peers.Objects
 	Folders *manager.Manager
 	Marker  Marker
 	Changed func() // called when the status has changed
@@ -73,7 +74,8 @@ type Repairer struct {
 	local   *local.DB
 	chunks  *chunks.Store
 	members *cluster.Members
-	peers   *peers.Peers
+	peers   *peers.Presence
+	objects *peers.Objects
 	folders *manager.Manager
 	marker  Marker
 	changed func()
@@ -102,6 +104,7 @@ func NewRepairer(o RepairerOptions) *Repairer {
 		chunks:  o.Chunks,
 		members: o.Members,
 		peers:   o.Peers,
+		objects: o.Objects,
 		folders: o.Folders,
 		marker:  o.Marker,
 		changed: o.Changed,
@@ -325,7 +328,7 @@ func (p *repairPass) stillLost(d id.Digest) {
 func (p *repairPass) pull(ctx context.Context) error {
 	want := p.want
 	p.want = nil
-	missing, err := p.r.peers.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
+	missing, err := p.r.objects.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
 		return p.r.chunks.Put(ctx, want[i].Kind, want[i].ID, data)
 	})
 	if err != nil {

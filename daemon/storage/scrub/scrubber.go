@@ -64,7 +64,9 @@ type Options struct {
 	Chunks       *chunks.Store
 	Members      *cluster.Members
 	Quorum       *cluster.Quorum
-	Peers        *peers.Peers
+	Peers        *peers.Presence
+	Objects      *peers.Objects
+	Requests     *peers.Requests
 	Folders      *manager.Manager
 	Repairer     *Repairer
 	IntervalDays int         // days between scrubs; 0 disables them
@@ -87,7 +89,9 @@ type Scrubber struct {
 	members      *cluster.Members
 	quorum       *cluster.Quorum
 	connect      func(context.Context)
-	peers        *peers.Peers
+	peers        *peers.Presence
+	objects      *peers.Objects
+	requests     *peers.Requests
 	folders      *manager.Manager
 	repairer     *Repairer
 	intervalDays int
@@ -118,6 +122,8 @@ func New(o Options) (*Scrubber, error) {
 		quorum:       o.Quorum,
 		connect:      o.Connect,
 		peers:        o.Peers,
+		objects:      o.Objects,
+		requests:     o.Requests,
 		folders:      o.Folders,
 		repairer:     o.Repairer,
 		intervalDays: o.IntervalDays,

@@ -14,8 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// neighbors is a node's view of its peers. It implements exchange.Peers and exchange.Members on the
-// simulated network.
+// neighbors is a node's view of its peers. It implements exchange.Peers, exchange.Requests and
+// exchange.Members on the simulated network.
 type neighbors struct {
 	p *process
 	// kicked has a value if heartbeats may be due.
@@ -42,7 +42,8 @@ func (p *process) wireExchange(log *slog.Logger) {
 	p.neighbors = &neighbors{p: p, kicked: make(chan struct{}, 1), changed: make(chan struct{}, 1), last: map[id.Node]peers.SaveState{}}
 	engines := map[id.Folder]*folder.Engine{p.m.w.folder: p.engine}
 	p.exchange = exchange.New(exchange.Options{
-		Key: p.m.key, Machine: p.machine, Raft: p.raft, Members: p.neighbors, Peers: p.neighbors, Proposer: p.propose,
+		Key: p.m.key, Machine: p.machine, Raft: p.raft, Members: p.neighbors, Proposer: p.propose,
+		Peers: p.neighbors, Requests: p.neighbors,
 		Engines: func() map[id.Folder]*folder.Engine { return engines },
 		Allowed: func(id.Node) bool { return true },
 		Store:   keeper.QueuedStore{Chunks: p.chunks, Peers: p}.Store,

@@ -55,7 +55,7 @@ type objectPuller interface {
 	PullObjects(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, o peers.Object) error) (missing []int, err error)
 }
 
-var _ objectPuller = (*peers.Peers)(nil)
+var _ objectPuller = (*peers.Objects)(nil)
 
 // A Request asks for File to be written to To. The caller must not use To until Fill returns.
 type Request struct {

@@ -2,7 +2,11 @@ package peers
 
 import (
 	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,28 +17,65 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-const (
-	// After a failed request, a peer is avoided for firstBackoff, doubling up to maxBackoff.
-	// After a corrupt object, it is avoided for corruptBackoff.
-	firstBackoff   = 250 * time.Millisecond
-	maxBackoff     = 30 * time.Second
-	corruptBackoff = 30 * time.Second
-	// maxCandidates is the number of bits in an element of pull.tried.
-	maxCandidates = 64
-)
+// Presence exchanges heartbeats with the peers, and knows which of them are online and what they last
+// reported. It is safe for concurrent use.
+type Presence struct {
+	transport  *transport.Transport
+	client     *http.Transport
+	backend    StateSource
+	membership Members
+	log        *slog.Logger
+	interval   time.Duration // Options.HeartbeatEvery
+	now        func() time.Time
+	watchers   *watchers
+	// isPaused reports whether this node has paused a folder, and isServing whether it is answering a
+	// request from a peer.
+	isPaused  func(id.Folder) bool
+	isServing func(id.Node) bool
 
-// A link is this node's state for one peer. Peers.mu guards the fields that are not
-// self-synchronizing. The membership must not be queried with that lock held.
+	run uint64        // Heartbeat.Run
+	seq atomic.Uint64 // the last Heartbeat.Seq
+
+	soon chan struct{} // signaled by KickSoon; capacity 1
+
+	mu      sync.Mutex // guards the fields below
+	links   map[id.Node]*link
+	awaited map[id.Folder]id.Revision // see FolderState.Awaited
+	round   *round                    // ended and replaced by Kick
+	hurry   chan struct{}             // closed and replaced by Hurry
+}
+
+func newPresence(o Options, client *http.Transport, w *watchers, pauses *Pauses, serving *quotas) *Presence {
+	p := &Presence{
+		transport:  o.Transport,
+		client:     client,
+		backend:    o.Backend,
+		membership: o.Members,
+		log:        o.Log,
+		interval:   o.HeartbeatEvery,
+		now:        o.Now,
+		watchers:   w,
+		isPaused:   pauses.Paused,
+		isServing:  serving.inUse,
+		run:        rand.Uint64(),
+		soon:       make(chan struct{}, 1),
+		links:      make(map[id.Node]*link),
+		awaited:    make(map[id.Folder]id.Revision),
+		hurry:      make(chan struct{}),
+	}
+	p.round = p.newRound()
+	return p
+}
+
+// A link is this node's state for one peer. The membership must not be queried with Presence.mu held.
 type link struct {
-	node         id.Node
-	line         line         // orders the object requests
-	inFlight     atomic.Int32 // object requests that are running or queued
-	rate         atomic.Int64 // recent bytes per second of one request; 0 if unknown
-	laggingUntil atomic.Int64 // Unix ns until which the peer gets no swarm share
-	in           rateMeter    // combined rate of all requests
+	node id.Node
 
-	saves *semaphore.Weighted // limits the concurrent requests for saves
+	// These are for Objects and Requests. They are kept here so that they end with the peer's membership.
+	source *source
+	saves  *semaphore.Weighted // limits the concurrent requests for saves
 
+	// Presence.mu guards the remaining fields.
 	seen    time.Time // arrival time of the latest heartbeat
 	last    Heartbeat
 	sent    Heartbeat // the last heartbeat sent to the peer
@@ -42,29 +83,31 @@ type link struct {
 	stalled bool      // an exchange has timed out since the latest heartbeat
 	online  bool      // as last announced to the watchers
 	clock   clockEstimate
-
-	fails        int       // consecutive outages
-	backoffUntil time.Time // pulls avoid the peer until this time
-	corrupt      bool      // the backoff is for corrupt data, so reconnecting does not end it
-	retry        *time.Timer
-	healthy      atomic.Bool // no backoff; lets succeeded skip the lock
 }
 
-func newLink(node id.Node) *link {
-	l := &link{node: node, saves: semaphore.NewWeighted(streamsPerMember)}
-	l.healthy.Store(true)
-	return l
+func newLink(node id.Node, w *watchers) *link {
+	return &link{node: node, source: newSource(node, w), saves: semaphore.NewWeighted(streamsPerMember)}
+}
+
+// saveSlots returns the limit on concurrent requests for saves to node, or nil if it is not a known peer.
+func (p *Presence) saveSlots(node id.Node) *semaphore.Weighted {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.links[node]; l != nil {
+		return l.saves
+	}
+	return nil
 }
 
 // alive reports whether l is online. The caller must hold mu.
-func (p *Peers) alive(l *link) bool {
+func (p *Presence) alive(l *link) bool {
 	st := p.transport.Link(l.node)
 	return st.Route != transport.Unreachable && !l.seen.Before(st.Since) && !l.stalled
 }
 
 // Online reports whether node is connected and has sent a heartbeat since it connected. The local
 // node is always online.
-func (p *Peers) Online(node id.Node) bool {
+func (p *Presence) Online(node id.Node) bool {
 	if node == p.transport.Self() {
 		return true
 	}
@@ -79,7 +122,7 @@ func (p *Peers) Online(node id.Node) bool {
 
 // LastSeen returns the time of the last contact with node, or zero if it has sent no heartbeat since
 // startup.
-func (p *Peers) LastSeen(node id.Node) time.Time {
+func (p *Presence) LastSeen(node id.Node) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[node]; l != nil && !l.seen.IsZero() {
@@ -90,7 +133,7 @@ func (p *Peers) LastSeen(node id.Node) time.Time {
 
 // Last returns node's latest heartbeat, or false if there has been none since startup. The node may
 // have made progress since; see RefreshProgress.
-func (p *Peers) Last(node id.Node) (Heartbeat, bool) {
+func (p *Presence) Last(node id.Node) (Heartbeat, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
@@ -102,7 +145,7 @@ func (p *Peers) Last(node id.Node) (Heartbeat, bool) {
 
 // LastError returns the reason why node is unreachable, or nil if it is connected or has not been
 // tried yet. If it is transport.ErrRefused for every peer, this node has been removed from the cluster.
-func (p *Peers) LastError(node id.Node) error {
+func (p *Presence) LastError(node id.Node) error {
 	if st := p.transport.Link(node); st.Route == transport.Unreachable {
 		return st.Err
 	}
@@ -110,10 +153,10 @@ func (p *Peers) LastError(node id.Node) error {
 }
 
 // RTT returns the latest round-trip time to node, or zero if it is unknown.
-func (p *Peers) RTT(node id.Node) time.Duration { return p.transport.Link(node).RTT }
+func (p *Presence) RTT(node id.Node) time.Duration { return p.transport.Link(node).RTT }
 
 // RaftView implements raftnode.Options.PeerView.
-func (p *Peers) RaftView(node id.Node) raftnode.View {
+func (p *Presence) RaftView(node id.Node) raftnode.View {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[node]; l != nil && p.alive(l) && p.transport.Link(node).Responsive() {
@@ -122,60 +165,19 @@ func (p *Peers) RaftView(node id.Node) raftnode.View {
 	return raftnode.View{}
 }
 
-// interest says which changes a watcher is told of.
-type interest int
-
-const (
-	allChanges      interest = iota
-	presenceChanges          // not those that concern only the state of folders
-)
-
 // Watch returns a channel that receives a value when a peer goes online or offline, reports a
 // new folder state or leader, or comes out of backoff. Notifications are coalesced. cancel unsubscribes
 // without closing the channel.
-func (p *Peers) Watch() (ch <-chan struct{}, cancel func()) { return p.watch(allChanges) }
+func (p *Presence) Watch() (ch <-chan struct{}, cancel func()) { return p.watchers.watch(allChanges) }
 
 // WatchPresence is like Watch, but ignores new folder states, which every commit causes. It does report
 // that a folder was paused or resumed, here or on a peer.
-func (p *Peers) WatchPresence() (ch <-chan struct{}, cancel func()) { return p.watch(presenceChanges) }
-
-func (p *Peers) watch(i interest) (ch <-chan struct{}, cancel func()) {
-	c := make(chan struct{}, 1)
-	p.mu.Lock()
-	p.watchers[c] = i
-	p.mu.Unlock()
-	return c, func() {
-		p.mu.Lock()
-		delete(p.watchers, c)
-		p.mu.Unlock()
-	}
-}
-
-// notify signals the watchers. The caller must hold mu.
-func (p *Peers) notify() {
-	for c := range p.watchers {
-		signal(c)
-	}
-}
-
-// notifyFolders signals the watchers that are interested in folder states. The caller must hold mu.
-func (p *Peers) notifyFolders() {
-	for c, i := range p.watchers {
-		if i == allChanges {
-			signal(c)
-		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+func (p *Presence) WatchPresence() (ch <-chan struct{}, cancel func()) {
+	return p.watchers.watch(presenceChanges)
 }
 
 // recordReceived processes a heartbeat from node.
-func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
+func (p *Presence) recordReceived(node id.Node, h Heartbeat) {
 	h.Node = node
 	if !p.transport.IsMember(node) {
 		return
@@ -184,7 +186,7 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 	defer p.mu.Unlock()
 	l := p.links[node]
 	if l == nil {
-		l = newLink(node)
+		l = newLink(node, p.watchers)
 		p.links[node] = l
 	}
 	if h.before(l.last) { // arrived out of order
@@ -192,7 +194,7 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 	}
 	wasAlive := p.alive(l) // l.online misses a short absence, which a watcher may have seen.
 	if !wasAlive {
-		p.reconnected(l)
+		l.source.reconnected()
 	}
 	newFolders := !slices.Equal(l.last.Folders, h.Folders)
 	newLeader := l.last.Raft.Leader != h.Raft.Leader || l.last.Raft.Term != h.Raft.Term
@@ -205,14 +207,14 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 	presenceChanged := l.online != wasOnline || l.online != wasAlive
 	switch {
 	case presenceChanged, newLeader, newPauses:
-		p.notify()
+		p.watchers.notify()
 	case newFolders:
-		p.notifyFolders()
+		p.watchers.notifyFolders()
 	}
 }
 
 // exchanged returns the latest heartbeats sent to and received from node. Each is zero if there is none.
-func (p *Peers) exchanged(node id.Node) (sent, last Heartbeat) {
+func (p *Presence) exchanged(node id.Node) (sent, last Heartbeat) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[node]; l != nil {
@@ -222,7 +224,7 @@ func (p *Peers) exchanged(node id.Node) (sent, last Heartbeat) {
 }
 
 // recordSent records the heartbeat sent to node.
-func (p *Peers) recordSent(node id.Node, h Heartbeat) {
+func (p *Presence) recordSent(node id.Node, h Heartbeat) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
@@ -233,7 +235,7 @@ func (p *Peers) recordSent(node id.Node, h Heartbeat) {
 }
 
 // recordFailure schedules another heartbeat to node, whose response may have been lost.
-func (p *Peers) recordFailure(node id.Node, err error) {
+func (p *Presence) recordFailure(node id.Node, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
@@ -244,13 +246,13 @@ func (p *Peers) recordFailure(node id.Node, err error) {
 	if errors.Is(err, errStalled) {
 		l.stalled = true
 		l.online = false
-		p.notify()
+		p.watchers.notify()
 	}
 }
 
 // refreshLinks reconciles the links with the membership and notifies watchers of peers that
 // have disconnected. It returns all links.
-func (p *Peers) refreshLinks() (all []*link) {
+func (p *Presence) refreshLinks() (all []*link) {
 	nodes := p.membership.Nodes()
 	self := p.transport.Self()
 	p.mu.Lock()
@@ -262,16 +264,14 @@ func (p *Peers) refreshLinks() (all []*link) {
 		}
 		member[n] = true
 		if p.links[n] == nil {
-			p.links[n] = newLink(n)
+			p.links[n] = newLink(n, p.watchers)
 		}
 	}
 	all = make([]*link, 0, len(p.links))
 	changed := false
 	for n, l := range p.links {
 		if !member[n] {
-			if l.retry != nil {
-				l.retry.Stop()
-			}
+			l.source.stopTimer()
 			delete(p.links, n)
 			changed = true
 			continue
@@ -283,23 +283,23 @@ func (p *Peers) refreshLinks() (all []*link) {
 		all = append(all, l)
 	}
 	if changed {
-		p.notify()
+		p.watchers.notify()
 	}
 	return all
 }
 
 // candidates returns the online peers that are not in backoff and have not paused the folder. Preferred
 // peers and those that have applied the folder's head come first.
-func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
+func (p *Presence) candidates(folder id.Folder, prefer []id.Node) []candidate {
 	now := time.Now()
 	head := p.backend.Head(folder)
 	var out []candidate
 	p.mu.Lock()
 	for n, l := range p.links {
-		if !p.alive(l) || now.Before(l.backoffUntil) {
+		if !p.alive(l) || l.source.inBackoff(now) {
 			continue
 		}
-		c := candidate{link: l, rank: 2, slow: !p.transport.Link(n).Responsive()}
+		c := candidate{source: l.source, rank: 2, slow: !p.transport.Link(n).Responsive()}
 		at, syncs := l.last.folder(folder)
 		if at.Paused {
 			continue
@@ -316,19 +316,19 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		out = append(out, c)
 	}
 	p.mu.Unlock()
-	out = slices.DeleteFunc(out, func(c candidate) bool { return !p.transport.IsMember(c.link.node) })
+	out = slices.DeleteFunc(out, func(c candidate) bool { return !p.transport.IsMember(c.source.node) })
 	slices.SortStableFunc(out, func(a, b candidate) int { return a.rank - b.rank })
 	return out[:min(len(out), maxCandidates)]
 }
 
 // Behind reports whether any online peer is still pulling the folder's head. Suspended peers do
 // not count. A peer that does not report its progress here counts only while it is being served.
-func (p *Peers) Behind(folder id.Folder) bool {
+func (p *Presence) Behind(folder id.Folder) bool {
 	head := p.backend.Head(folder)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range p.links {
-		isPulling := l.sharesProgress() || p.serving[l.node] != nil
+		isPulling := l.sharesProgress() || p.isServing(l.node)
 		if isPulling && p.seemsBehind(l, folder, head) {
 			return true
 		}
@@ -338,7 +338,7 @@ func (p *Peers) Behind(folder id.Folder) bool {
 
 // seemsBehind reports whether a peer is online and, at its last heartbeat, was on its way to a revision.
 // The caller must hold mu.
-func (p *Peers) seemsBehind(l *link, folder id.Folder, r id.Revision) bool {
+func (p *Presence) seemsBehind(l *link, folder id.Folder, r id.Revision) bool {
 	at, syncs := l.last.folder(folder)
 	return syncs && at.Applied < r && !at.Suspended() && p.alive(l)
 }
@@ -352,76 +352,10 @@ func (h Heartbeat) folder(f id.Folder) (FolderState, bool) {
 	return h.Folders[i], true
 }
 
-// sentCorrupt starts the backoff for a peer that sent a corrupt object.
-func (p *Peers) sentCorrupt(l *link) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l.corrupt = true
-	p.backOff(l, corruptBackoff)
-}
-
-// failed starts or extends a peer's backoff after a failed request. Failures during a backoff
-// are ignored. Otherwise one brief outage, which fails all running requests, would cause the
-// maximum delay.
-func (p *Peers) failed(l *link, err error) {
-	if errors.Is(err, errSuperseded) {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if time.Now().Before(l.backoffUntil) {
-		return
-	}
-	wait := min(firstBackoff<<min(l.fails, 10), maxBackoff)
-	l.fails++
-	p.backOff(l, wait)
-}
-
-// backOff excludes a peer from pulls for the given time and then notifies the watchers. The
-// caller must hold mu.
-func (p *Peers) backOff(l *link, wait time.Duration) {
-	l.backoffUntil = time.Now().Add(wait)
-	l.healthy.Store(false)
-	if l.retry != nil {
-		l.retry.Stop()
-	}
-	l.retry = time.AfterFunc(wait, func() {
-		p.mu.Lock()
-		p.notify()
-		p.mu.Unlock()
-	})
-}
-
-// succeeded ends a member's backoff.
-func (p *Peers) succeeded(l *link) {
-	if l.healthy.Load() {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l.fails = 0
-	l.backoffUntil = time.Time{}
-	l.corrupt = false
-	l.healthy.Store(true)
-}
-
-// reconnected ends the backoff of a peer that is reachable again. The caller must hold mu.
-func (p *Peers) reconnected(l *link) {
-	if l.corrupt || l.backoffUntil.IsZero() {
-		return
-	}
-	l.fails = 0
-	l.backoffUntil = time.Time{}
-	l.healthy.Store(true)
-	p.notify()
-}
-
-func (p *Peers) stopTimers() {
+func (p *Presence) stopTimers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range p.links {
-		if l.retry != nil {
-			l.retry.Stop()
-		}
+		l.source.stopTimer()
 	}
 }
