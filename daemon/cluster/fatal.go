@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
 // Remedy is the action that the daemon takes after a FatalError.
@@ -60,7 +61,7 @@ func AsFatal(err error) *FatalError {
 		return &FatalError{Remedy: Halt, Reason: reasonSuperseded, Err: err}
 	case errors.Is(err, meta.ErrBadEntry):
 		return &FatalError{Remedy: Suspend, Reason: "another machine sent a change that this version cannot read", Err: err}
-	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftnode.ErrLogCorrupt):
+	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftlog.ErrCorrupt):
 		return &FatalError{Remedy: Rejoin, Reason: "its Raft log was corrupt or out of date", Err: err}
 	}
 	return nil

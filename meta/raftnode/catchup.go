@@ -3,14 +3,14 @@ package raftnode
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
 // catchUpBatch is the size in bytes at which received entries are handed to Raft. Each batch costs an
@@ -115,7 +115,7 @@ func readBatch(r io.Reader, h responseHeader, after uint64) (batch []*raft.Log, 
 			return nil, err
 		}
 		batch = append(batch, e)
-		size += entrySize(e)
+		size += raftlog.EntrySize(e)
 	}
 	return batch, nil
 }
@@ -125,10 +125,10 @@ func readBatch(r io.Reader, h responseHeader, after uint64) (batch []*raft.Log, 
 //
 // The sender's term shuts out every leader that may lack the entries, and so could overwrite them.
 func (n *Node) asFollower(ctx context.Context, senderTerm uint64, fn func(term uint64) error) error {
-	return n.trans.exclusively(ctx, func() error {
+	return n.trans.Exclusively(ctx, func() error {
 		var term uint64
 		// The library handles heartbeats on other goroutines, and could store two terms in the wrong order.
-		err := n.trans.withoutHeartbeats(func() error {
+		err := n.trans.WithoutHeartbeats(func() error {
 			if err := n.mayCatchUp(); err != nil {
 				return err
 			}
@@ -169,11 +169,8 @@ func (n *Node) receiveSnapshot(ctx context.Context, r io.Reader, h responseHeade
 		return err
 	}
 	var archive io.Reader
-	if !n.logHas(req.LastLogIndex, req.LastLogTerm) {
-		fs := n.opts.FS
-		path := fs.PathJoin(n.snaps.dir, tempPrefix+"download-"+rand.Text())
-		defer func() { _ = fs.Remove(path) }() // openSnapshots removes what is left
-		f, err := download(fs, path, r, req.Size)
+	if !n.logs.Has(req.LastLogIndex, req.LastLogTerm) {
+		f, err := n.snaps.Download(r, req.Size)
 		if err != nil {
 			return fmt.Errorf("receive snapshot: %w", err)
 		}
@@ -193,18 +190,13 @@ func (n *Node) reachSnapshot(term uint64, req *raft.InstallSnapshotRequest, arch
 	switch {
 	case req.LastLogIndex <= n.handedOver():
 		return nil
-	case n.logHas(req.LastLogIndex, req.LastLogTerm):
+	case n.logs.Has(req.LastLogIndex, req.LastLogTerm):
 		return n.handToRaft(&raft.AppendEntriesRequest{RPCHeader: noLeader, Term: term, LeaderCommitIndex: req.LastLogIndex}, nil)
 	case archive == nil:
 		return fmt.Errorf("log entry %d has disappeared", req.LastLogIndex)
 	}
 	req.Term = term
 	return n.handToRaft(req, archive)
-}
-
-func (n *Node) logHas(index, term uint64) bool {
-	var l raft.Log
-	return n.logs.GetLog(index, &l) == nil && l.Term == term
 }
 
 // lastForMachine returns the last index up to the given one that Raft passes to the state machine.
@@ -216,22 +208,9 @@ func (n *Node) lastForMachine(index uint64) uint64 {
 	return index
 }
 
-// download copies size bytes to a new file, and opens that for reading.
-func download(fs vfs.FS, path string, r io.Reader, size int64) (vfs.File, error) {
-	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return nil, err
-	}
-	_, err = io.CopyN(f, r, size)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	return fs.Open(path)
-}
-
 // handToRaft delivers a request, and returns only when Raft has finished with it or has stopped.
 func (n *Node) handToRaft(command any, data io.Reader) error {
-	response, err := n.trans.call(context.Background(), command, data)
+	response, err := n.trans.Call(context.Background(), command, data)
 	if errors.Is(err, ErrStopped) {
 		<-n.stopped
 	}

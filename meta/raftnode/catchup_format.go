@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 // The messages of catching up consist of the structs below, with big-endian integers and no padding.
@@ -17,7 +19,7 @@ import (
 type logRequest struct {
 	After uint64
 	// Committed lets the member check that the two logs have not diverged.
-	Committed Entry
+	Committed raftlog.Entry
 }
 
 // LogRequestLen is the length in bytes of a request to ServeLog.
@@ -94,7 +96,7 @@ func decodeEntry(r io.Reader, index, term uint64) (*raft.Log, error) {
 		return nil, err
 	}
 	e := &raft.Log{Index: index, Term: h.Term, Type: h.Type, Data: data}
-	return e, checkEntry(e, index)
+	return e, raftnet.CheckEntry(e, index)
 }
 
 func writeSnapshotHeader(w io.Writer, m *raft.SnapshotMeta) error {
@@ -126,11 +128,11 @@ func decodeSnapshotHeader(r io.Reader, response responseHeader) (*raft.InstallSn
 		RPCHeader: noLeader, SnapshotVersion: raft.SnapshotVersionMax, LastLogIndex: response.Last, LastLogTerm: h.LastTerm,
 		Configuration: configuration, ConfigurationIndex: h.ConfigurationIndex, Size: h.Size,
 	}
-	return req, checkRequest(req)
+	return req, raftnet.CheckRequest(req)
 }
 
 func readField(r io.Reader, length uint32) ([]byte, error) {
-	if length > maxField {
+	if length > raftnet.MaxField {
 		return nil, fmt.Errorf("%w: field of %d bytes", errBadResponse, length)
 	}
 	data := make([]byte, length)

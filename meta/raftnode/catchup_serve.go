@@ -32,7 +32,7 @@ func (n *Node) ServeLog(ctx context.Context, request []byte, w io.Writer) error 
 	}
 	// While a snapshot is being installed, the applied index covers entries that it will replace.
 	var applied uint64
-	err = n.trans.exclusively(ctx, func() error {
+	err = n.trans.Exclusively(ctx, func() error {
 		applied = n.m.AppliedIndex()
 		return nil
 	})
@@ -61,7 +61,7 @@ func (n *Node) logContinues(index uint64) bool {
 	if n.logs.GetLog(index+1, &l) != nil {
 		return false
 	}
-	return index == 0 || index == n.snaps.newest() || n.logs.GetLog(index, &l) == nil
+	return index == 0 || index == n.snaps.Newest() || n.logs.GetLog(index, &l) == nil
 }
 
 // writeHeader starts a response. The term must be read after last is known to be committed.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 // compacting makes each snapshot compact as much of the log as possible.
@@ -117,7 +119,7 @@ func TestCatchUpInAChain(t *testing.T) {
 
 		c.catchUp(late, l)
 		c.catchUp(newcomer, late)
-		if got := newcomer.node.snaps.newest() > 0; got != snapshot {
+		if got := newcomer.node.snaps.Newest() > 0; got != snapshot {
 			t.Errorf("installed a snapshot: %v", got)
 		}
 		if got := newcomer.node.Status().Servers; len(got) != 5 {
@@ -159,7 +161,7 @@ func TestCatchUpOverAStaleSuffix(t *testing.T) {
 		c.catchUp(learner, old)
 		for _, h := range []*host{old, learner} {
 			for i := shared + 1; i <= h.node.AppliedIndex(); i++ {
-				if h.node.logHas(i, staleTerm) {
+				if h.node.logs.Has(i, staleTerm) {
 					t.Fatalf("stale entry %d passes for committed", i)
 				}
 			}
@@ -261,7 +263,7 @@ func TestCatchUpDuringAnElection(t *testing.T) {
 		if snapshot {
 			c.compact(l)
 		}
-		if _, err := late.node.trans.call(t.Context(), late.node.timeoutNow(), nil); err != nil {
+		if _, err := late.node.trans.Call(t.Context(), late.node.timeoutNow(), nil); err != nil {
 			t.Fatal(err)
 		}
 		c.eventually("a later term", func() bool { return late.node.View().Term > l.node.View().Term })
@@ -270,7 +272,7 @@ func TestCatchUpDuringAnElection(t *testing.T) {
 		rival := &raft.RequestVoteRequest{
 			RPCHeader: l.node.header(), Term: late.node.View().Term, LastLogIndex: 1000, LastLogTerm: l.node.View().Term,
 		}
-		response, err := late.node.trans.call(t.Context(), rival, nil)
+		response, err := late.node.trans.Call(t.Context(), rival, nil)
 		if err != nil || response.(*raft.RequestVoteResponse).Granted {
 			t.Errorf("a second vote in the term: %+v, %v", response, err)
 		}
@@ -297,7 +299,7 @@ func TestCatchUpResumesAfterABrokenResponse(t *testing.T) {
 		if !errors.Is(err, errPowerOff) {
 			t.Errorf("CatchUp = %v", err)
 		}
-		if names, _ := late.fs.List(late.node.snaps.dir); len(names) > 0 {
+		if names, _ := late.fs.List(snapshotsDir); len(names) > 0 {
 			t.Errorf("left %q behind", names)
 		}
 		c.catchUp(late, l)
@@ -398,7 +400,7 @@ func FuzzCatchUpMessages(f *testing.F) {
 			return
 		}
 		if batch, err := readBatch(bytes.NewReader(b[n:]), h, 0); err == nil {
-			if err := checkRequest(&raft.AppendEntriesRequest{Entries: batch}); err != nil || uint64(len(batch)) > h.Last {
+			if err := raftnet.CheckRequest(&raft.AppendEntriesRequest{Entries: batch}); err != nil || uint64(len(batch)) > h.Last {
 				t.Errorf("accepted %d of %d entries: %v", len(batch), h.Last, err)
 			}
 		}

@@ -8,12 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 const (
-	// maxAppend is the maximum number of entries in one AppendEntries request or apply batch.
-	// It limits a request to 8 MiB. Larger ones would starve heartbeats on slow links.
-	maxAppend = 32
 	// maxTrailing is the maximum number of entries left in the log after a snapshot. A follower
 	// that is slow to restore a snapshot needs them to catch up.
 	maxTrailing = 10_000
@@ -46,7 +44,7 @@ func (n *Node) config() *raft.Config {
 	c.ElectionTimeout = n.timings.Heartbeat + time.Millisecond
 	c.LeaderLeaseTimeout = n.timings.Heartbeat
 	c.CommitTimeout = n.timings.Commit
-	c.MaxAppendEntries = maxAppend
+	c.MaxAppendEntries = raftnet.MaxAppend
 	// With BatchApplyCh, the futures of entries still buffered at shutdown never complete.
 	// Concurrent proposals are batched without it.
 	c.BatchApplyCh = false

@@ -11,7 +11,7 @@
 //
 // The metadata store has no write-ahead log, so every applied entry that it has not flushed must
 // remain in the Raft log. The log is compacted only up to a snapshot, and taking or restoring a
-// snapshot makes the store durable first. logStore.DeleteRange asserts this. At startup the library
+// snapshot makes the store durable first. raftlog.Store.DeleteRange asserts this. At startup the library
 // replays the log from the last snapshot, and entries that the store already has are skipped.
 //
 // Barriers are empty commands. The library's own barrier entries would not advance the state
@@ -32,10 +32,8 @@
 //
 // # Incoming requests
 //
-// The library trusts its peers. To keep a faulty member from crashing the others, streamValidator
-// limits messages before they are decoded, trackedStream limits each peer's connections, and
-// checkRequest rejects requests that would cause a panic. The interceptor also rewrites some
-// requests to avoid liveness problems in the library; see skipCompacted and asVoter.
+// The library trusts its peers. Package raftnet keeps a faulty member from crashing the others. Some
+// requests are also rewritten to avoid liveness problems in the library; see skipCompacted and asVoter.
 //
 // # Catching up
 //

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 // runUnmanaged runs f on a cluster of one voter and two learners, with automatic membership
@@ -129,28 +131,6 @@ func TestTransferToLearnerFails(t *testing.T) {
 	})
 }
 
-// asVoter must not modify its argument, because an in-memory sender may reuse it.
-func TestAsVoterCopies(t *testing.T) {
-	known := raft.Configuration{Servers: []raft.Server{
-		{Suffrage: raft.Nonvoter, ID: "learner"}, {Suffrage: raft.Voter, ID: "voter"},
-	}}
-	for _, candidate := range []string{"learner", "unknown"} {
-		vote := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(candidate), Addr: []byte("a")}, Term: 7}
-		got := asVoter(vote, known).(*raft.RequestVoteRequest)
-		if string(got.ID) != "voter" || string(got.Addr) != "a" || got.Term != 7 || string(vote.ID) != candidate {
-			t.Errorf("vote for %s: got %+v from %+v", candidate, got, vote)
-		}
-		pre := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(candidate), Addr: []byte("a")}, Term: 7}
-		if got := asVoter(pre, known).(*raft.RequestPreVoteRequest); string(got.ID) != "voter" || string(got.Addr) != "a" || got.Term != 7 || string(pre.ID) != candidate {
-			t.Errorf("pre-vote for %s: got %+v from %+v", candidate, got, pre)
-		}
-	}
-	vote := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("x")}}
-	if got := asVoter(vote, raft.Configuration{}); got != any(vote) {
-		t.Errorf("empty configuration: got %+v, want the original request", got)
-	}
-}
-
 // stallingTransport blocks entries sent to the peer in hold. Once released, it responds with a
 // higher term, which deposes the leader.
 type stallingTransport struct {
@@ -181,7 +161,7 @@ func (s *stallingTransport) AppendEntries(to raft.ServerID, at raft.ServerAddres
 func TestLeadsAgainAfterFailedTransfers(t *testing.T) {
 	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 		transports := make(map[*host]*stallingTransport)
-		c.transport = func(h *host) Transport {
+		c.transport = func(h *host) raftnet.Transport {
 			transports[h] = &stallingTransport{InmemTransport: h.trans}
 			return transports[h]
 		}

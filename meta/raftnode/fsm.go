@@ -8,30 +8,24 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-var (
-	// errReplaying is returned for a snapshot requested while Raft is still replaying entries
-	// that the store already had at startup. The snapshot would be newer than its index.
-	errReplaying = errors.New("cannot take a snapshot until the log has been replayed")
-	// errForeign is returned for a reader or sink that snapshotStore did not create.
-	errForeign = errors.New("snapshot is not from this node's snapshot store")
-)
+// errReplaying is returned for a snapshot requested while Raft is still replaying entries
+// that the store already had at startup. The snapshot would be newer than its index.
+var errReplaying = errors.New("cannot take a snapshot until the log has been replayed")
 
 // fsm adapts the metadata state machine to raft.FSM. Raft calls Apply, ApplyBatch, Snapshot and
 // Restore from a single goroutine.
 type fsm struct {
 	m     machine
 	store *store.Store
-	fs    vfs.FS
-	// scratch is the directory in which checkpoints are created.
-	scratch string
-	log     *slog.Logger
+	snaps *snapshots.Store
+	log   *slog.Logger
 	// fail reports a fatal error to the node.
 	fail func(error)
 	// applied is called after each batch with the index of the last entry that is not an empty
@@ -132,15 +126,12 @@ func (f *fsm) Snapshot() (_ raft.FSMSnapshot, err error) {
 	if applied > f.seen {
 		return nil, fmt.Errorf("%w: applied %d, replayed to %d", errReplaying, applied, f.seen)
 	}
-	dir := f.fs.PathJoin(f.scratch, fmt.Sprintf("%scheckpoint-%020d", tempPrefix, applied))
-	if err := f.fs.RemoveAll(dir); err != nil {
-		return nil, err
-	}
-	if err := f.store.Checkpoint(dir); err != nil {
+	checkpoint, err := f.snaps.Checkpoint(applied, f.store.Checkpoint)
+	if err != nil {
 		return nil, err
 	}
 	f.flushedTo(applied)
-	return &checkpoint{f: f, dir: dir, applied: applied}, nil
+	return checkpoint, nil
 }
 
 // flushedTo records that the store is durable up to index.
@@ -165,20 +156,16 @@ func (f *fsm) flush() error {
 
 // Restore implements raft.FSM.
 func (f *fsm) Restore(rc io.ReadCloser) error {
-	var in any = rc
-	if w, ok := rc.(raft.ReadCloserWrapper); ok {
-		in = w.WrappedReadCloser()
-	}
-	o, ok := in.(*snapshotReader)
-	if !ok {
-		return errForeign
+	snap, err := snapshots.Behind(rc)
+	if err != nil {
+		return err
 	}
 	f.applying.Store(true)
 	defer f.applying.Store(false)
-	if err := f.restore(o.snap); err != nil {
+	if err := f.restore(snap); err != nil {
 		return err
 	}
-	if err := f.dropSuperseded(o.snap.m.Index, o.snap.m.Term); err != nil {
+	if err := f.dropSuperseded(snap.Index(), snap.Term()); err != nil {
 		f.stop(err)
 		return err
 	}
@@ -186,16 +173,16 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 }
 
 // restore installs a verified snapshot.
-func (f *fsm) restore(snap *snapshot) error {
-	if err := f.m.BeforeSnapshot(snap.m.Index); err != nil {
+func (f *fsm) restore(snap *snapshots.Snapshot) error {
+	if err := f.m.BeforeSnapshot(snap.Index()); err != nil {
 		return err
 	}
-	if err := f.store.Restore(f.fs.PathJoin(snap.dir, stateName)); err != nil {
+	if err := f.store.Restore(snap.StateDir()); err != nil {
 		return err
 	}
 	// The store has been replaced, so any error from here on is fatal.
-	if err := f.adoptState(snap.m.Index); err != nil {
-		err = fmt.Errorf("restore snapshot of index %d: %w", snap.m.Index, err)
+	if err := f.adoptState(snap.Index()); err != nil {
+		err = fmt.Errorf("restore snapshot of index %d: %w", snap.Index(), err)
 		f.stop(err)
 		return err
 	}
@@ -210,7 +197,7 @@ func (f *fsm) adoptState(index uint64) error {
 	}
 	switch applied := f.m.AppliedIndex(); {
 	case applied > index:
-		return fmt.Errorf("%w: it contains state up to index %d", ErrSnapshotCorrupt, applied)
+		return fmt.Errorf("%w: it contains state up to index %d", snapshots.ErrCorrupt, applied)
 	case applied < index:
 		if err := f.m.ApplyBatch([]meta.IndexedEntry{{Index: index}}); err != nil {
 			return err
@@ -226,33 +213,4 @@ func (f *fsm) adoptState(index uint64) error {
 	f.applied(0)
 	f.log.Info("metadata restored from a snapshot", "index", index)
 	return nil
-}
-
-// checkpoint is a store checkpoint that has not yet been persisted as a snapshot.
-type checkpoint struct {
-	f       *fsm
-	dir     string
-	applied uint64
-}
-
-// Persist implements raft.FSMSnapshot. It runs concurrently with ApplyBatch.
-func (c *checkpoint) Persist(s raft.SnapshotSink) error {
-	k, ok := s.(*sink)
-	if !ok {
-		return errForeign
-	}
-	if c.applied > k.m.Index {
-		return fmt.Errorf("persist snapshot: checkpoint index %d exceeds snapshot index %d", c.applied, k.m.Index)
-	}
-	if err := k.adopt(c.dir); err != nil {
-		return errors.Join(fmt.Errorf("persist snapshot: %w", err), k.Cancel())
-	}
-	return k.Close()
-}
-
-// Release implements raft.FSMSnapshot.
-func (c *checkpoint) Release() {
-	if err := c.f.fs.RemoveAll(c.dir); err != nil {
-		c.f.log.Error("failed to remove checkpoint", "error", err)
-	}
 }

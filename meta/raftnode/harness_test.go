@@ -20,12 +20,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// memLog is an in-memory LogBackend. It outlives the node, so its writes count as durable.
+// memLog is an in-memory raftlog.Backend. It outlives the node, so its writes count as durable.
 type memLog struct {
 	*raft.InmemStore
 	// dead simulates a power loss by failing writes.
@@ -90,7 +93,7 @@ type cluster struct {
 	real    bool
 	hosts   []*host
 	// transport, if set, wraps each host's transport.
-	transport func(*host) Transport
+	transport func(*host) raftnet.Transport
 	// quiet gives each host an Options.PeerView. viewReads counts its calls.
 	quiet     bool
 	viewReads atomic.Int64
@@ -113,7 +116,7 @@ func runCluster(t *testing.T, n int, timings Timings, f func(t *testing.T, c *cl
 		for i := range n {
 			fs := vfs.NewCrashableMem()
 			fs.MkdirAll("home", 0o700)
-			if err := syncDir(fs, ""); err != nil {
+			if err := snapshots.SyncDir(fs, ""); err != nil {
 				t.Fatal(err)
 			}
 			c.hosts = append(c.hosts, &host{id: id.Node{byte(i + 1)}, fs: fs, log: newMemLog()})
@@ -228,7 +231,7 @@ func (c *cluster) options(h *host) (Options, error) {
 		Dir: "home/raft", Self: h.id, Store: st, Transport: trans, Bootstrap: h == c.hosts[0], Committed: h.committed,
 		Online: func(n id.Node) bool { return c.linked(h.id, n) && c.online(n) },
 		Ping:   c.ping, Uptime: c.uptime, Timings: c.timings, Log: testLog(),
-		FS: h.fs, Logs: func() (LogBackend, error) { return h.log, nil },
+		FS: h.fs, Logs: func() (raftlog.Backend, error) { return h.log, nil },
 	}
 	if c.quiet {
 		o.PeerView = func(n id.Node) View { return c.peerView(h, n) }

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 // These tests run in virtual time, so their durations are exact.
@@ -38,7 +40,7 @@ func TestIdleNodesDoNotPoll(t *testing.T) {
 		t.Run(fmt.Sprint("learner off: ", off), func(t *testing.T) {
 			runCluster(t, 2, Timings{}, func(t *testing.T, c *cluster) {
 				var requests atomic.Int64
-				c.transport = func(h *host) Transport { return appendCounter{h.trans, &requests} }
+				c.transport = func(h *host) raftnet.Transport { return appendCounter{h.trans, &requests} }
 				c.quiet = true
 				formCluster(t, c)
 				time.Sleep(10 * time.Second)

@@ -111,7 +111,7 @@ func TestRealMachine(t *testing.T) {
 			}
 			return true
 		})
-		if c.leader().node.snaps.newest() == 0 {
+		if c.leader().node.snaps.Newest() == 0 {
 			t.Error("no snapshot was taken")
 		}
 		for reason, env := range map[string]meta.Envelope{
@@ -219,7 +219,7 @@ func TestOverTCP(t *testing.T) {
 	c.wantVoters(3)
 	commit(10)
 	c.waitForContent(want)
-	if c.hosts[2].node.snaps.newest() == 0 {
+	if c.hosts[2].node.snaps.Newest() == 0 {
 		t.Error("the late node got no snapshot")
 	}
 	proposeConcurrently(t, c, &want)

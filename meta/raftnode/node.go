@@ -12,17 +12,18 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // ErrStopped is returned by operations on a node that has been shut down.
-var ErrStopped = errors.New("raft node is stopped")
+var ErrStopped = raftnet.ErrStopped
 
 // Timings holds a node's intervals and thresholds. Zero fields take their value from
 // DefaultTimings.
@@ -87,7 +88,7 @@ type Options struct {
 	// closes it.
 	Stream raft.StreamLayer
 	// Transport replaces Stream, for tests.
-	Transport Transport
+	Transport raftnet.Transport
 	// Bootstrap creates a new cluster with this node as the only voter. It is ignored if any
 	// state exists.
 	Bootstrap bool
@@ -122,23 +123,16 @@ type Options struct {
 
 	// FS and Logs, if set, replace the real filesystem and log in simulations.
 	FS   vfs.FS
-	Logs func() (LogBackend, error)
+	Logs func() (raftlog.Backend, error)
 
 	// machine replaces the real one in tests.
 	machine machine
 }
 
-// LogBackend is the persistent storage for the Raft log, term and vote.
-type LogBackend interface {
-	raft.LogStore
-	raft.StableStore
-	Close() error
-}
-
 // Node is this daemon's member of the Raft group. All methods are safe for
 // concurrent use.
 type Node struct {
-	intake intake
+	intake raftnet.Intake
 
 	self    id.Node
 	opts    Options
@@ -146,10 +140,10 @@ type Node struct {
 	log     *slog.Logger
 	m       machine
 	fsm     *fsm
-	logs    *logStore
-	disk    LogBackend
-	snaps   *snapshotStore
-	trans   *interceptor
+	logs    *raftlog.Store
+	disk    raftlog.Backend
+	snaps   *snapshots.Store
+	trans   *raftnet.Interceptor
 	quiet   *quietTransport // wraps trans
 	raft    *raft.Raft
 	slots   chan struct{} // bounds proposals in flight
@@ -158,6 +152,7 @@ type Node struct {
 
 	// changed announces changes of Raft's roles, of the peers and of reconfiguring.
 	changed       broadcast
+	grew          broadcast
 	peersChanged  chan struct{} // from PeersChanged to manage
 	reconfiguring atomic.Bool   // see setReconfiguring
 
@@ -207,7 +202,7 @@ type Node struct {
 	nudgeWG      sync.WaitGroup     // nudge requests in flight
 }
 
-// Open starts Raft from the state in o.Dir. It returns ErrLogCorrupt if the log is corrupt, and
+// Open starts Raft from the state in o.Dir. It returns raftlog.ErrCorrupt if the log is corrupt, and
 // ErrStateBehind or ErrLogGap if the log, snapshots and store are inconsistent. The caller must
 // then call Run.
 func Open(o Options) (*Node, error) {
@@ -262,13 +257,15 @@ func newNode(o Options) (*Node, error) {
 		return nil, err
 	}
 	var err error
-	n.snaps, err = openSnapshots(n.opts.FS, filepath.Join(o.Dir, "snapshots"), n.log)
+	n.snaps, err = snapshots.Open(n.opts.FS, filepath.Join(o.Dir, "snapshots"), n.log)
 	if err != nil {
 		return nil, err
 	}
 	open := o.Logs
 	if open == nil {
-		open = func() (LogBackend, error) { return openBolt(filepath.Join(o.Dir, "log"), n.snaps.newest(), n.log) }
+		open = func() (raftlog.Backend, error) {
+			return raftlog.Open(filepath.Join(o.Dir, "log"), n.snaps.Newest(), n.log)
+		}
 	}
 	if n.disk, err = open(); err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
@@ -276,19 +273,20 @@ func newNode(o Options) (*Node, error) {
 	if err := n.syncDirs(); err != nil {
 		return nil, errors.Join(err, n.disk.Close())
 	}
-	n.logs = newLogStore(n.disk, n.timings.LogWrite, n.timings.SnapshotBytes)
-	n.logs.onBroken = n.fail
+	n.logs = raftlog.NewStore(n.disk, n.timings.LogWrite, n.timings.SnapshotBytes)
+	n.logs.OnBroken = n.fail
+	n.logs.OnGrow = n.grew.notify
 	n.fsm = &fsm{
-		m: n.m, store: o.Store, fs: n.opts.FS, scratch: n.snaps.dir, log: n.log,
-		fail: n.fail, applied: n.onApplied, dropSuperseded: n.logs.dropSuperseded,
+		m: n.m, store: o.Store, snaps: n.snaps, log: n.log,
+		fail: n.fail, applied: n.onApplied, dropSuperseded: n.logs.DropSuperseded,
 	}
-	n.logs.durable = n.fsm.durable.Load
-	n.logs.restored = n.fsm.restored.Load
+	n.logs.Durable = n.fsm.durable.Load
+	n.logs.Restored = n.fsm.restored.Load
 	t := o.Transport
 	if t == nil {
-		t = newNetworkTransport(o.Stream, &n.intake, newRaftLogger(n.log))
+		t = raftnet.NewTransport(o.Stream, &n.intake, newRaftLogger(n.log))
 	}
-	n.trans = newInterceptor(t, n.filterRequest, n.alreadyApplied)
+	n.trans = raftnet.NewInterceptor(t, n.filterRequest, n.alreadyApplied)
 	n.quiet = &quietTransport{Transport: n.trans, node: n}
 	return n, nil
 }
@@ -297,49 +295,11 @@ func newNode(o Options) (*Node, error) {
 // directory durable.
 func (n *Node) syncDirs() error {
 	for _, dir := range []string{n.opts.Dir, filepath.Dir(n.opts.Dir)} {
-		if err := syncDir(n.opts.FS, dir); err != nil {
+		if err := snapshots.SyncDir(n.opts.FS, dir); err != nil {
 			return fmt.Errorf("sync %q: %w", dir, err)
 		}
 	}
 	return nil
-}
-
-// openBolt opens the on-disk log after verifying its structure and all entries after the
-// snapshot index.
-func openBolt(path string, snapshot uint64, log *slog.Logger) (LogBackend, error) {
-	if err := dropPageCache(path); err != nil {
-		return nil, err
-	}
-	stableKeys, err := checkBolt(path, log)
-	if err != nil {
-		return nil, err
-	}
-	s, err := openLog(path)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.(checksumLog).check(stableKeys, snapshot); err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	return s, nil
-}
-
-// openLog opens a log that checkBolt has found safe to read. The freelist is rebuilt on open
-// instead of being stored, because after a compaction it would cost as much to write as the entries.
-func openLog(path string) (LogBackend, error) {
-	b, err := raftboltdb.New(raftboltdb.Options{
-		Path: path,
-		BoltOptions: &bbolt.Options{
-			Timeout:        time.Second,
-			NoFreelistSync: true,
-			FreelistType:   bbolt.FreelistMapType,
-		},
-		MsgpackUseNewTimeFormat: true,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return checksumLog{b}, nil
 }
 
 // start reconciles the state on disk and starts Raft.
@@ -355,9 +315,9 @@ func (n *Node) start() error {
 	if err := n.reconcileState(); err != nil {
 		return err
 	}
-	n.logs.setCountReads(true)
+	n.logs.SetCountReads(true)
 	r, err := raft.NewRaft(n.config(), n.fsm, n.logs, n.disk, n.snaps, n.quiet)
-	n.logs.setCountReads(false)
+	n.logs.SetCountReads(false)
 	if err != nil {
 		return err
 	}

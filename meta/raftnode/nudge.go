@@ -44,7 +44,7 @@ func (n *Node) onApplied(wanted uint64) {
 	n.appliedCh = make(chan struct{})
 	n.mu.Unlock()
 	if n.rulesCompactionDue() {
-		n.snaps.requestSnapshot()
+		n.snaps.Request()
 	}
 	for {
 		select {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/slowclock"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 // View is the part of a node's Raft state that its peers need in order to stay quiet while idle.
@@ -39,7 +40,7 @@ func (n *Node) View() View {
 // quietTransport is the transport that the library uses. It omits redundant requests and hides
 // connection failures from replication.
 type quietTransport struct {
-	Transport
+	raftnet.Transport
 	node *Node
 }
 
@@ -47,7 +48,7 @@ type quietTransport struct {
 func (t *quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	handler := func(rpc raft.RPC) {
 		// Like the library, leave the request unanswered if the node has stopped.
-		_ = t.node.trans.withoutHeartbeats(func() error {
+		_ = t.node.trans.WithoutHeartbeats(func() error {
 			handle(rpc)
 			return nil
 		})
@@ -117,7 +118,7 @@ func (n *Node) holdWhileRedundant(follower id.Node, req *raft.AppendEntriesReque
 		wait := n.untilRecheck()
 		var grew <-chan struct{}
 		if !isHeartbeat {
-			grew = n.logs.grew.next()
+			grew = n.grew.next()
 			if last, err := n.logs.LastIndex(); err != nil || last > req.PrevLogEntry {
 				return true // the goroutine has entries to send
 			}

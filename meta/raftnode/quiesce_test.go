@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftnet"
 )
 
 // appendCounter counts the AppendEntries requests that reach the network.
 type appendCounter struct {
-	Transport
+	raftnet.Transport
 	count *atomic.Int64
 }
 
@@ -23,7 +25,7 @@ func (t appendCounter) AppendEntries(to raft.ServerID, addr raft.ServerAddress, 
 func TestIdleClusterIsSilent(t *testing.T) {
 	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 		var requests atomic.Int64
-		c.transport = func(h *host) Transport { return appendCounter{h.trans, &requests} }
+		c.transport = func(h *host) raftnet.Transport { return appendCounter{h.trans, &requests} }
 		c.quiet = true
 		a := formCluster(t, c)
 		leader := c.leader()

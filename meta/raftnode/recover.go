@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
 // Mark is a high-water mark of a node's Raft state: its term, and the last log index that
@@ -57,8 +57,8 @@ func (n *Node) LogEnd() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.
 func Recover(o Options) (err error) {
 	_, o.Transport = raft.NewInmemTransport(serverAddress(o.Self))
 	n, err := newNode(o)
-	if errors.Is(err, ErrLogCorrupt) && o.Logs == nil {
-		if err = salvage(o.Dir, cmp.Or(o.Log, slog.New(slog.DiscardHandler))); err == nil {
+	if errors.Is(err, raftlog.ErrCorrupt) && o.Logs == nil {
+		if err = raftlog.Salvage(filepath.Join(o.Dir, "log"), cmp.Or(o.Log, slog.New(slog.DiscardHandler))); err == nil {
 			n, err = newNode(o)
 		}
 	}
@@ -76,7 +76,7 @@ func (n *Node) recover() error {
 	if err := n.reconcileState(); err != nil && !errors.Is(err, ErrStateBehind) && !errors.Is(err, ErrLogGap) {
 		return err
 	}
-	first, last, err := n.logRange()
+	first, last, err := raftlog.Bounds(n.disk)
 	if err != nil {
 		return err
 	}
@@ -112,23 +112,15 @@ func (n *Node) recover() error {
 			return fmt.Errorf("remove the old log: %w", err)
 		}
 	}
-	if err := n.disk.SetUint64(keyCurrentTerm, term); err != nil {
+	if err := n.disk.SetUint64(raftlog.KeyCurrentTerm, term); err != nil {
 		return err
 	}
 	return n.disk.StoreLog(&raft.Log{Index: applied + 1, Term: term, Type: raft.LogCommand, Data: entry})
 }
 
-func (n *Node) logRange() (first, last uint64, err error) {
-	if first, err = n.disk.FirstIndex(); err != nil {
-		return 0, 0, err
-	}
-	last, err = n.disk.LastIndex()
-	return first, last, err
-}
-
 // nextTerm returns a term higher than any that this node has seen.
 func (n *Node) nextTerm(last uint64) (uint64, error) {
-	term, err := n.disk.GetUint64(keyCurrentTerm)
+	term, err := n.disk.GetUint64(raftlog.KeyCurrentTerm)
 	if err != nil && err.Error() != "not found" {
 		return 0, fmt.Errorf("read the term: %w", err)
 	}
@@ -182,100 +174,14 @@ func (n *Node) snapshotAsSoleVoter(index, term uint64) error {
 	return s.Persist(k)
 }
 
-// Entry identifies a committed log entry by its content. Index and term are not enough, because
-// a leader restored from a backup can reuse both for a different entry.
-type Entry struct {
-	Index uint64    `json:"index"`
-	Hash  id.Digest `json:"hash"`
-}
-
-// committedSearchDepth is the number of entries that Committed searches.
-const committedSearchDepth = 64
-
 // Committed returns the newest committed entry that contains a command, or the zero Entry if
-// there is no recent one. Commands include a session ID and a timestamp, so a diverged log
-// cannot contain the same entry by chance.
-func (n *Node) Committed() (e Entry) {
-	var l raft.Log
-	last := n.committed()
-	for i := last; i > 0 && i+committedSearchDepth > last; i-- {
-		if n.logs.GetLog(i, &l) != nil {
-			break
-		}
-		if l.Type == raft.LogCommand && len(l.Data) > 0 {
-			return Entry{Index: i, Hash: id.Sum(l.Data)}
-		}
-	}
-	return e
-}
+// there is no recent one.
+func (n *Node) Committed() raftlog.Entry { return n.logs.LastCommand(n.committed()) }
 
 func (n *Node) committed() uint64 { return max(n.raft.CommitIndex(), n.m.AppliedIndex()) }
 
 // Forked reports whether this node has committed a different entry at the index of a peer's
 // committed entry. It returns false if it cannot tell.
-func (n *Node) Forked(remote Entry) bool {
-	var l raft.Log
-	if remote.Index == 0 || remote.Index > n.committed() || n.logs.GetLog(remote.Index, &l) != nil {
-		return false
-	}
-	return l.Type != raft.LogCommand || id.Sum(l.Data) != remote.Hash
-}
-
-// salvageBatch is how many entries are copied at once.
-const salvageBatch = 64
-
-// salvage quarantines a corrupt log and copies the entries before the first corrupt one to a
-// new log. Only Recover may use it. A node that remains in a cluster may have acknowledged the
-// entries that are lost.
-func salvage(dir string, log *slog.Logger) error {
-	path := filepath.Join(dir, "log")
-	quarantined := path + "." + quarantinePrefix + time.Now().UTC().Format("20060102T150405.000Z")
-	_, err := checkBolt(path, log)
-	readable := err == nil || errors.Is(err, errStrayData)
-	if err := os.Rename(path, quarantined); err != nil {
-		return fmt.Errorf("quarantine the corrupt log: %w", err)
-	}
-	if !readable {
-		return nil // the file cannot be opened safely
-	}
-	from, err := openLog(quarantined)
-	if err != nil {
-		return err
-	}
-	to, err := openLog(path)
-	if err != nil {
-		return errors.Join(err, from.Close())
-	}
-	return errors.Join(copyIntact(from, to), from.Close(), to.Close())
-}
-
-// copyIntact copies the term and all entries up to the first unreadable one.
-func copyIntact(from, to LogBackend) error {
-	if term, err := from.GetUint64(keyCurrentTerm); err == nil {
-		if err := to.SetUint64(keyCurrentTerm, term); err != nil {
-			return err
-		}
-	}
-	next, err := from.FirstIndex()
-	for err == nil && next > 0 {
-		var batch []*raft.Log
-		for len(batch) < salvageBatch {
-			l := new(raft.Log)
-			if err = from.GetLog(next, l); err != nil {
-				break
-			}
-			batch = append(batch, l)
-			next++
-		}
-		if len(batch) == 0 {
-			break
-		}
-		if serr := to.StoreLogs(batch); serr != nil {
-			return serr
-		}
-	}
-	if errors.Is(err, ErrLogCorrupt) || errors.Is(err, raft.ErrLogNotFound) {
-		return nil
-	}
-	return err
+func (n *Node) Forked(remote raftlog.Entry) bool {
+	return remote.Index <= n.committed() && n.logs.Contradicts(remote)
 }

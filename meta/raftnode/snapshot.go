@@ -33,8 +33,8 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.logs.full:
-		case <-n.snaps.wanted:
+		case <-n.logs.Full():
+		case <-n.snaps.Wanted():
 		case <-slowclock.After(snapshotCheckInterval):
 		case <-retry.C:
 		}
@@ -46,7 +46,7 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 			continue
 		}
 		err := n.Snapshot(ctx)
-		if err == nil && n.snaps.newestCorrupt() { // Raft takes no snapshot until it has applied something
+		if err == nil && n.snaps.NewestCorrupt() { // Raft takes no snapshot until it has applied something
 			err = errReplaying
 		}
 		if err == nil {
@@ -84,7 +84,7 @@ func (n *Node) SnapshotError() error {
 // SnapshotCorruption returns when a corrupt snapshot was last detected, or the zero time if
 // none has been since startup. repaired reports whether a valid snapshot has replaced it, which
 // happens automatically.
-func (n *Node) SnapshotCorruption() (found time.Time, repaired bool) { return n.snaps.lastCorruption() }
+func (n *Node) SnapshotCorruption() (found time.Time, repaired bool) { return n.snaps.LastCorruption() }
 
 func (n *Node) setSnapshotError(err error) {
 	n.mu.Lock()
@@ -93,16 +93,16 @@ func (n *Node) setSnapshotError(err error) {
 }
 
 func (n *Node) snapshotDue() bool {
-	bytes, entries, since := n.logs.sinceSnapshot()
+	bytes, entries, since := n.logs.SinceSnapshot()
 	tooLarge := bytes >= n.timings.SnapshotBytes
 	tooOld := entries > 0 && time.Since(since) >= n.timings.SnapshotAge
-	return tooLarge || tooOld || n.snaps.newestCorrupt() || n.rulesCompactionDue()
+	return tooLarge || tooOld || n.snaps.NewestCorrupt() || n.rulesCompactionDue()
 }
 
 // Snapshot takes a snapshot and compacts the log. It returns nil if there is nothing new to
 // snapshot.
 func (n *Node) Snapshot(ctx context.Context) error {
-	bytes, entries, _ := n.logs.sinceSnapshot()
+	bytes, entries, _ := n.logs.SinceSnapshot()
 	// Flush first, so that the checkpoint, which blocks applying, has little left to write.
 	if err := n.fsm.flush(); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (n *Node) Snapshot(ctx context.Context) error {
 		return nil
 	}
 	if err == nil {
-		n.logs.snapshotTaken(bytes, entries)
+		n.logs.SnapshotTaken(bytes, entries)
 		return nil
 	}
 	n.fsm.mu.Lock()
@@ -142,14 +142,6 @@ func trailing(bytes, entries int64, t Timings) uint64 {
 		return least
 	}
 	return max(uint64(min(t.TrailingBytes/max(bytes/entries, 1), maxTrailing)), least)
-}
-
-// requestSnapshot wakes snapshotLoop. It never blocks.
-func (s *snapshotStore) requestSnapshot() {
-	select {
-	case s.wanted <- struct{}{}:
-	default:
-	}
 }
 
 // await waits until f completes, ctx is done or the node stops. It does not cancel f.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -46,7 +48,7 @@ func TestSnapshotCatchUp(t *testing.T) {
 		}
 		// The log's size triggers a snapshot, which compacts the log.
 		l := c.leader()
-		c.eventually("a size-triggered snapshot", func() bool { return l.node.snaps.newest() > 0 })
+		c.eventually("a size-triggered snapshot", func() bool { return l.node.snaps.Newest() > 0 })
 		ctx := context.Background()
 		if err := l.node.Snapshot(ctx); err != nil {
 			t.Fatal(err)
@@ -61,7 +63,7 @@ func TestSnapshotCatchUp(t *testing.T) {
 		want = append(want, "after")
 		c.propose(a, textBody("after", 1))
 		c.waitForContent(want)
-		if late.node.snaps.newest() == 0 || c.hosts[3].node.snaps.newest() == 0 {
+		if late.node.snaps.Newest() == 0 || c.hosts[3].node.snaps.Newest() == 0 {
 			t.Error("a lagging node caught up without a snapshot")
 		}
 		// Entries from before the snapshot must not remain in the log.
@@ -95,7 +97,7 @@ func TestLogBeforeTheSnapshotIsRemoved(t *testing.T) {
 			c.propose(a, textBody(s, 1))
 		}
 		old := newMemLog()
-		if err := old.SetUint64(keyCurrentTerm, 9); err != nil {
+		if err := old.SetUint64(raftlog.KeyCurrentTerm, 9); err != nil {
 			t.Fatal(err)
 		}
 		for i := uint64(1); i < 4; i++ {
@@ -132,7 +134,7 @@ func TestLogRetainsUnflushedEntries(t *testing.T) {
 				c.propose(a, textBody(s, 1))
 			}
 			c.eventually("a size-triggered snapshot", func() bool {
-				n, _, _ := h.node.logs.sinceSnapshot()
+				n, _, _ := h.node.logs.SinceSnapshot()
 				return n < 16<<10
 			})
 			c.crash(h)
@@ -204,24 +206,22 @@ func TestRefusesOldRaftState(t *testing.T) {
 // If the store and log are intact, the node can start with a corrupt snapshot. It needs only
 // one readable copy of the manifest, to know where the log starts.
 func TestOpenWithCorruptSnapshot(t *testing.T) {
-	truncate := func(name string) func(*testing.T, vfs.FS, *snapshot) {
-		return func(t *testing.T, fs vfs.FS, s *snapshot) {
-			if err := writeFile(fs, s.dir+"/"+name, nil); err != nil {
-				t.Fatal(err)
-			}
+	truncate := func(name string) func(*testing.T, vfs.FS, snapshotFiles) {
+		return func(t *testing.T, fs vfs.FS, s snapshotFiles) {
+			s.overwrite(t, fs, name, nil)
 		}
 	}
 	for _, tc := range []struct {
 		name   string
-		damage []func(*testing.T, vfs.FS, *snapshot)
+		damage []func(*testing.T, vfs.FS, snapshotFiles)
 		want   error
 	}{
-		{"manifest", []func(*testing.T, vfs.FS, *snapshot){truncate(manifestName)}, nil},
-		{"copy", []func(*testing.T, vfs.FS, *snapshot){truncate(copyName)}, nil},
-		{"a file's size", []func(*testing.T, vfs.FS, *snapshot){func(t *testing.T, fs vfs.FS, s *snapshot) {
-			truncate(stateName+"/"+s.m.Files[0].Name)(t, fs, s)
+		{"manifest", []func(*testing.T, vfs.FS, snapshotFiles){truncate("snapshot")}, nil},
+		{"copy", []func(*testing.T, vfs.FS, snapshotFiles){truncate("snapshot.copy")}, nil},
+		{"a file's size", []func(*testing.T, vfs.FS, snapshotFiles){func(t *testing.T, fs vfs.FS, s snapshotFiles) {
+			truncate(s.state[0])(t, fs, s)
 		}}, nil},
-		{"manifest and copy", []func(*testing.T, vfs.FS, *snapshot){truncate(manifestName), truncate(copyName)}, ErrLogGap},
+		{"manifest and copy", []func(*testing.T, vfs.FS, snapshotFiles){truncate("snapshot"), truncate("snapshot.copy")}, ErrLogGap},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
@@ -234,7 +234,7 @@ func TestOpenWithCorruptSnapshot(t *testing.T) {
 				if err := h.node.Snapshot(context.Background()); err != nil {
 					t.Fatal(err)
 				}
-				snap := h.node.snaps.list[0]
+				snap := newestSnapshot(t, h)
 				c.kill(h)
 				for _, damage := range tc.damage {
 					damage(t, h.fs, snap)
@@ -248,7 +248,7 @@ func TestOpenWithCorruptSnapshot(t *testing.T) {
 				c.start(h)
 				c.propose(a, textBody("x10", 1))
 				c.waitForContent(texts("x", 11))
-				c.eventually("the corrupt snapshot to be replaced", func() bool { return !h.node.snaps.newestCorrupt() })
+				c.eventually("the corrupt snapshot to be replaced", func() bool { return !h.node.snaps.NewestCorrupt() })
 			})
 		})
 	}
@@ -266,12 +266,12 @@ func TestCorruptSnapshotIsReplaced(t *testing.T) {
 		if err := h.node.Snapshot(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		corruptSnapshot(t, h.fs, h.node.snaps.list[0])
+		corruptSnapshot(t, h.fs, newestSnapshot(t, h))
 		c.propose(a, textBody("x10", 1))
 		c.start(c.hosts[1])
 		c.admit(a, c.hosts...)
 		c.waitForContent(texts("x", 11))
-		if c.hosts[1].node.snaps.newest() == 0 {
+		if c.hosts[1].node.snaps.Newest() == 0 {
 			t.Error("the new node got no snapshot")
 		}
 	})
@@ -292,19 +292,17 @@ func TestCorruptSnapshotIsReplacedAtStartup(t *testing.T) {
 		if err := h.node.Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		snap := h.node.snaps.list[0]
+		snap := newestSnapshot(t, h)
 		c.kill(h)
-		for _, f := range snap.m.Files {
-			if err := writeFile(h.fs, snap.dir+"/"+stateName+"/"+f.Name, nil); err != nil {
-				t.Fatal(err)
-			}
+		for _, name := range snap.state {
+			snap.overwrite(t, h.fs, name, nil)
 		}
 		start := time.Now()
 		c.start(h)
 		if found, _ := h.node.SnapshotCorruption(); found.IsZero() {
 			t.Error("the corruption was not reported")
 		}
-		c.eventually("a valid snapshot", func() bool { return !h.node.snaps.newestCorrupt() })
+		c.eventually("a valid snapshot", func() bool { return !h.node.snaps.NewestCorrupt() })
 		if found, repaired := h.node.SnapshotCorruption(); found.IsZero() || !repaired {
 			t.Errorf("corruption found at %v, repaired = %v; want it repaired", found, repaired)
 		}
@@ -350,33 +348,70 @@ func TestSnapshotBackoff(t *testing.T) {
 			t.Errorf("SnapshotError() = %v, want ENOSPC", err)
 		}
 		fs.on.Store(false)
-		c.eventually("a snapshot", func() bool { return h.node.snaps.newest() > 0 && h.node.SnapshotError() == nil })
+		c.eventually("a snapshot", func() bool { return h.node.snaps.Newest() > 0 && h.node.SnapshotError() == nil })
 	})
 }
 
-// corruptSnapshot flips one bit in the snapshot's largest file.
-func corruptSnapshot(t *testing.T, fs vfs.FS, s *snapshot) {
+// snapshotsDir is where each host keeps its snapshots.
+const snapshotsDir = "home/raft/snapshots"
+
+// snapshotFiles has the paths that make up a snapshot on a host's disk.
+type snapshotFiles struct {
+	dir   string
+	state []string // the files of the checkpoint, relative to dir, in the manifest's order
+}
+
+func newestSnapshot(t *testing.T, h *host) snapshotFiles {
 	t.Helper()
-	var pick manifestFile
-	for _, f := range s.m.Files {
-		if f.Size >= pick.Size {
-			pick = f
+	list, err := h.node.snaps.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := snapshotFiles{dir: snapshotsDir + "/" + list[0].ID}
+	names, err := h.fs.List(s.dir + "/state")
+	if err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		s.state = append(s.state, "state/"+name)
+	}
+	return s
+}
+
+// overwrite durably replaces the content of one of the snapshot's files.
+func (s snapshotFiles) overwrite(t *testing.T, fs vfs.FS, name string, content []byte) {
+	t.Helper()
+	f, err := fs.Create(s.dir+"/"+name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// corruptSnapshot flips one bit in the snapshot's largest file.
+func corruptSnapshot(t *testing.T, fs vfs.FS, s snapshotFiles) {
+	t.Helper()
+	var pick string
+	var largest []byte
+	for _, name := range s.state {
+		in, err := fs.Open(s.dir + "/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := io.ReadAll(in)
+		if err := errors.Join(err, in.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if len(b) >= len(largest) {
+			pick, largest = name, b
 		}
 	}
-	path := s.dir + "/" + stateName + "/" + pick.Name
-	in, err := fs.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := io.ReadAll(in)
-	if err != nil {
-		t.Fatal(err)
-	}
-	in.Close()
-	b[len(b)/2] ^= 1
-	if err := writeFile(fs, path, b); err != nil {
-		t.Fatal(err)
-	}
+	largest[len(largest)/2] ^= 1
+	s.overwrite(t, fs, pick, largest)
 }
 
 // TestOnRealDisk runs one node on the real filesystem through snapshots, abrupt and graceful
@@ -415,7 +450,7 @@ func TestOnRealDisk(t *testing.T) {
 			c.propose(a, textBody(s, 1+i%2))
 		}
 		c.waitForContent(want)
-		c.eventually("a snapshot", func() bool { return n.snaps.newest() > 0 })
+		c.eventually("a snapshot", func() bool { return n.snaps.Newest() > 0 })
 		if round == 1 {
 			if err := n.Shutdown(context.Background()); err != nil {
 				t.Error(err)

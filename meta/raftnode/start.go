@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/snapshots"
 )
 
 var (
@@ -19,9 +21,6 @@ var (
 	ErrLogGap = errors.New("raft log is missing entries that the metadata store needs")
 )
 
-// keyCurrentTerm is the library's key for the term in the stable store.
-var keyCurrentTerm = []byte("CurrentTerm")
-
 // bootstrap writes the initial configuration, with this node as the only voter, unless any
 // state exists. It can be repeated after a crash that left a term but no log.
 func (n *Node) bootstrap() error {
@@ -29,13 +28,13 @@ func (n *Node) bootstrap() error {
 	if err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	if last > 0 || n.snaps.newest() > 0 || n.m.AppliedIndex() > 0 {
+	if last > 0 || n.snaps.Newest() > 0 || n.m.AppliedIndex() > 0 {
 		return nil
 	}
-	if term, err := n.disk.GetUint64(keyCurrentTerm); err == nil && term > 1 {
+	if term, err := n.disk.GetUint64(raftlog.KeyCurrentTerm); err == nil && term > 1 {
 		return fmt.Errorf("bootstrap: %w: term %d without a log", ErrStateBehind, term)
 	}
-	if err := n.disk.SetUint64(keyCurrentTerm, 1); err != nil {
+	if err := n.disk.SetUint64(raftlog.KeyCurrentTerm, 1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	first := &raft.Log{
@@ -60,14 +59,14 @@ func (n *Node) bootstrap() error {
 //   - If the store is ahead of the log and snapshots, the result is ErrStateBehind.
 //   - If the log starts after the store or newest snapshot ends, the result is ErrLogGap.
 func (n *Node) reconcileState() error {
-	for n.snaps.newest() > n.m.AppliedIndex() {
+	for n.snaps.Newest() > n.m.AppliedIndex() {
 		metas, err := n.snaps.List()
 		if err != nil {
 			return err
 		}
-		snap, err := n.snaps.verified(metas[0].ID)
-		if errors.Is(err, ErrSnapshotCorrupt) {
-			n.snaps.drop(metas[0].ID) // fall back to the older snapshot
+		snap, err := n.snaps.Verified(metas[0].ID)
+		if errors.Is(err, snapshots.ErrCorrupt) {
+			n.snaps.Drop(metas[0].ID) // fall back to the older snapshot
 			continue
 		}
 		if err != nil {
@@ -78,7 +77,7 @@ func (n *Node) reconcileState() error {
 		}
 	}
 	if metas, err := n.snaps.List(); err == nil && len(metas) > 0 {
-		if err := n.logs.dropSuperseded(metas[0].Index, metas[0].Term); err != nil {
+		if err := n.logs.DropSuperseded(metas[0].Index, metas[0].Term); err != nil {
 			return fmt.Errorf("remove superseded log entries: %w", err)
 		}
 	}
@@ -90,7 +89,7 @@ func (n *Node) reconcileState() error {
 	if err != nil {
 		return err
 	}
-	applied, newest := n.m.AppliedIndex(), n.snaps.newest()
+	applied, newest := n.m.AppliedIndex(), n.snaps.Newest()
 	if last > 0 && last < newest && newest <= applied {
 		if err := n.disk.DeleteRange(first, last); err != nil {
 			return fmt.Errorf("remove the log before the newest snapshot: %w", err)
@@ -109,7 +108,7 @@ func (n *Node) reconcileState() error {
 		return fmt.Errorf("%w: newest snapshot is at %d, log starts at %d", ErrLogGap, newest, first)
 	}
 	// A deleted log is recreated empty, so the missing term is the only sign of the loss.
-	term, err := n.disk.GetUint64(keyCurrentTerm)
+	term, err := n.disk.GetUint64(raftlog.KeyCurrentTerm)
 	hasTerm := err == nil && term != 0
 	if applied > 0 && !hasTerm {
 		return fmt.Errorf("%w: applied index is %d but no term is stored", ErrStateBehind, applied)

@@ -52,7 +52,7 @@ func (n *Node) Status() Status {
 		LastIndex:     n.raft.LastIndex(),
 		CommitIndex:   n.raft.CommitIndex(),
 		AppliedIndex:  n.m.AppliedIndex(),
-		SnapshotIndex: n.snaps.newest(),
+		SnapshotIndex: n.snaps.Newest(),
 	}
 	if s.State == "" {
 		s.State = "follower"
@@ -135,3 +135,7 @@ func (n *Node) WhileLeader(ctx context.Context, leader id.Node) (_ context.Conte
 	}()
 	return ctx, func() { cancelCause(nil) }
 }
+
+// Arriving returns how many bytes of entries and snapshots the leader has sent since it last sent none
+// for a while. It is zero if nothing but heartbeats has arrived lately.
+func (n *Node) Arriving() int64 { return n.intake.Current() }

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
 // keyRules is the stable store key for the meta.RulesVersion under which the log was applied.
@@ -19,11 +20,11 @@ func (n *Node) readRules() error {
 	if rules, err := n.disk.GetUint64(keyRules); err == nil && rules == meta.RulesVersion {
 		return nil
 	}
-	first, last, err := n.logRange()
+	first, last, err := raftlog.Bounds(n.disk)
 	if err != nil {
 		return err
 	}
-	n.startupIndex = max(last, n.snaps.newest())
+	n.startupIndex = max(last, n.snaps.Newest())
 	if n.startupIndex == 0 {
 		return n.writeRules()
 	}
@@ -59,10 +60,10 @@ func (n *Node) rulesCompactionDue() bool {
 // covers them. A new member would apply them under the current rules and diverge.
 func (n *Node) compactOldRules() error {
 	lastOld := n.oldRulesIndex.Load()
-	if !n.rulesCompactionDue() || n.snaps.newest() <= lastOld {
+	if !n.rulesCompactionDue() || n.snaps.Newest() <= lastOld {
 		return nil
 	}
-	first, _, err := n.logRange()
+	first, _, err := raftlog.Bounds(n.disk)
 	if err != nil {
 		return err
 	}

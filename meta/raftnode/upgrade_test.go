@@ -42,9 +42,9 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 					synctest.Wait()
 					first, _ := h.log.FirstIndex()
 					rules, _ := h.log.GetUint64(keyRules)
-					truncated := first == lastOld && h.node.snaps.newest() > lastOld
+					truncated := first == lastOld && h.node.snaps.Newest() > lastOld
 					if truncated != tt.truncated || !truncated && first != 1 || rules != meta.RulesVersion {
-						t.Errorf("log starts at %d; last old entry %d, newest snapshot %d, rules version %d", first, lastOld, h.node.snaps.newest(), rules)
+						t.Errorf("log starts at %d; last old entry %d, newest snapshot %d, rules version %d", first, lastOld, h.node.snaps.Newest(), rules)
 					}
 					if h.node.fsm.restored.Load() != 0 {
 						t.Error("an up-to-date member was sent a snapshot")

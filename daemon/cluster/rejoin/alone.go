@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -100,7 +101,7 @@ func (n *stoppedNode) recoverRaft(metaStore *store.Store, machine *meta.Machine,
 		Online: func(id.Node) bool { return false }, Log: n.log,
 		BeforeRecover: func() error { return n.prepareMembers(machine, removeOthers) },
 	}
-	if err := raftnode.Recover(o); !errors.Is(err, raftnode.ErrLogCorrupt) {
+	if err := raftnode.Recover(o); !errors.Is(err, raftlog.ErrCorrupt) {
 		return err
 	}
 	// The metadata store still has the applied entries.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
 // edit changes the state that n reports, without a Kick.
@@ -201,7 +202,7 @@ func TestDelta(t *testing.T) {
 	h.Seq = 3
 	h.AppliedIndex = 7
 	h.Raft.Commit = 8
-	h.Lineage = &Lineage{Session: id.Session{1}, Mark: raftnode.Mark{Index: 9}, Entry: raftnode.Entry{Index: 8}}
+	h.Lineage = &Lineage{Session: id.Session{1}, Mark: raftnode.Mark{Index: 9}, Entry: raftlog.Entry{Index: 8}}
 	h.Folders = slices.Clone(base.Folders)
 	h.Folders[4] = FolderState{Folder: id.Folder{4}, Applied: 1}
 	d := h.delta(base)

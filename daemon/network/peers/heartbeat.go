@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 )
 
 const (
@@ -84,7 +85,7 @@ type Lineage struct {
 	StartMark raftnode.Mark `json:"began,omitzero"`
 	Mark      raftnode.Mark `json:"mark"`
 	// Entry is a committed entry of the sender's log.
-	Entry raftnode.Entry `json:"entry"`
+	Entry raftlog.Entry `json:"entry"`
 	// Of is the receiver's session as known to the sender, or zero. The flags describe that
 	// session. Old means that it started with less state than an earlier session had, Ended
 	// that a later session has started, and Forked that its log differs from the sender's.

@@ -17,7 +17,7 @@ var trustedJSON = regexp.MustCompile(`^(daemon/api|daemon/server$|internal/bench
 
 // moreDecoders lists decoders that cannot be recognized by name.
 var moreDecoders = []string{
-	"daemon/api.ReadLastRun", "daemon/folder/local.readOpened", "meta/raftnode.walkBolt",
+	"daemon/api.ReadLastRun", "daemon/folder/local.readOpened", "meta/raftnode/raftlog.walkBolt",
 }
 
 // notFuzzed gives the reason why a decoder needs no fuzz target in its own package.

@@ -26,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/raftlog"
 	"github.com/lockstep-sync/lockstep/meta/store"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
@@ -180,7 +181,7 @@ func (m *machine) start() {
 		Online: func(n id.Node) bool { return w.online(m, n) }, Log: log, FS: home,
 		PeerView: func(n id.Node) raftnode.View { return w.raftView(m, n) },
 		Now:      func() time.Time { return time.Now().Add(time.Duration(m.nodeSkew.Load())) },
-		Logs:     func() (raftnode.LogBackend, error) { return m.log, nil },
+		Logs:     func() (raftlog.Backend, error) { return m.log, nil },
 		Uptime:   w.uptime,
 		Timings:  raftnode.Timings{Replace: replaceAfter, TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
 	})

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -18,31 +18,32 @@ const (
 	entryOverhead = 96
 )
 
-// ErrLogBroken is returned once a log write has failed or timed out. The state on disk is then
+// ErrBroken is returned once a log write has failed or timed out. The state on disk is then
 // unknown, so the node must restart.
-var ErrLogBroken = errors.New("raft log cannot be written")
+var ErrBroken = errors.New("raft log cannot be written")
 
 // errTruncate is returned for a compaction that would delete entries needed to rebuild the
 // store after a crash. It is an assertion: Raft never requests one.
 var errTruncate = errors.New("refused to truncate the raft log beyond the last flush")
 
-// logStore wraps the on-disk log. It caches recent entries, counts the bytes written since the
+// Store wraps the on-disk log. It caches recent entries, counts the bytes written since the
 // last snapshot, times out writes, and refuses to compact entries that the metadata store has
-// not flushed. It is safe for concurrent use.
-type logStore struct {
+// not flushed. It is safe for concurrent use, but the exported fields must be set before that.
+type Store struct {
+	// Durable returns the applied index that the metadata store has flushed.
+	Durable func() uint64
+	// Restored returns the index of the most recently restored snapshot.
+	Restored func() uint64
+	// OnBroken is called for the first failed write and for every corrupt entry read.
+	OnBroken func(error)
+	// OnGrow is called after entries have been stored.
+	OnGrow func()
+
 	inner    raft.LogStore
 	deadline time.Duration
-	// durable returns the applied index that the metadata store has flushed.
-	durable func() uint64
-	// restored returns the index of the most recently restored snapshot.
-	restored func() uint64
-	// onBroken is called for the first failed write and for every corrupt entry read.
-	onBroken func(error)
 	// full is signalled when bytes reaches limit.
 	full  chan struct{}
 	limit int64
-	// grew announces that entries have been stored.
-	grew broadcast
 
 	// mu guards the fields below.
 	mu     sync.Mutex
@@ -57,29 +58,36 @@ type logStore struct {
 	countReads bool
 }
 
-func newLogStore(inner raft.LogStore, deadline time.Duration, limit int64) *logStore {
-	return &logStore{
+// NewStore wraps inner. A write fails after deadline, and Full is signalled once limit bytes have
+// been written since the last snapshot.
+func NewStore(inner raft.LogStore, deadline time.Duration, limit int64) *Store {
+	return &Store{
 		inner:    inner,
 		deadline: deadline,
-		durable:  func() uint64 { return 0 },
-		restored: func() uint64 { return 0 },
-		onBroken: func(error) {},
+		Durable:  func() uint64 { return 0 },
+		Restored: func() uint64 { return 0 },
+		OnBroken: func(error) {},
+		OnGrow:   func() {},
 		full:     make(chan struct{}, 1),
 		limit:    limit,
 		started:  time.Now(),
 	}
 }
 
-func entrySize(l *raft.Log) int { return len(l.Data) + len(l.Extensions) + entryOverhead }
+// Full returns a channel that is signalled after each write that leaves the log due for a snapshot.
+func (s *Store) Full() <-chan struct{} { return s.full }
+
+// EntrySize estimates the bytes that an entry takes on disk.
+func EntrySize(l *raft.Log) int { return len(l.Data) + len(l.Extensions) + entryOverhead }
 
 // FirstIndex implements raft.LogStore.
-func (s *logStore) FirstIndex() (uint64, error) { return s.inner.FirstIndex() }
+func (s *Store) FirstIndex() (uint64, error) { return s.inner.FirstIndex() }
 
 // LastIndex implements raft.LogStore.
-func (s *logStore) LastIndex() (uint64, error) { return s.inner.LastIndex() }
+func (s *Store) LastIndex() (uint64, error) { return s.inner.LastIndex() }
 
 // GetLog implements raft.LogStore. The entry's data may be shared with the cache, and must not be modified.
-func (s *logStore) GetLog(index uint64, log *raft.Log) error {
+func (s *Store) GetLog(index uint64, log *raft.Log) error {
 	s.mu.Lock()
 	if index >= s.lo && index < s.hi {
 		*log = *s.cache[index%cacheEntries]
@@ -90,14 +98,14 @@ func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 	// The decoder would overwrite the data that log refers to, which may be that of a cached entry.
 	*log = raft.Log{}
 	if err := s.inner.GetLog(index, log); err != nil {
-		if errors.Is(err, ErrLogCorrupt) { // a follower that needs this entry would wait forever
-			s.onBroken(err)
+		if errors.Is(err, ErrCorrupt) { // a follower that needs this entry would wait forever
+			s.OnBroken(err)
 		}
 		return err
 	}
 	s.mu.Lock()
 	if s.countReads {
-		s.bytes += int64(entrySize(log))
+		s.bytes += int64(EntrySize(log))
 		s.entries++
 	}
 	s.mu.Unlock()
@@ -105,17 +113,18 @@ func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 }
 
 // StoreLog implements raft.LogStore.
-func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+func (s *Store) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. The entries are durable when it returns nil.
-func (s *logStore) StoreLogs(logs []*raft.Log) error {
+func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	if err := s.write(func() error { return s.inner.StoreLogs(logs) }); err != nil {
+	action := fmt.Sprintf("store entries %d to %d", logs[0].Index, logs[len(logs)-1].Index)
+	if err := s.write(action, func() error { return s.inner.StoreLogs(logs) }); err != nil {
 		return err
 	}
-	defer s.grew.notify()
+	defer s.OnGrow()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if logs[0].Index != s.hi {
@@ -124,7 +133,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		s.hi = logs[0].Index
 	}
 	for _, l := range logs {
-		s.bytes += int64(entrySize(l))
+		s.bytes += int64(EntrySize(l))
 		s.entries++
 		s.put(l)
 	}
@@ -138,7 +147,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 }
 
 // put adds l to the cache and evicts the oldest entries as needed. The caller must hold s.mu.
-func (s *logStore) put(l *raft.Log) {
+func (s *Store) put(l *raft.Log) {
 	if l.Index != s.hi {
 		s.clearCache()
 		s.lo = l.Index
@@ -150,20 +159,20 @@ func (s *logStore) put(l *raft.Log) {
 	c := *l
 	s.cache[l.Index%cacheEntries] = &c
 	s.hi++
-	s.cached += entrySize(l)
+	s.cached += EntrySize(l)
 	for s.cached > cacheBytes && s.lo < s.hi {
 		s.dropOldest()
 	}
 }
 
-func (s *logStore) dropOldest() {
+func (s *Store) dropOldest() {
 	slot := &s.cache[s.lo%cacheEntries]
-	s.cached -= entrySize(*slot)
+	s.cached -= EntrySize(*slot)
 	*slot = nil
 	s.lo++
 }
 
-func (s *logStore) clearCache() {
+func (s *Store) clearCache() {
 	for s.lo < s.hi {
 		s.dropOldest()
 	}
@@ -173,12 +182,12 @@ func (s *logStore) clearCache() {
 // suffix that conflicts with a new leader's log. A prefix must not extend beyond what the
 // metadata store has flushed. Its last entry is left in place, because a leader may still refer
 // to it as PrevLogEntry.
-func (s *logStore) DeleteRange(lo, hi uint64) error {
+func (s *Store) DeleteRange(lo, hi uint64) error {
 	last, err := s.inner.LastIndex()
 	if err != nil {
-		return err
+		return fmt.Errorf("find the end of the raft log: %w", err)
 	}
-	if durable := s.durable(); hi < last && hi > durable {
+	if durable := s.Durable(); hi < last && hi > durable {
 		return fmt.Errorf("%w: up to %d, flushed to %d", errTruncate, hi, durable)
 	}
 	if hi < last {
@@ -187,10 +196,7 @@ func (s *logStore) DeleteRange(lo, hi uint64) error {
 	if hi < lo {
 		return nil
 	}
-	s.mu.Lock()
-	s.clearCache()
-	s.mu.Unlock()
-	return s.write(func() error { return s.inner.DeleteRange(lo, hi) })
+	return s.remove(lo, hi)
 }
 
 // IsMonotonic implements raft.MonotonicLogStore. Raft calls it after installing a leader's
@@ -200,33 +206,39 @@ func (s *logStore) DeleteRange(lo, hi uint64) error {
 //
 // It returns false if the log extends beyond the snapshot, because the later entries may have
 // been acknowledged.
-func (s *logStore) IsMonotonic() bool {
+func (s *Store) IsMonotonic() bool {
 	last, err := s.inner.LastIndex()
-	return err == nil && last <= s.restored()
+	return err == nil && last <= s.Restored()
 }
 
-// dropSuperseded deletes the entries up to the index of a restored snapshot if the last of them is from
+// DropSuperseded deletes the entries up to the index of a restored snapshot if the last of them is from
 // another term. Raft would keep them if the log is longer, and they would pass for committed. The later
 // entries must stay until others replace them, because Raft remembers where the log ends.
-func (s *logStore) dropSuperseded(index, term uint64) error {
+func (s *Store) DropSuperseded(index, term uint64) error {
 	var l raft.Log
 	if s.inner.GetLog(index, &l) != nil || l.Term == term {
 		return nil
 	}
 	first, err := s.inner.FirstIndex()
 	if err != nil {
-		return err
+		return fmt.Errorf("find the start of the raft log: %w", err)
 	}
+	return s.remove(first, index)
+}
+
+// remove deletes the entries from lo to hi inclusive, without any checks.
+func (s *Store) remove(lo, hi uint64) error {
 	s.mu.Lock()
 	s.clearCache()
 	s.mu.Unlock()
-	return s.write(func() error { return s.inner.DeleteRange(first, index) })
+	action := fmt.Sprintf("delete entries %d to %d", lo, hi)
+	return s.write(action, func() error { return s.inner.DeleteRange(lo, hi) })
 }
 
 // write runs op with a timeout. After an error or timeout, all later writes fail. Without the
 // timeout, a leader with a hung disk would keep sending heartbeats and prevent an election
 // forever.
-func (s *logStore) write(op func() error) error {
+func (s *Store) write(action string, op func() error) error {
 	s.mu.Lock()
 	broken := s.broken
 	s.mu.Unlock()
@@ -238,11 +250,11 @@ func (s *logStore) write(op func() error) error {
 	err, ended := waitTimeout(s.deadline, done)
 	switch {
 	case !ended:
-		err = fmt.Errorf("%w: a write took longer than %v", ErrLogBroken, s.deadline)
+		err = fmt.Errorf("%w: %s: a write took longer than %v", ErrBroken, action, s.deadline)
 	case err == nil:
 		return nil
 	default:
-		err = fmt.Errorf("%w: %w", ErrLogBroken, err)
+		err = fmt.Errorf("%w: %s: %w", ErrBroken, action, err)
 	}
 	s.mu.Lock()
 	first := s.broken == nil
@@ -251,7 +263,7 @@ func (s *logStore) write(op func() error) error {
 	}
 	s.mu.Unlock()
 	if first {
-		s.onBroken(err)
+		s.OnBroken(err)
 	}
 	return err
 }
@@ -277,24 +289,24 @@ func waitTimeout(d time.Duration, done <-chan error) (err error, ended bool) {
 	return nil, false
 }
 
-// setCountReads sets whether reads count towards sinceSnapshot. At startup Raft reads every
+// SetCountReads sets whether reads count towards SinceSnapshot. At startup Raft reads every
 // entry after the last snapshot once, which measures the log without a separate scan.
-func (s *logStore) setCountReads(on bool) {
+func (s *Store) SetCountReads(on bool) {
 	s.mu.Lock()
 	s.countReads = on
 	s.mu.Unlock()
 }
 
-// sinceSnapshot returns the bytes and entries appended since the last snapshot, and the time of
+// SinceSnapshot returns the bytes and entries appended since the last snapshot, and the time of
 // that snapshot or of startup.
-func (s *logStore) sinceSnapshot() (bytes, entries int64, started time.Time) {
+func (s *Store) SinceSnapshot() (bytes, entries int64, started time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bytes, s.entries, s.started
 }
 
-// snapshotTaken subtracts the bytes and entries covered by a new snapshot from the counters.
-func (s *logStore) snapshotTaken(bytes, entries int64) {
+// SnapshotTaken subtracts the bytes and entries covered by a new snapshot from the counters.
+func (s *Store) SnapshotTaken(bytes, entries int64) {
 	s.mu.Lock()
 	s.bytes -= bytes
 	s.entries -= entries
@@ -303,6 +315,6 @@ func (s *logStore) snapshotTaken(bytes, entries int64) {
 }
 
 var (
-	_ raft.LogStore          = (*logStore)(nil)
-	_ raft.MonotonicLogStore = (*logStore)(nil)
+	_ raft.LogStore          = (*Store)(nil)
+	_ raft.MonotonicLogStore = (*Store)(nil)
 )

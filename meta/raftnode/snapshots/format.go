@@ -1,4 +1,4 @@
-package raftnode
+package snapshots
 
 import (
 	"archive/tar"
@@ -30,9 +30,9 @@ const (
 	maxSnapshotName = 90
 )
 
-// ErrSnapshotCorrupt is returned for a snapshot that is malformed or does not match its
+// ErrCorrupt is returned for a snapshot that is malformed or does not match its
 // checksums.
-var ErrSnapshotCorrupt = errors.New("snapshot is corrupt")
+var ErrCorrupt = errors.New("snapshot is corrupt")
 
 // manifest describes one snapshot.
 type manifest struct {
@@ -68,21 +68,21 @@ func (m *manifest) marshal() ([]byte, error) {
 // parseManifest decodes and validates the output of marshal.
 func parseManifest(b []byte) (*manifest, error) {
 	if len(b) > maxManifest {
-		return nil, fmt.Errorf("%w: manifest of %d bytes", ErrSnapshotCorrupt, len(b))
+		return nil, fmt.Errorf("%w: manifest of %d bytes", ErrCorrupt, len(b))
 	}
 	rest, ok := bytes.CutPrefix(b, []byte(manifestMagic))
 	sum, body, ok2 := bytes.Cut(rest, []byte("\n"))
 	if !ok || !ok2 {
-		return nil, fmt.Errorf("%w: unrecognized manifest format", ErrSnapshotCorrupt)
+		return nil, fmt.Errorf("%w: unrecognized manifest format", ErrCorrupt)
 	}
 	if id.Sum(body).String() != string(sum) {
-		return nil, fmt.Errorf("%w: manifest does not match its checksum", ErrSnapshotCorrupt)
+		return nil, fmt.Errorf("%w: manifest does not match its checksum", ErrCorrupt)
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	m := new(manifest)
 	if err := d.Decode(m); err != nil {
-		return nil, fmt.Errorf("%w: manifest: %w", ErrSnapshotCorrupt, err)
+		return nil, fmt.Errorf("%w: manifest: %w", ErrCorrupt, err)
 	}
 	return m, m.check()
 }
@@ -90,14 +90,14 @@ func parseManifest(b []byte) (*manifest, error) {
 // check enforces the limits that make an untrusted snapshot safe to unpack.
 func (m *manifest) check() error {
 	if m.Index == 0 || len(m.Files) == 0 || len(m.Files) > maxSnapshotFiles {
-		return fmt.Errorf("%w: index %d, %d files", ErrSnapshotCorrupt, m.Index, len(m.Files))
+		return fmt.Errorf("%w: index %d, %d files", ErrCorrupt, m.Index, len(m.Files))
 	}
 	for i, f := range m.Files {
 		if !safeName(f.Name) || f.Size < 0 || f.Size > maxSnapshotFile {
-			return fmt.Errorf("%w: file %q of %d bytes", ErrSnapshotCorrupt, f.Name, f.Size)
+			return fmt.Errorf("%w: file %q of %d bytes", ErrCorrupt, f.Name, f.Size)
 		}
 		if i > 0 && f.Name <= m.Files[i-1].Name {
-			return fmt.Errorf("%w: file %q out of order", ErrSnapshotCorrupt, f.Name)
+			return fmt.Errorf("%w: file %q out of order", ErrCorrupt, f.Name)
 		}
 	}
 	return nil
@@ -118,7 +118,7 @@ func (m *manifest) meta(name string, size int64) (meta *raft.SnapshotMeta, err e
 	defer func() {
 		// raft.DecodeConfiguration panics on invalid input.
 		if r := recover(); r != nil {
-			meta, err = nil, fmt.Errorf("%w: configuration: %v", ErrSnapshotCorrupt, r)
+			meta, err = nil, fmt.Errorf("%w: configuration: %v", ErrCorrupt, r)
 		}
 	}()
 	return &raft.SnapshotMeta{
@@ -247,14 +247,14 @@ func unpack(fs vfs.FS, dir string, r io.Reader) (*manifest, error) {
 	in := tar.NewReader(r)
 	h, err := in.Next()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrSnapshotCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if h.Name != manifestName || h.Typeflag != tar.TypeReg || h.Size > maxManifest {
-		return nil, fmt.Errorf("%w: starts with %.40q of %d bytes", ErrSnapshotCorrupt, h.Name, h.Size)
+		return nil, fmt.Errorf("%w: starts with %.40q of %d bytes", ErrCorrupt, h.Name, h.Size)
 	}
 	raw, err := io.ReadAll(io.LimitReader(in, maxManifest+1))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrSnapshotCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	m, err := parseManifest(raw)
 	if err != nil {
@@ -267,19 +267,19 @@ func unpack(fs vfs.FS, dir string, r io.Reader) (*manifest, error) {
 	for _, f := range m.Files {
 		h, err := in.Next()
 		if err != nil {
-			return nil, fmt.Errorf("%w: file %q: %w", ErrSnapshotCorrupt, f.Name, err)
+			return nil, fmt.Errorf("%w: file %q: %w", ErrCorrupt, f.Name, err)
 		}
 		if h.Name != statePrefix+f.Name || h.Typeflag != tar.TypeReg || h.Size != f.Size {
-			return nil, fmt.Errorf("%w: found %.120q (%d bytes), expected %q (%d bytes)", ErrSnapshotCorrupt, h.Name, h.Size, f.Name, f.Size)
+			return nil, fmt.Errorf("%w: found %.120q (%d bytes), expected %q (%d bytes)", ErrCorrupt, h.Name, h.Size, f.Name, f.Size)
 		}
 		if err := unpackFile(fs, fs.PathJoin(state, f.Name), f, in); err != nil {
 			return nil, err
 		}
 	}
 	if _, err := in.Next(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: unexpected data after the last file", ErrSnapshotCorrupt)
+		return nil, fmt.Errorf("%w: unexpected data after the last file", ErrCorrupt)
 	}
-	return m, syncDir(fs, state)
+	return m, SyncDir(fs, state)
 }
 
 func unpackFile(fs vfs.FS, path string, f manifestFile, r io.Reader) error {
@@ -294,10 +294,10 @@ func unpackFile(fs vfs.FS, path string, f manifestFile, r io.Reader) error {
 		err = out.Sync()
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
-		return err
+		return fmt.Errorf("unpack snapshot file %q: %w", f.Name, err)
 	}
 	if n != f.Size || id.Digest(hash.Sum(nil)) != f.Digest {
-		return fmt.Errorf("%w: file %q", ErrSnapshotCorrupt, f.Name)
+		return fmt.Errorf("%w: file %q", ErrCorrupt, f.Name)
 	}
 	return nil
 }
@@ -314,8 +314,8 @@ func hashFile(fs vfs.FS, path string) (int64, id.Digest, error) {
 	return n, id.Digest(hash.Sum(nil)), err
 }
 
-// syncDir makes the entries of dir durable.
-func syncDir(fs vfs.FS, dir string) error {
+// SyncDir makes the entries of dir durable.
+func SyncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
 	if err != nil {
 		return err

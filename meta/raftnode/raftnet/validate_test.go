@@ -1,27 +1,25 @@
-package raftnode
+package raftnet
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
+	"go.uber.org/goleak"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // encoded encodes values as Raft's transport does.
@@ -42,7 +40,7 @@ func validRequests() [][]byte {
 	head := raft.RPCHeader{ProtocolVersion: 3, ID: self, Addr: self}
 	// Raft still sends the deprecated field.
 	full := &raft.AppendEntriesRequest{RPCHeader: head, Term: 1 << 63, Leader: self, PrevLogEntry: 1 << 40, LeaderCommitIndex: 300}
-	for i := range maxAppend {
+	for i := range MaxAppend {
 		full.Entries = append(full.Entries, &raft.Log{
 			Index: 1<<40 + uint64(i), Term: 70_000, Data: make([]byte, meta.MaxEntry), AppendedAt: time.Unix(1<<31, int64(i)),
 		})
@@ -126,9 +124,9 @@ func TestHostileRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trans := newNetworkTransport(&tcpStream{l, nil}, new(intake), newRaftLogger(slog.New(slog.DiscardHandler)))
+	trans := NewTransport(listenerStream{l}, new(Intake), hclog.NewNullLogger())
 	refused := errors.New("refused")
-	i := newInterceptor(trans, func(any) (any, error) { return nil, refused }, nil)
+	i := NewInterceptor(trans, func(any) (any, error) { return nil, refused }, nil)
 	defer func() {
 		if err := i.Close(); err != nil {
 			t.Error(err)
@@ -182,7 +180,7 @@ func TestHostileResponses(t *testing.T) {
 			go func() { _, _ = io.Copy(io.Discard, remote) }()
 			_, _ = remote.Write(m)
 		}()
-		trans := newNetworkTransport(singleConnStream{c: local, done: make(chan struct{})}, new(intake), newRaftLogger(slog.New(slog.DiscardHandler)))
+		trans := NewTransport(singleConnStream{c: local, done: make(chan struct{})}, new(Intake), hclog.NewNullLogger())
 		took := allocated(func() {
 			err := trans.RequestVote("x", "x", &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
 			if err == nil || !strings.Contains(err.Error(), "bad message") {
@@ -198,6 +196,15 @@ func TestHostileResponses(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// listenerStream is a stream layer that only accepts connections.
+type listenerStream struct{ net.Listener }
+
+func (listenerStream) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // singleConnStream is a stream layer whose Dial always returns the same connection.
@@ -220,7 +227,7 @@ func (nodeConn) Node() id.Node { return id.Node{7} }
 // the connection frees a slot.
 func TestLargeRequestLimit(t *testing.T) {
 	t.Parallel()
-	s := trackStream(nil, new(intake))
+	s := trackStream(nil, new(Intake))
 	large := validRequests()[1]
 	open := func() (*trackedConn, error) {
 		local, remote := net.Pipe()
@@ -271,7 +278,7 @@ func TestRejectedSnapshotIsDrained(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen []string
-	i := newInterceptor(newNetworkTransport(&tcpStream{l, nil}, new(intake), newRaftLogger(slog.New(slog.DiscardHandler))), func(c any) (any, error) {
+	i := NewInterceptor(NewTransport(listenerStream{l}, new(Intake), hclog.NewNullLogger()), func(c any) (any, error) {
 		seen = append(seen, fmt.Sprintf("%T", c))
 		return nil, errors.New("refused")
 	}, nil)
@@ -321,7 +328,7 @@ func TestConnectionLimit(t *testing.T) {
 	other, _ := net.Pipe()
 	a.conns <- other
 	close(a.conns)
-	s := trackStream(a, new(intake))
+	s := trackStream(a, new(Intake))
 	for range maxConnsPerPeer {
 		if _, err := s.Accept(); err != nil {
 			t.Fatal(err)
@@ -329,94 +336,6 @@ func TestConnectionLimit(t *testing.T) {
 	}
 	if c, err := s.Accept(); err != nil || c.(*trackedConn).Conn != other {
 		t.Errorf("Accept() = %v, %v; want the other node's connection", c, err)
-	}
-}
-
-// Requests that would panic the library must be rejected before they reach the log.
-func TestBadRequests(t *testing.T) {
-	t.Parallel()
-	b := &addressBook{addr: map[raft.ServerAddress]string{}}
-	self, other := id.Node{1}, id.Node{2}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.addr[serverAddress(self)] = l.Addr().String()
-	dir := t.TempDir()
-	st, err := store.Open(filepath.Join(dir, "meta"), store.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := newFake(st)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Like a joining node, this one has no configuration and accepts any leader.
-	n, err := Open(Options{
-		Dir: filepath.Join(dir, "raft"), Self: self, Store: st, Stream: &tcpStream{l, b},
-		Online: func(id.Node) bool { return true }, machine: m, Log: testLog(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ran := make(chan error, 1)
-	go func() { ran <- n.Run(context.Background()) }()
-
-	remote, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	from := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: &tcpStream{remote, b}, MaxPool: 1, Timeout: 20 * time.Second,
-		Logger: newRaftLogger(testLog()), MsgpackUseNewTimeFormat: true,
-	})
-	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(other)), Addr: []byte(serverAddress(other))}
-	entries := func(prev uint64, e ...*raft.Log) raft.AppendEntriesRequest {
-		return raft.AppendEntriesRequest{RPCHeader: head, Term: 9, PrevLogEntry: prev, Entries: e, LeaderCommitIndex: 1 << 40}
-	}
-	for name, req := range map[string]raft.AppendEntriesRequest{
-		"no entry":      entries(0, nil),
-		"a gap":         entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogNoop}, &raft.Log{Index: 7, Term: 9, Type: raft.LogNoop}),
-		"a late start":  entries(0, &raft.Log{Index: 7, Term: 9, Type: raft.LogNoop}),
-		"unknown type":  entries(0, &raft.Log{Index: 1, Term: 9, Type: 77}),
-		"configuration": entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogConfiguration, Data: []byte("\xc1")}),
-	} {
-		var answer raft.AppendEntriesResponse
-		err := from.AppendEntries(serverID(self), serverAddress(self), &req, &answer)
-		if err == nil || !strings.Contains(err.Error(), "bad request") {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	var answer raft.InstallSnapshotResponse
-	err = from.InstallSnapshot(serverID(self), serverAddress(self), &raft.InstallSnapshotRequest{
-		RPCHeader: head, SnapshotVersion: 1, Term: 9, LastLogIndex: 5, LastLogTerm: 9, Configuration: []byte("\xc1"),
-	}, &answer, strings.NewReader(""))
-	if err == nil || !strings.Contains(err.Error(), "bad request") {
-		t.Errorf("snapshot: %v", err)
-	}
-	if last, err := n.logs.LastIndex(); last != 0 || err != nil {
-		t.Errorf("LastIndex() = %d, %v; want an empty log", last, err)
-	}
-	// A valid request still succeeds.
-	good := entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{
-		Servers: []raft.Server{{ID: serverID(other), Address: serverAddress(other)}, {ID: serverID(self), Address: serverAddress(self)}},
-	})}, &raft.Log{Index: 2, Term: 9, Type: raft.LogNoop})
-	var ok raft.AppendEntriesResponse
-	if err := from.AppendEntries(serverID(self), serverAddress(self), &good, &ok); err != nil || !ok.Success {
-		t.Errorf("good entries: %+v, %v", ok, err)
-	}
-
-	if err := from.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := n.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := <-ran; err != nil {
-		t.Error(err)
-	}
-	if err := st.Close(); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -473,48 +392,6 @@ func FuzzStreamValidator(f *testing.F) {
 		}
 		if s, ok := req.(*raft.InstallSnapshotRequest); ok && max(0, s.Size) != max(0, b.snapshot) {
 			t.Fatalf("decoder read snapshot size %d, validator %d", s.Size, b.snapshot)
-		}
-	})
-}
-
-// FuzzRequests checks that every request accepted by checkRequest has contiguous entries and
-// decodable configurations.
-func FuzzRequests(f *testing.F) {
-	add := func(v any) {
-		var b bytes.Buffer
-		if err := codec.NewEncoder(&b, &codec.MsgpackHandle{}).Encode(v); err != nil {
-			f.Fatal(err)
-		}
-		f.Add(b.Bytes())
-	}
-	good := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}})
-	add(&raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, Entries: []*raft.Log{
-		{Index: 5, Type: raft.LogConfiguration, Data: good}, {Index: 6, Data: []byte("x")}, {Index: 7, Type: raft.LogNoop},
-	}})
-	add(&raft.AppendEntriesRequest{Entries: []*raft.Log{nil, {Type: 9}}})
-	add(&raft.InstallSnapshotRequest{SnapshotVersion: 1, Configuration: good})
-	add(&raft.InstallSnapshotRequest{SnapshotVersion: 1, Configuration: []byte("\xc1")})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		decode := func(v any) bool { return codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(v) == nil }
-		var a raft.AppendEntriesRequest
-		if decode(&a) && checkRequest(&a) == nil {
-			a = *skipCompacted(&a, newMemLog(), oneSnapshot{at: 5})
-			before := a.PrevLogEntry
-			if before == 0 && len(a.Entries) > 0 && a.Entries[0].Index == 6 {
-				before = 5 // skipCompacted clears PrevLogEntry at the snapshot boundary
-			}
-			for i, e := range a.Entries {
-				if e.Index != before+1+uint64(i) {
-					t.Fatalf("entry %d after %d", e.Index, before)
-				}
-				if e.Type == raft.LogConfiguration {
-					raft.DecodeConfiguration(e.Data)
-				}
-			}
-		}
-		var s raft.InstallSnapshotRequest
-		if decode(&s) && checkRequest(&s) == nil && s.SnapshotVersion > 0 {
-			raft.DecodeConfiguration(s.Configuration)
 		}
 	})
 }

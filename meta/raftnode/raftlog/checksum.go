@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"encoding/binary"
@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// checksumLog adds checksums to the entries and stable values of a LogBackend. Without them, a
+// checksumLog adds checksums to the entries and stable values of a Backend. Without them, a
 // flipped bit in a command would make this node diverge. An entry's checksum is stored in
 // raft.Log.Extensions.
-type checksumLog struct{ LogBackend }
+type checksumLog struct{ Backend }
 
 // sumLen is the length of a checksum: a four-byte magic and a CRC-32C. Data written by older
 // versions has none.
@@ -41,20 +41,20 @@ func (s checksumLog) StoreLogs(logs []*raft.Log) error {
 		copies[i].Extensions = entrySum(l)
 		out[i] = &copies[i]
 	}
-	return s.LogBackend.StoreLogs(out)
+	return s.Backend.StoreLogs(out)
 }
 
 // GetLog implements raft.LogStore.
 func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
-	if err := s.LogBackend.GetLog(index, l); err != nil {
+	if err := s.Backend.GetLog(index, l); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
 			return err
 		}
-		return fmt.Errorf("%w: entry %d: %w", ErrLogCorrupt, index, err)
+		return fmt.Errorf("%w: entry %d: %w", ErrCorrupt, index, err)
 	}
 	wrongSum := len(l.Extensions) == sumLen && string(l.Extensions) != string(entrySum(l))
 	if l.Index != index || wrongSum {
-		return fmt.Errorf("%w: entry %d does not match its checksum", ErrLogCorrupt, index)
+		return fmt.Errorf("%w: entry %d does not match its checksum", ErrCorrupt, index)
 	}
 	l.Extensions = nil
 	return nil
@@ -63,7 +63,7 @@ func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
 // Set implements raft.StableStore. The checksum follows the value, so older versions can still
 // read integers.
 func (s checksumLog) Set(key, value []byte) error {
-	return s.LogBackend.Set(key, append(value[:len(value):len(value)], stableSum(key, value)...))
+	return s.Backend.Set(key, append(value[:len(value):len(value)], stableSum(key, value)...))
 }
 
 // SetUint64 implements raft.StableStore.
@@ -73,7 +73,7 @@ func (s checksumLog) SetUint64(key []byte, value uint64) error {
 
 // Get implements raft.StableStore.
 func (s checksumLog) Get(key []byte) ([]byte, error) {
-	b, err := s.LogBackend.Get(key)
+	b, err := s.Backend.Get(key)
 	if err != nil || len(b) < sumLen {
 		return b, err
 	}
@@ -85,7 +85,7 @@ func (s checksumLog) Get(key []byte) ([]byte, error) {
 		return b, nil // written without a checksum
 	}
 	if !hasMagic || !hasCRC {
-		return nil, fmt.Errorf("%w: %s does not match its checksum", ErrLogCorrupt, key)
+		return nil, fmt.Errorf("%w: %s does not match its checksum", ErrCorrupt, key)
 	}
 	return value, nil
 }
@@ -97,7 +97,7 @@ func (s checksumLog) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("%w: %s has %d bytes", ErrLogCorrupt, key, len(b))
+		return 0, fmt.Errorf("%w: %s has %d bytes", ErrCorrupt, key, len(b))
 	}
 	return binary.BigEndian.Uint64(b), nil
 }
@@ -114,22 +114,18 @@ func stableSum(key, value []byte) []byte {
 // really has, because a value whose key is corrupt would otherwise pass for one that was never set.
 func (s checksumLog) check(stableKeys [][]byte, snapshot uint64) error {
 	for _, key := range stableKeys {
-		if _, err := s.Get(key); errors.Is(err, ErrLogCorrupt) {
+		if _, err := s.Get(key); errors.Is(err, ErrCorrupt) {
 			return err
 		}
 	}
-	first, err := s.FirstIndex()
-	if err != nil {
-		return err
-	}
-	last, err := s.LastIndex()
+	first, last, err := Bounds(s)
 	if err != nil || last == 0 {
 		return err
 	}
 	for i := max(first, snapshot+1); i <= last; i++ {
 		var l raft.Log
 		if err := s.GetLog(i, &l); errors.Is(err, raft.ErrLogNotFound) {
-			return fmt.Errorf("%w: entry %d is missing", ErrLogCorrupt, i)
+			return fmt.Errorf("%w: entry %d is missing", ErrCorrupt, i)
 		} else if err != nil {
 			return err
 		}

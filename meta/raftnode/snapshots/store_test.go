@@ -1,28 +1,32 @@
-package raftnode
+package snapshots
 
 import (
 	"bytes"
 	"errors"
 	"io"
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+	"go.uber.org/goleak"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
 // snapshotStream creates a small snapshot and returns its store and its tar stream.
-func snapshotStream(t testing.TB, fs vfs.FS) (*snapshotStore, []byte) {
+func snapshotStream(t testing.TB, fs vfs.FS) (*Store, []byte) {
 	t.Helper()
-	s, err := openSnapshots(fs, "snaps", slog.New(slog.DiscardHandler))
+	s, err := Open(fs, "snaps", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	k := newSink(t, s, 7)
 	fs.MkdirAll("state", 0o700)
-	for name, content := range map[string]string{"000001.sst": big(3000), "MANIFEST-000001": "m", "empty": ""} {
+	for name, content := range map[string]string{"000001.sst": strings.Repeat("x", 3000), "MANIFEST-000001": "m", "empty": ""} {
 		if err := writeFile(fs, "state/"+name, []byte(content)); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +52,7 @@ func snapshotStream(t testing.TB, fs vfs.FS) (*snapshotStore, []byte) {
 	return s, b
 }
 
-func newSink(t testing.TB, s *snapshotStore, index uint64) *sink {
+func newSink(t testing.TB, s *Store, index uint64) *sink {
 	t.Helper()
 	c := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}}
 	k, err := s.Create(1, index, 3, c, 2, nil)
@@ -61,8 +65,8 @@ func newSink(t testing.TB, s *snapshotStore, index uint64) *sink {
 func TestSnapshotStream(t *testing.T) {
 	t.Parallel()
 	_, stream := snapshotStream(t, vfs.NewMem())
-	receive := func(index uint64, b []byte) (*snapshotStore, *sink, error) {
-		s, err := openSnapshots(vfs.NewMem(), "snaps", slog.New(slog.DiscardHandler))
+	receive := func(index uint64, b []byte) (*Store, *sink, error) {
+		s, err := Open(vfs.NewMem(), "snaps", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,8 +87,8 @@ func TestSnapshotStream(t *testing.T) {
 	if err != nil || !bytes.Equal(again, stream) {
 		t.Errorf("the received snapshot streams %d bytes (%v), want the same %d", len(again), err, len(stream))
 	}
-	if _, _, err := receive(8, stream); !errors.Is(err, ErrSnapshotCorrupt) {
-		t.Errorf("index mismatch: got %v, want ErrSnapshotCorrupt", err)
+	if _, _, err := receive(8, stream); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("index mismatch: got %v, want ErrCorrupt", err)
 	}
 	for i := 0; i < len(stream)-2*tarBlock; i += 97 {
 		bad := bytes.Clone(stream)
@@ -96,7 +100,7 @@ func TestSnapshotStream(t *testing.T) {
 			} else if got, _ := io.ReadAll(rc); !bytes.Equal(got, stream) {
 				t.Errorf("byte %d: corrupt content was accepted", i)
 			}
-		} else if s.newest() != 0 {
+		} else if s.Newest() != 0 {
 			t.Errorf("byte %d: a rejected snapshot was stored", i)
 		}
 	}
@@ -122,12 +126,12 @@ func TestSnapshotRetention(t *testing.T) {
 		}
 	}
 	newSink(t, s, 20) // never finished
-	s, err := openSnapshots(fs, "snaps", slog.New(slog.DiscardHandler))
+	s, err := Open(fs, "snaps", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(s.list) != 2 || s.newest() != 11 || s.list[1].m.Index != 10 {
-		t.Errorf("%d snapshots, newest %d, want 11 and 10", len(s.list), s.newest())
+	if len(s.list) != 2 || s.Newest() != 11 || s.list[1].m.Index != 10 {
+		t.Errorf("%d snapshots, newest %d, want 11 and 10", len(s.list), s.Newest())
 	}
 	names, _ := fs.List("snaps")
 	if len(names) != 2 {
@@ -139,7 +143,7 @@ func TestSnapshotRetention(t *testing.T) {
 func TestDuplicateSnapshot(t *testing.T) {
 	t.Parallel()
 	_, stream := snapshotStream(t, vfs.NewMem())
-	s, err := openSnapshots(vfs.NewMem(), "snaps", slog.New(slog.DiscardHandler))
+	s, err := Open(vfs.NewMem(), "snaps", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package raftnode
+package raftnet
 
 import (
 	"sync"
@@ -12,15 +12,15 @@ const (
 	intakeGap = 15 * time.Second
 )
 
-// intake measures the entries and snapshots that are arriving. The applied index does not show that,
+// Intake measures the entries and snapshots that are arriving. The applied index does not show that,
 // because on a slow line a single request takes minutes. It is safe for concurrent use.
-type intake struct {
+type Intake struct {
 	mu    sync.Mutex
 	bytes int64
 	last  time.Time
 }
 
-func (i *intake) add(n int) {
+func (i *Intake) add(n int) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if time.Since(i.last) > intakeGap {
@@ -30,7 +30,8 @@ func (i *intake) add(n int) {
 	i.last = time.Now()
 }
 
-func (i *intake) current() int64 {
+// Current returns the bytes that have arrived since the last silence, or 0 during one.
+func (i *Intake) Current() int64 {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if time.Since(i.last) > intakeGap {
@@ -38,7 +39,3 @@ func (i *intake) current() int64 {
 	}
 	return i.bytes
 }
-
-// Arriving returns how many bytes of entries and snapshots the leader has sent since it last sent none
-// for a while. It is zero if nothing but heartbeats has arrived lately.
-func (n *Node) Arriving() int64 { return n.intake.current() }

@@ -1,4 +1,4 @@
-package raftnode
+package raftnet
 
 import (
 	"fmt"
@@ -9,18 +9,21 @@ import (
 )
 
 const (
-	// maxField is the maximum length in bytes of one string in a message. It fits the largest
-	// log entry plus Raft's overhead. Raising meta.MaxEntry or maxAppend raises these limits,
+	// MaxAppend is the maximum number of entries in one AppendEntries request or apply batch.
+	// It limits a request to 8 MiB. Larger ones would starve heartbeats on slow links.
+	MaxAppend = 32
+	// MaxField is the maximum length in bytes of one string in a message. It fits the largest
+	// log entry plus Raft's overhead. Raising meta.MaxEntry or MaxAppend raises these limits,
 	// and older nodes then reject the larger messages.
-	maxField = meta.MaxEntry + 16<<10
+	MaxField = meta.MaxEntry + 16<<10
 	// maxRequest and maxResponse limit the total length in bytes of the strings in a message.
-	maxRequest  = (maxAppend + 1) * maxField
+	maxRequest  = (MaxAppend + 1) * MaxField
 	maxResponse = 16 << 10
 	// largeRequest is the size in bytes above which a request counts against maxLarge.
 	largeRequest = 256 << 10
 	// maxValues limits the number of values in a message. Raft sends 12 per entry and about 20
 	// more.
-	maxValues = 64 * maxAppend
+	maxValues = 64 * MaxAppend
 	// maxNesting allows a message, its entry list, an entry and one spare level.
 	maxNesting = 4
 	// maxKey is the maximum length in bytes of a field name, that of a msgpack fixstr. Raft's
@@ -208,7 +211,7 @@ func (b *streamValidator) container(n uint64, isMap bool) error {
 }
 
 func (b *streamValidator) string(n uint64) error {
-	if n > maxField || n > uint64(b.bytes) {
+	if n > MaxField || n > uint64(b.bytes) {
 		return fmt.Errorf("bad message: string of %d bytes is too long", n)
 	}
 	b.bytes -= int(n)
@@ -268,13 +271,13 @@ func (b *streamValidator) endValue() error {
 	return nil
 }
 
-// checkRequest rejects malformed requests that would make the library panic. Some would be
+// CheckRequest rejects malformed requests that would make the library panic. Some would be
 // written to the log first and then cause a panic at every start.
-func checkRequest(command any) error {
+func CheckRequest(command any) error {
 	switch r := command.(type) {
 	case *raft.AppendEntriesRequest:
 		for i, e := range r.Entries {
-			if err := checkEntry(e, r.PrevLogEntry+1+uint64(i)); err != nil {
+			if err := CheckEntry(e, r.PrevLogEntry+1+uint64(i)); err != nil {
 				return err
 			}
 		}
@@ -286,9 +289,9 @@ func checkRequest(command any) error {
 	return nil
 }
 
-// checkEntry validates the entry expected at index. The library would notice a gap only when it
+// CheckEntry validates the entry expected at index. The library would notice a gap only when it
 // applied the surrounding entries.
-func checkEntry(e *raft.Log, index uint64) error {
+func CheckEntry(e *raft.Log, index uint64) error {
 	switch {
 	case e == nil:
 		return fmt.Errorf("bad request: no entry at %d", index)

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bytes"
@@ -29,11 +29,11 @@ var keyVoteFor = []byte("LastVoteCand")
 // contents.
 func writeTestLog(t *testing.T, path string) []byte {
 	t.Helper()
-	b, err := openBolt(path, 0, quiet)
+	b, err := Open(path, 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := b.SetUint64(keyCurrentTerm, 7); err != nil {
+	if err := b.SetUint64(KeyCurrentTerm, 7); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Set(keyVoteFor, []byte("somebody")); err != nil {
@@ -62,8 +62,8 @@ func writeTestLog(t *testing.T, path string) []byte {
 }
 
 // verifyTestLog returns an error unless b holds what writeTestLog wrote.
-func verifyTestLog(b LogBackend) error {
-	if term, err := b.GetUint64(keyCurrentTerm); err != nil || term != 7 {
+func verifyTestLog(b Backend) error {
+	if term, err := b.GetUint64(KeyCurrentTerm); err != nil || term != 7 {
 		return errors.Join(errors.New("wrong term"), err)
 	}
 	if v, err := b.Get(keyVoteFor); err != nil || string(v) != "somebody" {
@@ -87,7 +87,7 @@ func TestCorruptLog(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
 	intact := writeTestLog(t, path)
-	b, err := openBolt(path, 0, quiet)
+	b, err := Open(path, 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,14 +108,14 @@ func TestCorruptLog(t *testing.T) {
 			bad[r.IntN(len(bad))] ^= 1 << r.IntN(8)
 		}
 		if len(bad) == 0 {
-			continue // an empty file is a missing log, which reconcileState detects
+			continue // an empty file is a missing log, which the node detects
 		}
 		if err := os.WriteFile(path, bad, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		b, err := openBolt(path, 0, quiet)
+		b, err := Open(path, 0, quiet)
 		if err != nil {
-			if refused++; !errors.Is(err, ErrLogCorrupt) {
+			if refused++; !errors.Is(err, ErrCorrupt) {
 				t.Errorf("case %d: %v", i, err)
 			}
 			continue
@@ -158,7 +158,7 @@ func TestLogReadRetries(t *testing.T) {
 	}
 }
 
-// salvage preserves the entries before the first corrupt one, and quarantines the original
+// Salvage preserves the entries before the first corrupt one, and quarantines the original
 // file.
 func TestSalvage(t *testing.T) {
 	t.Parallel()
@@ -196,20 +196,20 @@ func testSalvage(t *testing.T, corrupt func([]byte)) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openBolt(path, 0, quiet); !errors.Is(err, ErrLogCorrupt) {
+	if _, err := Open(path, 0, quiet); !errors.Is(err, ErrCorrupt) {
 		t.Fatal(err)
 	}
-	if err := salvage(dir, quiet); err != nil {
+	if err := Salvage(path, quiet); err != nil {
 		t.Fatal(err)
 	}
-	b, err := openBolt(path, 0, quiet)
+	b, err := Open(path, 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
 	first, ferr := b.FirstIndex()
 	last, lerr := b.LastIndex()
-	term, terr := b.GetUint64(keyCurrentTerm)
+	term, terr := b.GetUint64(KeyCurrentTerm)
 	if err := errors.Join(ferr, lerr, terr); err != nil || first != 31 || last != 79 || term != 7 {
 		t.Errorf("entries %d to %d, term %d, %v; want 31 to 79, 7", first, last, term, err)
 	}
@@ -222,7 +222,7 @@ func testSalvage(t *testing.T, corrupt func([]byte)) {
 func TestOpenBypassesPageCache(t *testing.T) {
 	d := lossydisk.New(t)
 	path, data := filepath.Join(d.Dir, "log"), bytes.Repeat([]byte("an entry that the disk has lost "), 100)
-	b, err := openBolt(path, 0, quiet)
+	b, err := Open(path, 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,10 +231,10 @@ func TestOpenBypassesPageCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Lose(data)
-	if b, err = openBolt(path, 0, quiet); err == nil {
-		t.Error("openBolt accepted a log with an entry that never reached the disk")
+	if b, err = Open(path, 0, quiet); err == nil {
+		t.Error("Open accepted a log with an entry that never reached the disk")
 		_ = b.Close()
-	} else if !errors.Is(err, ErrLogCorrupt) {
+	} else if !errors.Is(err, ErrCorrupt) {
 		t.Error(err)
 	}
 }
@@ -243,7 +243,7 @@ func TestOpenBypassesPageCache(t *testing.T) {
 // repairs the meta page checksums so that the walk gets past them.
 func FuzzWalkBolt(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "log")
-	l, err := openBolt(path, 0, quiet)
+	l, err := Open(path, 0, quiet)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -328,7 +328,7 @@ func TestCorruptionThatHidesData(t *testing.T) {
 		"all elements of leaves": lowerCounts(boltLeaf, func(uint16) uint16 { return 0 }),
 		"name of the log bucket": flipNear("logs", 3),
 		"kind of a bucket":       flipNear("conf", -2*boltElement),
-		"key of the term":        flipNear(string(keyCurrentTerm), 10),
+		"key of the term":        flipNear(string(KeyCurrentTerm), 10),
 		"magic of the vote":      flipNear("somebody"+stableMagic, len("somebody")),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -338,12 +338,12 @@ func TestCorruptionThatHidesData(t *testing.T) {
 			if err := os.WriteFile(path, bad, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			b, err := openBolt(path, 0, quiet)
+			b, err := Open(path, 0, quiet)
 			if err == nil {
 				_ = b.Close()
 			}
-			if !errors.Is(err, ErrLogCorrupt) {
-				t.Errorf("openBolt() = %v, want ErrLogCorrupt", err)
+			if !errors.Is(err, ErrCorrupt) {
+				t.Errorf("Open() = %v, want ErrCorrupt", err)
 			}
 		})
 	}
@@ -354,7 +354,7 @@ func TestCorruptionThatHidesData(t *testing.T) {
 func TestIntactLogsAreAccepted(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
-	b, err := openBolt(path, 0, quiet)
+	b, err := Open(path, 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -377,7 +377,7 @@ func TestIntactLogsAreAccepted(t *testing.T) {
 			err = b.DeleteRange(first, next)
 			first = next
 		case 3:
-			err = b.SetUint64(keyCurrentTerm, uint64(step))
+			err = b.SetUint64(KeyCurrentTerm, uint64(step))
 		default:
 			batch := make([]*raft.Log, 1+r.IntN(1<<r.IntN(10)))
 			for i := range batch {

@@ -1,4 +1,4 @@
-package raftnode
+package snapshots
 
 import (
 	"bytes"
@@ -53,10 +53,10 @@ func TestGoldenManifest(t *testing.T) {
 	for at := range b {
 		bad := bytes.Clone(b)
 		bad[at] ^= 1
-		if _, err := parseManifest(bad); !errors.Is(err, ErrSnapshotCorrupt) {
+		if _, err := parseManifest(bad); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("byte %d flipped: %v", at, err)
 		}
-		if _, err := parseManifest(b[:at]); !errors.Is(err, ErrSnapshotCorrupt) {
+		if _, err := parseManifest(b[:at]); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("truncated to %d bytes: %v", at, err)
 		}
 	}
@@ -118,7 +118,7 @@ func checkCorruptTars(t *testing.T, b []byte, head int, m *manifest) {
 	t.Helper()
 	refuse := func(what string, at int, bad []byte) {
 		t.Helper()
-		if _, err := unpack(vfs.NewMem(), "to", bytes.NewReader(bad)); !errors.Is(err, ErrSnapshotCorrupt) {
+		if _, err := unpack(vfs.NewMem(), "to", bytes.NewReader(bad)); !errors.Is(err, ErrCorrupt) {
 			// Truncation inside a file is reported by the tar reader.
 			if !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Errorf("%s %d: %v", what, at, err)

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"go.uber.org/goleak"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // slowLog blocks its writes until released.
 type slowLog struct {
-	memLog
+	*raft.InmemStore
 	slow    atomic.Bool
 	release chan struct{}
 }
@@ -21,30 +24,30 @@ func (s *slowLog) StoreLogs(l []*raft.Log) error {
 	if s.slow.Load() {
 		<-s.release
 	}
-	return s.memLog.StoreLogs(l)
+	return s.InmemStore.StoreLogs(l)
 }
 
 func TestLogWriteDeadline(t *testing.T) {
 	t.Parallel()
-	disk := &slowLog{memLog: newMemLog(), release: make(chan struct{})}
+	disk := &slowLog{InmemStore: raft.NewInmemStore(), release: make(chan struct{})}
 	defer close(disk.release)
 	var broke atomic.Pointer[error]
-	s := newLogStore(disk, time.Hour, 1<<20)
-	s.onBroken = func(err error) { broke.Store(&err) }
+	s := NewStore(disk, time.Hour, 1<<20)
+	s.OnBroken = func(err error) { broke.Store(&err) }
 	if err := s.StoreLog(&raft.Log{Index: 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.deadline = 20 * time.Millisecond
 	disk.slow.Store(true)
-	if err := s.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, ErrLogBroken) {
-		t.Errorf("hung write: got %v, want ErrLogBroken", err)
+	if err := s.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, ErrBroken) {
+		t.Errorf("hung write: got %v, want ErrBroken", err)
 	}
 	if broke.Load() == nil {
-		t.Error("onBroken was not called")
+		t.Error("OnBroken was not called")
 	}
 	disk.slow.Store(false)
-	if err := s.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, ErrLogBroken) {
-		t.Errorf("write after a timeout: got %v, want ErrLogBroken", err)
+	if err := s.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, ErrBroken) {
+		t.Errorf("write after a timeout: got %v, want ErrBroken", err)
 	}
 }
 
@@ -62,13 +65,13 @@ func TestLogWriteWhileSuspended(t *testing.T) {
 
 func TestLogTruncationGuard(t *testing.T) {
 	t.Parallel()
-	s := newLogStore(newMemLog(), time.Hour, 1<<20)
+	s := NewStore(raft.NewInmemStore(), time.Hour, 1<<20)
 	for i := uint64(1); i <= 20; i++ {
 		if err := s.StoreLog(&raft.Log{Index: i, Data: []byte{byte(i)}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.durable = func() uint64 { return 8 }
+	s.Durable = func() uint64 { return 8 }
 	if err := s.DeleteRange(1, 9); !errors.Is(err, errTruncate) {
 		t.Errorf("delete unflushed prefix: got %v, want errTruncate", err)
 	}
@@ -97,7 +100,7 @@ func TestLogTruncationGuard(t *testing.T) {
 // The decoder of the on-disk log reuses the buffer that it is given, which may belong to the cache.
 func TestReadingFromDiskLeavesTheCacheIntact(t *testing.T) {
 	t.Parallel()
-	disk, err := openBolt(filepath.Join(t.TempDir(), "log"), 0, quiet)
+	disk, err := Open(filepath.Join(t.TempDir(), "log"), 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +109,7 @@ func TestReadingFromDiskLeavesTheCacheIntact(t *testing.T) {
 	if err := disk.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte(want[1])}); err != nil {
 		t.Fatal(err)
 	}
-	s := newLogStore(disk, time.Hour, 1<<20)
+	s := NewStore(disk, time.Hour, 1<<20)
 	if err := s.StoreLog(&raft.Log{Index: 2, Term: 1, Data: []byte(want[2])}); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package raftnode
+package raftnet
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ func TestRequestTimesOutOnlyWhenItStalls(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			local, remote := net.Pipe()
 			defer remote.Close()
-			conn, err := trackStream(nil, new(intake)).track(local, nil, true)
+			conn, err := trackStream(nil, new(Intake)).track(local, nil, true)
 			if err != nil {
 				t.Fatal(err)
 			}

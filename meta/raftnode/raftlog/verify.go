@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bytes"
@@ -16,10 +16,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// ErrLogCorrupt is returned by Open if the Raft log is corrupt. The node no longer knows which
+// ErrCorrupt is returned by Open if the Raft log is corrupt. The node no longer knows which
 // entries it acknowledged or how it voted, so it must not take part under its old identity. It
 // has to rejoin with a new one.
-var ErrLogCorrupt = errors.New("raft log is corrupt")
+var ErrCorrupt = errors.New("raft log is corrupt")
 
 // The bbolt file format, as far as checkBolt needs it. bbolt trusts the file's structure and panics
 // on one of its own goroutines if it is corrupt, so the file is checked before it is opened.
@@ -95,7 +95,7 @@ func dropPageCache(path string) error {
 	return nil
 }
 
-// checkBolt returns ErrLogCorrupt if the structure of the bbolt file at path is invalid, and
+// checkBolt returns ErrCorrupt if the structure of the bbolt file at path is invalid, and
 // otherwise the keys of its stable store. A missing or empty file is not an error.
 func checkBolt(path string, log *slog.Logger) (stableKeys [][]byte, err error) {
 	f, err := os.Open(path)
@@ -112,7 +112,7 @@ func checkBolt(path string, log *slog.Logger) (stableKeys [][]byte, err error) {
 	}
 	stableKeys, err = walkBolt(retryReader{f, log}, st.Size())
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrLogCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return stableKeys, nil
 }

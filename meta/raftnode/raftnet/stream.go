@@ -1,4 +1,4 @@
-package raftnode
+package raftnet
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ import (
 // also closes all connections on Close, which Raft's transport does not.
 type trackedStream struct {
 	raft.StreamLayer
-	intake *intake
+	intake *Intake
 
 	mu    sync.Mutex                // guards the fields below and trackedConn.large
 	conns map[*trackedConn]struct{} // nil after Close
@@ -31,7 +31,7 @@ const maxLarge = 4
 
 var errTooManyLarge = fmt.Errorf("bad message: more than %d large requests at once", maxLarge)
 
-func trackStream(s raft.StreamLayer, in *intake) *trackedStream {
+func trackStream(s raft.StreamLayer, in *Intake) *trackedStream {
 	return &trackedStream{StreamLayer: s, intake: in, conns: map[*trackedConn]struct{}{}, large: map[any]int{}}
 }
 
