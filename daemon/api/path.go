@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // EncodePath encodes a path for JSON. Valid UTF-8 is returned unchanged, with b64 empty.
@@ -29,6 +31,12 @@ func EncodePath(p string) (text, b64 string) {
 		i += n
 	}
 	return sb.String(), base64.StdEncoding.EncodeToString([]byte(p))
+}
+
+// DisplayPath escapes p for use in messages.
+func DisplayPath(p id.Path) string {
+	text, _ := EncodePath(string(p))
+	return text
 }
 
 // DecodePath is the inverse of EncodePath: it returns the path's bytes.

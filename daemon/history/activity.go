@@ -18,7 +18,7 @@ func (s *Service) Activity(ctx context.Context, r api.ActivityRequest) (res api.
 	if err != nil {
 		return res, err
 	}
-	v, err := s.view(api.Rev{}, f.ID)
+	v, err := s.current.views.For(api.Rev{}, f.ID)
 	if err != nil {
 		return res, err
 	}

@@ -10,15 +10,12 @@ import (
 // BenchmarkWide browses a directory of 100,000 files.
 func BenchmarkWide(b *testing.B) {
 	fx := largeDirectory(b, 100_000)
-	head := fx.entries(api.LogRequest{Target: docs(""), Limit: 1})[0].Commit.Revision
 	fx.bench(b, "list parent", api.ListRequest{Target: docs("")})
 	fx.bench(b, "list first page", api.ListRequest{Target: docs("big")})
 	fx.bench(b, "list late page", api.ListRequest{Target: docs("big"), Cursor: formatCursor(100, "big/090000")})
 	fx.bench(b, "list old revision", api.ListRequest{Target: docs("big"), Rev: number(2)})
 	fx.bench(b, "list search", api.ListRequest{Target: docs("big"), Search: "none"})
 	fx.bench(b, "show", api.ShowRequest{Target: docs(""), Rev: headRev, Limit: 200})
-	fx.bench(b, "preview last revision", api.RollbackRequest{Target: docs(""), Rev: number(head - 1), DryRun: true})
-	fx.bench(b, "preview everything", api.RollbackRequest{Target: docs(""), Rev: number(1), DryRun: true})
 	fx.Commit("mv big moved")
 	fx.bench(b, "log after rename", api.LogRequest{Target: docs(""), Limit: 50, Sample: 3})
 	fx.bench(b, "log renamed directory", api.LogRequest{Target: docs("moved"), Limit: 50})
@@ -40,7 +37,6 @@ func BenchmarkDeep(b *testing.B) {
 	fx.bench(b, "list old revision", api.ListRequest{Target: docs("d"), Rev: number(2)})
 	fx.bench(b, "show", api.ShowRequest{Target: docs(""), Rev: number(2), Limit: 200})
 	fx.bench(b, "activity", api.ActivityRequest{Folder: "docs", Until: fx.Now})
-	fx.bench(b, "preview", api.RollbackRequest{Target: docs(""), Rev: number(50_000), DryRun: true})
 }
 
 func discard[T any](T) error { return nil }
@@ -59,8 +55,6 @@ func (fx *fixture) bench(b *testing.B, name string, request any) {
 				err = fx.Show(b.Context(), r, discard)
 			case api.ActivityRequest:
 				_, err = fx.Activity(b.Context(), r)
-			case api.RollbackRequest:
-				_, err = fx.Rollback(b.Context(), r, discard)
 			default:
 				b.Fatalf("unknown request %T", r)
 			}

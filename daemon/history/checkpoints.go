@@ -7,8 +7,10 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -19,7 +21,8 @@ func (l *Library) listCheckpoints() []checkpoint.Checkpoint {
 	return l.checkpoints.List()
 }
 
-func (l *Library) hasCheckpoints() bool { return len(l.listCheckpoints()) > 0 }
+// HasCheckpoints reports whether the node has any checkpoint.
+func (l *Library) HasCheckpoints() bool { return len(l.listCheckpoints()) > 0 }
 
 func unknownCheckpoint(name string) error {
 	return reason.Errorf(reason.UnknownCheckpoint, "this machine has no checkpoint %q, or it has expired", name)
@@ -38,14 +41,16 @@ func (l *Library) openCheckpoint(name string) (_ *reader, release func(), err er
 		return nil, nil, err
 	}
 	current := l.current
-	source, err := newFrozenSource(name, machine, current.local)
+	source, err := newFrozenSource(name, machine, l.local)
 	if err != nil {
 		release()
 		return nil, nil, err
 	}
 	return &reader{
-		source: source, machine: machine, chunks: current.chunks, puller: current.puller,
-		leases: localLeases(current.chunks), views: current.views, guest: current.guest,
+		source: source, resolver: revisions.Resolver{NodeName: source.nodeName},
+		views:  revisions.NewViews(id.Node{}, machine, nil, source.hasLeader), // Queued saves are not part of it.
+		chunks: current.chunks, puller: current.puller,
+		leases: localLeases(current.chunks), leased: current.leased, guest: current.guest,
 		hasCheckpoints: func() bool { return len(l.listCheckpoints()) > 1 },
 	}, release, nil
 }
@@ -103,7 +108,7 @@ func (l *Library) checkpointFolders(name string) ([]api.CheckpointFolder, error)
 		return nil, err
 	}
 	defer release()
-	v := s.machine.View()
+	v := s.views.Committed()
 	defer v.Close()
 	folders, err := s.source.folders(v)
 	if err != nil {
@@ -118,7 +123,7 @@ func (l *Library) checkpointFolders(name string) ([]api.CheckpointFolder, error)
 		if head.Revision == 0 {
 			continue
 		}
-		root, synced, err := manager.LastRoot(l.current.local, f.ID)
+		root, synced, err := manager.LastRoot(l.local, f.ID)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -19,23 +20,23 @@ func (s *reader) show(ctx context.Context, r api.ShowRequest, emit func(api.Show
 	if err != nil {
 		return err
 	}
-	v, err := s.view(r.Rev, f.ID)
+	v, err := s.views.For(r.Rev, f.ID)
 	if err != nil {
 		return err
 	}
 	defer v.Close()
-	c, err := s.resolve(v, f, "", r.Rev) // resolve for the whole folder: no other commit can substitute
+	c, err := s.resolver.Resolve(v, f, "", r.Rev) // resolve for the whole folder: no other commit can substitute
 	if err != nil {
 		return err
 	}
-	if err := checkKnown(v, f, p); err != nil {
+	if err := revisions.CheckKnown(v, f, p); err != nil {
 		return err
 	}
 	tags, err := v.Tags(f.ID)
 	if err != nil {
 		return err
 	}
-	head := api.ShowCommit{Folder: f.Name, LogCommit: *s.logCommit(v, c.Commit), Tags: []string{}, Notice: c.notice}
+	head := api.ShowCommit{Folder: f.Name, LogCommit: *s.logCommit(v, c.Commit), Tags: []string{}, Notice: c.Notice}
 	for _, t := range tags {
 		if t.Revision == c.Revision {
 			head.Tags = append(head.Tags, t.Name)
@@ -105,7 +106,7 @@ func pathChange(v *meta.View, oldFolder, newFolder id.Folder, old, cur meta.Vers
 		out.Action = "rename"
 		out.Edited = !old.Entry.SameContent(cur.Entry)
 	} else {
-		out.Action = action(old.Entry, cur.Entry, "")
+		out.Action = revisions.Action(old.Entry, cur.Entry, "")
 	}
 	if lost {
 		out.Action = actionConflict
@@ -124,7 +125,7 @@ func pathState(v *meta.View, f id.Folder, x meta.Version) *api.PathState {
 	if e.Kind == entry.Absent {
 		return nil
 	}
-	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: publicNumber(v, f, x.Revision)}
+	out := &api.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: revisions.PublicNumber(v, f, x.Revision)}
 	out.Provisional = v.IsProvisional(x)
 	out.User = e.User
 	out.Group = e.Group
@@ -167,7 +168,7 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 	if n := max(r.OldRev.Number, r.NewRev.Number); api.IsQueued(n) {
 		upTo = api.Rev{Kind: api.RevNumber, Number: n}
 	}
-	v, err := s.view(upTo, oldFolder.ID, newFolder.ID)
+	v, err := s.views.For(upTo, oldFolder.ID, newFolder.ID)
 	if err != nil {
 		return err
 	}
@@ -182,9 +183,9 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 		return err
 	}
 	info.Folder = old.folder.Name
-	info.OldRevision = publicNumber(v, old.folder.ID, old.rev)
+	info.OldRevision = revisions.PublicNumber(v, old.folder.ID, old.rev)
 	info.NewFolder = cur.folder.Name
-	info.NewRevision = publicNumber(v, cur.folder.ID, cur.rev)
+	info.NewRevision = revisions.PublicNumber(v, cur.folder.ID, cur.rev)
 	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
 	info.OldPath, info.OldPathB64 = api.EncodePath(string(old.path))
 	info.NewPath, info.NewPathB64 = api.EncodePath(string(cur.path))
@@ -199,10 +200,10 @@ func (s *reader) diff(ctx context.Context, r api.DiffRequest, emit func(api.Diff
 	same := old.folder.ID == cur.folder.ID && old.path == cur.path
 	created := same && newKind != entry.Absent
 	if oldKind == entry.Absent && !created {
-		return s.notExistError(v, old.folder, old.path, old.rev)
+		return s.resolver.NotExistError(v, old.folder, old.path, old.rev)
 	}
 	if newKind == entry.Absent && !same {
-		return s.notExistError(v, cur.folder, cur.path, cur.rev)
+		return s.resolver.NotExistError(v, cur.folder, cur.path, cur.rev)
 	}
 	info.File = oldKind != entry.Dir && newKind != entry.Dir
 	if err := emit(api.DiffItem{Info: &info}); err != nil {
@@ -251,26 +252,26 @@ func (s *reader) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.Di
 		}
 		info.LocalChanges = in.LocalChanges
 	}
-	return diffSide{f, cmp.Or(c.path, p), c.Revision, c.notice}, nil
+	return diffSide{f, cmp.Or(c.Path, p), c.Revision, c.Notice}, nil
 }
 
 // resolveOrEmpty is like resolve, but returns revision 0 if r refers to a point
 // before the folder's first commit.
-func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
+func (s *reader) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (revisions.Resolved, error) {
 	switch {
 	case r.Kind == api.RevTime:
 		rev, err := v.NewestSaved(f.ID, r.Time)
 		if err != nil {
-			return resolved{}, err
+			return revisions.Resolved{}, err
 		}
 		if rev == 0 {
-			return resolved{notice: fmt.Sprintf("%q is before the first revision of folder %q; comparing with an empty folder", r.Text, f.Name)}, nil
+			return revisions.Resolved{Notice: fmt.Sprintf("%q is before the first revision of folder %q; comparing with an empty folder", r.Text, f.Name)}, nil
 		}
 	case r.Kind == api.RevHead && r.Back == 0:
 		head, err := v.Head(f.ID)
-		return resolved{Commit: head}, err
+		return revisions.Resolved{Commit: head}, err
 	}
-	return s.resolve(v, f, p, r)
+	return s.resolver.Resolve(v, f, p, r)
 }
 
 func (x diffSide) kind(v *meta.View) (entry.Kind, error) {

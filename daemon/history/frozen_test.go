@@ -11,7 +11,8 @@ import (
 // A checkpoint from before a destruction has the folder as a removed one, whose name another may have taken.
 func TestFrozenHistoryHasRemovedFolders(t *testing.T) {
 	t.Parallel()
-	fx := sample(t)
+	fx := newFixture(t)
+	fx.CommitSample()
 	files := func(folder string) int {
 		t.Helper()
 		library, err := NewStopped(StoppedOptions{Machine: fx.Machine, Local: fx.Local})

@@ -15,12 +15,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-// leaseWait is how long ReadsDropped waits for reads to finish. Most take less.
+// leaseWait is how long ReadsPruned waits for reads to finish. Most take less.
 const leaseWait = 3 * time.Second
 
 // Leases tracks reads of history on this node and protects their content from garbage
 // collection. Local collections wait for all leases. Collections on peers, which may store the
-// content, ask through ReadsDropped. It is safe for concurrent use.
+// content, ask through ReadsPruned. It is safe for concurrent use.
 type Leases struct {
 	machine *meta.Machine
 	chunks  *chunks.Store

@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -11,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -20,6 +20,7 @@ import (
 // names, or else from the current history. It is safe for concurrent use.
 type Library struct {
 	current     *reader
+	local       *local.DB         // knows the directories of folders
 	checkpoints *checkpoint.Store // nil if there is none
 	sizes       CheckpointSizes
 }
@@ -28,10 +29,10 @@ type Library struct {
 type CheckpointSizes func(context.Context) (map[string]int64, error)
 
 // newLibrary completes current, and returns a Library that reads it.
-func newLibrary(current *reader, checkpoints *checkpoint.Store, sizes CheckpointSizes) *Library {
-	l := &Library{current: current, checkpoints: checkpoints, sizes: sizes}
-	current.views = &leasedViews{}
-	current.hasCheckpoints = l.hasCheckpoints
+func newLibrary(current *reader, db *local.DB, checkpoints *checkpoint.Store, sizes CheckpointSizes) *Library {
+	l := &Library{current: current, local: db, checkpoints: checkpoints, sizes: sizes}
+	current.leased = &leasedViews{}
+	current.hasCheckpoints = l.HasCheckpoints
 	return l
 }
 
@@ -54,10 +55,11 @@ func NewStopped(o StoppedOptions) (*Library, error) {
 		return nil, err
 	}
 	current := &reader{
-		source: source, self: o.Self, machine: o.Machine, local: o.Local, chunks: o.Chunks,
-		puller: noPeers{}, leases: localLeases(o.Chunks), guest: o.Guest,
+		source: source, resolver: revisions.Resolver{NodeName: source.nodeName},
+		views:  revisions.NewViews(o.Self, o.Machine, o.Local, source.hasLeader),
+		chunks: o.Chunks, puller: noPeers{}, leases: localLeases(o.Chunks), guest: o.Guest,
 	}
-	return newLibrary(current, o.Checkpoints, o.Sizes), nil
+	return newLibrary(current, o.Local, o.Checkpoints, o.Sizes), nil
 }
 
 // noPeers is a fetch.Puller that finds nothing.
@@ -72,7 +74,7 @@ func (noPeers) Pull(_ context.Context, _ id.Folder, _ []id.Node, want []fetch.Wa
 }
 
 // Close releases the Library's cache. Call it after the last request and before closing the stores.
-func (l *Library) Close() { l.current.cache.clear() }
+func (l *Library) Close() { l.current.views.Close() }
 
 // Handle binds the operations that a Library performs.
 func (l *Library) Handle(h api.Handlers) {
@@ -124,7 +126,7 @@ func (l *Library) Tree(ctx context.Context, r api.TreeRequest, emit func(api.Tre
 
 // Cat handles api.OpCat. A lease selects the history that it was taken on.
 func (l *Library) Cat(ctx context.Context, r api.CatRequest, start func(api.CatInfo) io.Writer) error {
-	if s, ok := l.current.views.reader(r.Lease); ok {
+	if s, ok := l.current.leased.reader(r.Lease); ok {
 		return s.cat(ctx, r, start)
 	}
 	return l.read(r.Target.Checkpoint, func(s *reader) error { return s.cat(ctx, r, start) })
@@ -142,7 +144,7 @@ func (l *Library) Tags(ctx context.Context, r api.TagsRequest) (tags []api.Tag, 
 // read calls query with the reader of the named checkpoint, or of the current history if name is empty.
 func (l *Library) read(name string, query func(*reader) error) error {
 	if name == "" {
-		return l.pointToCheckpoints(query(l.current))
+		return revisions.PointToCheckpoints(query(l.current), l.HasCheckpoints)
 	}
 	s, release, err := l.openCheckpoint(name)
 	if err != nil {
@@ -150,30 +152,8 @@ func (l *Library) read(name string, query func(*reader) error) error {
 	}
 	defer release()
 	err = query(s)
-	if mayBeErased(err) { // Its advice names commands that read the current history.
+	if revisions.MayBeErased(err) { // Its advice names commands that read the current history.
 		return reason.Errorf(reason.FailedInCheckpoint, "in checkpoint %s, %s", name, err.Error()).WithDetail(name)
 	}
 	return err
-}
-
-// pointToCheckpoints adds to err that a checkpoint may have what the current history lacks, if that is so.
-func (l *Library) pointToCheckpoints(err error) error {
-	if mayBeErased(err) && l.hasCheckpoints() {
-		return reason.Errorf(reason.MayBeInCheckpoint, "%w", err)
-	}
-	return err
-}
-
-// mayBeErased reports whether err can result from a purge, a prune, or the removal of a tag or a folder.
-func mayBeErased(err error) bool {
-	failure, ok := errors.AsType[*reason.Error](err)
-	if !ok {
-		return false
-	}
-	switch failure.Reason.Code {
-	case reason.ContentPurged, reason.NotInHistory, reason.PathNeverTracked, reason.UnknownRevisionName,
-		reason.UnknownFolder, reason.FolderOrFileName:
-		return true
-	}
-	return false
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -40,18 +41,18 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	if err != nil {
 		return page, err
 	}
-	v, err := s.view(r.Rev, f.ID)
+	v, err := s.views.For(r.Rev, f.ID)
 	if err != nil {
 		return page, err
 	}
 	defer v.Close()
-	var c resolved
+	var c revisions.Resolved
 	isHead := r.Rev.Kind == api.RevHead && r.Rev.Back == 0
 	if r.Rev.Kind == "" || isHead {
 		c.Commit, err = v.Head(f.ID) // unlike resolve, this accepts a folder without commits
 	} else {
-		c, err = s.resolve(v, f, p, r.Rev)
-		p = c.path
+		c, err = s.resolver.Resolve(v, f, p, r.Rev)
+		p = c.Path
 	}
 	if err != nil {
 		return page, err
@@ -62,9 +63,9 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 	}
 	listsDeleted := r.Deleted && self.Revision != 0
 	if p != "" && self.Entry.Kind == entry.Absent && !listsDeleted {
-		return page, s.notExistError(v, f, p, c.Revision)
+		return page, s.resolver.NotExistError(v, f, p, c.Revision)
 	}
-	page = api.ListPage{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Notice: c.notice, List: []api.ListEntry{}}
+	page = api.ListPage{Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Notice: c.Notice, List: []api.ListEntry{}}
 	page.Path, page.PathB64 = api.EncodePath(string(p))
 
 	search := strings.ToLower(r.Search)
@@ -83,20 +84,20 @@ func (s *reader) list(ctx context.Context, r api.ListRequest) (page api.ListPage
 		}
 		var deleted *api.Deletion
 		if r.Deleted {
-			d, ok, err := deletionOf(v, f.ID, x)
+			d, ok, err := revisions.DeletionOf(v, f.ID, x)
 			if err != nil {
 				return err
 			}
 			isAskedFor := x.Path == p || search != ""
-			isTemporary := ok && !isAskedFor && finder.WasTemporary(d.last, x.Revision)
+			isTemporary := ok && !isAskedFor && finder.WasTemporary(d.Last, x.Revision)
 			if !ok || isTemporary {
 				return ctx.Err()
 			}
 			deleted = &api.Deletion{
-				Revision: publicNumber(v, f.ID, x.Revision), Time: d.commit.Time, Node: s.source.nodeName(d.commit.Node),
-				Save: s.saveOf(v, d.commit), LastRevision: publicNumber(v, f.ID, d.until),
+				Revision: revisions.PublicNumber(v, f.ID, x.Revision), Time: d.Commit.Time, Node: s.source.nodeName(d.Commit.Node),
+				Save: s.saveOf(v, d.Commit), LastRevision: revisions.PublicNumber(v, f.ID, d.Until),
 			}
-			x = d.last
+			x = d.Last
 		}
 		e, err := s.listEntry(v, f.ID, x, origins)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -36,7 +37,7 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 	if n := max(r.Before, r.Through); n != 0 || r.Linearizable {
 		upTo = api.Rev{Kind: api.RevNumber, Number: n}
 	}
-	v, err := s.view(upTo, f.ID)
+	v, err := s.views.For(upTo, f.ID)
 	if err != nil {
 		return fresh, err
 	}
@@ -48,13 +49,13 @@ func (s *reader) log(ctx context.Context, r api.LogRequest, emit func(api.LogEnt
 		return emit(e)
 	}}
 	l.saves = saves.NewFinder(v, f.ID, v.Entries(f.ID))
-	k, err := lastKind(v, f.ID, p)
+	k, err := revisions.LastKind(v, f.ID, p)
 	switch {
 	case err != nil:
 	case p == "" && len(r.Match) == 0:
 		err = l.listCommits()
 	case k == entry.Absent:
-		err = noHistoryError(f, p)
+		err = revisions.NoHistoryError(f, p)
 	case k == entry.Dir:
 		err = l.listPath(p, l.listDir)
 	default:
@@ -177,7 +178,7 @@ func (l *logQuery) emitCommit(c meta.Commit, prunedBefore uint64) error {
 
 // versionsOf returns the file before and after a save.
 func versionsOf(v *meta.View, f id.Folder, save *saves.Save) (old, saved meta.Version, err error) {
-	old, err = previousVersion(v, f, save.Path, save.Ended.Revision)
+	old, err = revisions.PreviousVersion(v, f, save.Path, save.Ended.Revision)
 	if err != nil {
 		return old, saved, err
 	}
@@ -198,19 +199,19 @@ func (l *logQuery) emitStep(save *saves.Save, x meta.Version) error {
 	return l.emit(c, func() (api.LogEntry, error) {
 		old, saved, err := versionsOf(l.v, l.f.ID, save)
 		out := l.s.logVersion(l.v, c, saved, old)
-		out.Revision = publicNumber(l.v, l.f.ID, c.Revision)
+		out.Revision = revisions.PublicNumber(l.v, l.f.ID, c.Revision)
 		return api.LogEntry{Version: out}, err
 	})
 }
 
 func (s *reader) logCommit(v *meta.View, c meta.Commit) *api.LogCommit {
 	out := &api.LogCommit{
-		Revision: publicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node), Origin: c.Origin.String(),
+		Revision: revisions.PublicNumber(v, c.Folder, c.Revision), Time: c.Time, Node: s.source.nodeName(c.Node), Origin: c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target), Save: s.saveOf(v, c),
 	}
 	if out.Queued != "" {
 		out.Hash = ""
-		out.Previous = publicNumber(v, c.Folder, c.Revision-1)
+		out.Previous = revisions.PublicNumber(v, c.Folder, c.Revision-1)
 	}
 	return out
 }
@@ -233,7 +234,7 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 		return err
 	}
 	return l.emit(c, func() (api.LogEntry, error) {
-		old, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
+		old, err := revisions.PreviousVersion(l.v, l.f.ID, x.Path, x.Revision)
 		if err != nil {
 			return api.LogEntry{}, err
 		}
@@ -253,7 +254,7 @@ func (l *logQuery) renamedAndEdited(x, old meta.Version) (bool, error) {
 	var err error
 	switch {
 	case x.From != "":
-		before, err = previousVersion(l.v, l.f.ID, x.From, x.Revision)
+		before, err = revisions.PreviousVersion(l.v, l.f.ID, x.From, x.Revision)
 	case x.To != "":
 		after, _, err = l.v.At(l.f.ID, x.To, x.Revision)
 	default:
@@ -291,7 +292,7 @@ func (l *logQuery) newest() (id.Revision, error) {
 	for excluded, n := range []uint64{l.req.Through, l.req.Before} {
 		limit := id.Revision(n)
 		if err == nil && api.IsQueued(n) {
-			limit, err = lookupSave(l.v, l.f, n)
+			limit, err = revisions.LookupSave(l.v, l.f, n)
 		}
 		if limit != 0 {
 			r = min(r, limit-id.Revision(excluded))
@@ -315,7 +316,7 @@ func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Re
 		return err
 	}
 	nextListed := last + 1
-	continuesPage := l.joinsSteps() && last < head.Revision && publicNumber(l.v, l.f.ID, nextListed) == l.req.Before
+	continuesPage := l.joinsSteps() && last < head.Revision && revisions.PublicNumber(l.v, l.f.ID, nextListed) == l.req.Before
 	return l.v.Lineage(l.f.ID, p, l.completesSave, func(p id.Path, newest, oldest id.Revision) error {
 		if continuesPage {
 			// A save is found by its content, which can be older than the number that ended the previous page.
@@ -391,8 +392,8 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 		x.Entry = x.Lost
 	}
 	out := &api.LogVersion{
-		Revision: publicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
-		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
+		Revision: revisions.PublicNumber(v, c.Folder, x.Revision), Save: s.saveOf(v, c), Time: c.Time, Node: s.source.nodeName(c.Node),
+		Action: revisions.Action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode), Provisional: v.IsProvisional(x),
 	}
 	switch {
@@ -415,17 +416,3 @@ func (s *reader) logVersion(v *meta.View, c meta.Commit, x, before meta.Version)
 
 // actionConflict labels a version that lost a conflict and exists only in history.
 const actionConflict = "conflict"
-
-func action(prev, cur entry.Entry, from id.Path) string {
-	switch {
-	case cur.Kind == entry.Absent:
-		return "delete"
-	case from != "":
-		return "rename"
-	case prev.Kind == entry.Absent:
-		return "create"
-	case prev.SameContent(cur):
-		return "attributes"
-	}
-	return "modify"
-}

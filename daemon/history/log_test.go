@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
@@ -24,7 +25,8 @@ import (
 
 func TestLogPaths(t *testing.T) {
 	t.Parallel()
-	fx := sample(t)
+	fx := newFixture(t)
+	fx.CommitSample()
 	for _, c := range []struct {
 		path string
 		r    api.LogRequest
@@ -211,12 +213,12 @@ func TestLogTimeRangeMatchesFullLog(t *testing.T) {
 
 // randomHistory commits random revisions and may prune some. It returns the commit times,
 // indexed by revision, and the paths that still have a history.
-func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.Time, paths []string) {
+func (fx *fixture) randomHistory(rnd *rand.Rand, count int) (stamps []time.Time, paths []string) {
 	fx.T.Helper()
 	v := fx.Machine.View()
 	defer func() { v.Close() }()
 	seen := map[string]bool{"": true}
-	for i := range revisions {
+	for i := range count {
 		fx.Now = fx.Now.Add(time.Duration(rnd.IntN(9)-2) * time.Minute)
 		var files, dirs []string
 		kinds := map[string]entry.Kind{}
@@ -255,7 +257,7 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.T
 	v.Close()
 	v = fx.Machine.View()
 	for path := range seen {
-		kind, err := lastKind(v, fx.Folder, id.Path(path))
+		kind, err := revisions.LastKind(v, fx.Folder, id.Path(path))
 		if err != nil {
 			fx.T.Fatal(err)
 		}
@@ -329,7 +331,8 @@ func (fx *fixture) entries(r api.LogRequest) []api.LogEntry {
 
 func TestLogSample(t *testing.T) {
 	t.Parallel()
-	fx := sample(t)
+	fx := newFixture(t)
+	fx.CommitSample()
 	var many []string
 	for i := range 500 {
 		many = append(many, fmt.Sprintf("put e/%03d x", i))

@@ -1,21 +1,11 @@
 package history
 
 import (
-	"errors"
-
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
-
-// namePausedFolder makes the advice to resume a paused folder name it. It returns other errors unchanged.
-func namePausedFolder(err error, name string) error {
-	if failure, ok := errors.AsType[*reason.Error](err); ok && failure.Reason.Code == reason.CommitPaused {
-		return failure.WithFolder(name)
-	}
-	return err
-}
 
 // PauseOf returns the pause that may keep content of folder f from this node: a reason.Paused for its own, or a
 // reason.SourcesPaused for those of online members. It returns nil if there is none.

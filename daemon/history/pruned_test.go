@@ -13,26 +13,11 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// prunedSample returns a history in which revisions 2-4 and 6-7 are pruned.
-func prunedSample(t *testing.T) *fixture {
-	fx := newFixture(t)
-	fx.Commit("put f one", "put g one", "dir d", "put d/a one") // 1
-	fx.Commit("put f two")                                      // 2
-	fx.Commit("put f three", "mv g h")                          // 3
-	fx.Commit("put new one")                                    // 4
-	fx.Commit("put f five")                                     // 5
-	fx.Commit("put f six")                                      // 6
-	fx.Commit("put new seven")                                  // 7
-	fx.Commit("put f eight")                                    // 8
-	fx.Prune(2, 4)
-	fx.Prune(6, 7)
-	return fx
-}
-
 // Every command rejects a pruned revision and names the nearest retained ones.
 func TestPrunedRevisionIsRejected(t *testing.T) {
 	t.Parallel()
-	fx := prunedSample(t)
+	fx := newFixture(t)
+	fx.CommitPrunedSample()
 	ctx := context.Background()
 	back := api.Rev{Kind: api.RevHead, Back: 5, Text: "head~5"} // 3
 	for name, run := range map[string]func(api.Rev) error{
@@ -51,7 +36,7 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 			return err
 		},
 		"cat": func(r api.Rev) error {
-			v, _, _, _, err := fx.openRevision(docs("f"), r)
+			v, _, _, _, err := fx.current.openRevision(docs("f"), r)
 			if err == nil {
 				err = v.Close()
 			}
@@ -59,17 +44,6 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 		},
 		"restore": func(r api.Rev) error {
 			return fx.Tree(ctx, api.TreeRequest{Target: docs("d"), Rev: r}, func(api.TreeItem) error { return nil })
-		},
-		"rollback": func(r api.Rev) error {
-			_, err := fx.Rollback(ctx, api.RollbackRequest{Target: docs(""), Rev: r, DryRun: true}, func(api.RollbackChange) error { return nil })
-			return err
-		},
-		"tag": func(r api.Rev) error {
-			v := fx.Machine.View()
-			defer v.Close()
-			f, _, _ := v.Folder(fx.Folder)
-			_, err := fx.prepareTag(f, api.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
-			return err
 		},
 	} {
 		for _, r := range []api.Rev{number(3), back} {
@@ -91,7 +65,8 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 // substitute.
 func TestTimeResolvesToRetainedRevision(t *testing.T) {
 	t.Parallel()
-	fx := prunedSample(t)
+	fx := newFixture(t)
+	fx.CommitPrunedSample()
 	first := fx.Now.Add(-7 * time.Minute) // time of revision 1; commits are a minute apart
 	for _, c := range []struct {
 		minutes int
@@ -112,32 +87,12 @@ func TestTimeResolvesToRetainedRevision(t *testing.T) {
 	}
 }
 
-// A file can be addressed by a pruned revision if a retained one has the same version.
-func TestFileAtPrunedRevision(t *testing.T) {
-	t.Parallel()
-	fx := prunedSample(t)
-	for _, c := range []struct {
-		path   string
-		rev    uint64
-		target uint64 // expected substitute
-	}{
-		{"h", 3, 5},   // created in the pruned revision and still current
-		{"new", 4, 5}, // likewise
-		{"d/a", 3, 1}, // unchanged since an earlier revision
-		{"new", 7, 8},
-	} {
-		res, err := fx.Rollback(context.Background(), api.RollbackRequest{Target: docs(c.path), Rev: number(c.rev), DryRun: true}, func(api.RollbackChange) error { return nil })
-		if err != nil || res.Target != c.target || res.Notice == "" {
-			t.Errorf("%s@%d: revision %d, %q, %v", c.path, c.rev, res.Target, res.Notice, err)
-		}
-	}
-}
-
 // The log skips and counts pruned revisions, still follows renames, and does not report an edit
 // as a creation.
 func TestLogSkipsPrunedRevisions(t *testing.T) {
 	t.Parallel()
-	fx := prunedSample(t)
+	fx := newFixture(t)
+	fx.CommitPrunedSample()
 	var got []string
 	_, err := fx.Log(t.Context(), api.LogRequest{Target: docs("")}, func(e api.LogEntry) error {
 		got = append(got, fmt.Sprint(e.Commit.Revision, " ", e.Commit.PrunedBefore))

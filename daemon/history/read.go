@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -34,9 +35,9 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 	}
 	defer v.Close()
 	if r.Lease {
-		lease.declare(revisionScope(f.ID, committedUpTo(v, f.ID, c.Revision)))
+		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v, f.ID, c.Revision)))
 	}
-	info := api.TreeInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(), Notice: c.notice}
+	info := api.TreeInfo{Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, c.Revision), Kind: entry.Dir.String(), Notice: c.Notice}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	purged := 0
 	withheld := 0
@@ -54,7 +55,7 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 		if x.Purged {
 			purged++
 			if x.Path == p {
-				return purgedError(f.Name, x)
+				return revisions.PurgedError(f.Name, x)
 			}
 			return nil
 		}
@@ -79,15 +80,15 @@ func (s *reader) tree(ctx context.Context, r api.TreeRequest, emit func(api.Tree
 		return err
 	}
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
-		return s.notExistError(v, f, p, c.Revision)
+		return s.resolver.NotExistError(v, f, p, c.Revision)
 	}
-	info.Notice = s.notePurged(info.Notice, purged)
+	info.Notice = revisions.NotePurged(info.Notice, purged, s.hasCheckpoints)
 	if withheld > 0 {
-		info.Notice = joinNotices(info.Notice, api.Message(&reason.Reason{Code: reason.LeftOutOfTree, Count: withheld}))
+		info.Notice = revisions.JoinNotices(info.Notice, api.Message(&reason.Reason{Code: reason.LeftOutOfTree, Count: withheld}))
 	}
 	if r.Lease {
 		var release func()
-		info.Lease, release = s.views.add(s, v, f)
+		info.Lease, release = s.leased.add(s, v, f)
 		defer release()
 	}
 	if err := emit(api.TreeItem{Info: &info}); err != nil {
@@ -131,16 +132,16 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 		return err
 	}
 	defer release()
-	c, err := s.resolve(v, f, p, r.Rev)
+	c, err := s.resolver.Resolve(v, f, p, r.Rev)
 	if err != nil {
 		return err
 	}
 	if r.Lease == "" {
-		lease.declare(revisionScope(f.ID, committedUpTo(v, f.ID, c.Revision)))
+		lease.declare(revisionScope(f.ID, revisions.CommittedUpTo(v, f.ID, c.Revision)))
 	} else {
 		lease.declare() // the Tree call's lease covers this read
 	}
-	p = c.path
+	p = c.Path
 	x, ok, err := v.At(f.ID, p, c.Revision)
 	if err != nil {
 		return err
@@ -148,14 +149,14 @@ func (s *reader) cat(ctx context.Context, r api.CatRequest, start func(api.CatIn
 	if p == "" || x.Entry.Kind == entry.Dir {
 		return reason.Errorf(reason.NotAFile, "%s@%s is a directory", r.Target, r.Rev)
 	}
-	x.Entry = entryAt(x, c.Revision)
+	x.Entry = revisions.EntryAt(x, c.Revision)
 	if !ok || x.Entry.Kind == entry.Absent {
-		return s.notExistError(v, f, p, c.Revision)
+		return s.resolver.NotExistError(v, f, p, c.Revision)
 	}
 	if x.Purged {
-		return purgedError(f.Name, x)
+		return revisions.PurgedError(f.Name, x)
 	}
-	info := api.CatInfo{Folder: f.Name, Revision: publicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
+	info := api.CatInfo{Folder: f.Name, Revision: revisions.PublicNumber(v, f.ID, x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.Notice}
 	info.Path, info.PathB64 = api.EncodePath(string(p))
 	if x.Entry.Kind == entry.Symlink {
 		info.Size = int64(len(x.Entry.Target))
@@ -218,16 +219,16 @@ func (s *reader) viewFor(r api.CatRequest) (v *meta.View, f meta.Folder, p id.Pa
 			return nil, f, p, nil, err
 		}
 		if r.Linearizable {
-			v = s.machine.View()
+			v = s.views.Committed()
 		} else {
-			v, err = s.view(r.Rev, f.ID)
+			v, err = s.views.For(r.Rev, f.ID)
 		}
 		return v, f, p, func() { v.Close() }, err
 	}
 	if p, err = manager.ParseRelative(string(r.Target.Rel)); err != nil {
 		return nil, f, p, nil, err
 	}
-	all, ok := s.views.all.Load(r.Lease)
+	all, ok := s.leased.all.Load(r.Lease)
 	if !ok || !all.(*leasedView).reading.TryRLock() {
 		return nil, f, p, nil, fmt.Errorf("read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
 	}

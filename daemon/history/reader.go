@@ -2,15 +2,17 @@ package history
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
-	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -19,20 +21,17 @@ import (
 
 // reader answers queries about one history: that of a running node, a stopped node or a checkpoint.
 type reader struct {
-	source  source
-	self    id.Node
-	machine *meta.Machine
-	local   *local.DB // has the queued saves; nil for a checkpoint
-	chunks  *chunks.Store
-	puller  fetch.Puller
-	leases  *Leases
-	views   *leasedViews // shared by the readers of a Library
+	source   source
+	resolver revisions.Resolver
+	views    *revisions.Views
+	chunks   *chunks.Store
+	puller   fetch.Puller
+	leases   *Leases
+	leased   *leasedViews // shared by the readers of a Library
 	// hasCheckpoints reports whether the node has any.
 	hasCheckpoints func() bool
 	// guest is nil unless the history is that of an accepted share.
 	guest *folder.GuestPolicy
-
-	cache viewCache
 }
 
 // source supplies what a reader needs to know besides the history itself.
@@ -120,4 +119,36 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 		failure = reason.Because(code, reason.New(reason.ContentUnavailable)) // Nothing is wrong with the chunks.
 	}
 	return failure.WithDetail(s.members.Name(author)).WithNodes(offline...)
+}
+
+// openRevision resolves PATH@REV. On success the caller must close the view.
+func (s *reader) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Folder, p id.Path, c revisions.Resolved, err error) {
+	if f, _, p, err = s.source.resolve(t); err != nil {
+		return nil, f, p, c, err
+	}
+	if v, err = s.views.For(r, f.ID); err != nil {
+		return nil, f, p, c, err
+	}
+	if c, err = s.resolver.Resolve(v, f, p, r); err != nil {
+		return nil, f, p, c, errors.Join(err, v.Close())
+	}
+	return v, f, c.Path, c, nil
+}
+
+// saveOf describes when c was saved, whether it is queued, and who carried it.
+func (s *reader) saveOf(v *meta.View, c meta.Commit) (save api.Save) {
+	if c.Time.Sub(c.SavedAt()) >= time.Second {
+		save.Saved = c.SavedAt()
+	}
+	if n := revisions.PublicNumber(v, c.Folder, c.Revision); api.IsQueued(n) {
+		save.Queued = api.FormatRevision(n)
+	}
+	if c.Carrier.IsZero() {
+		return save
+	}
+	// Every save by a guest arrives through a member, so that is not worth showing.
+	if isGuest, err := v.IsGuest(c.Node); err != nil || !isGuest {
+		save.Carrier = s.source.nodeName(c.Carrier)
+	}
+	return save
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -21,16 +21,7 @@ import (
 // Quorum is the part of *cluster.Quorum that this package uses.
 type Quorum interface {
 	Leader() id.Node
-	Unreachable(ctx context.Context) bool
-	CommitContext(ctx context.Context) (context.Context, context.CancelFunc)
-	WaitLeader(ctx context.Context) error
-	CommitError(action string, err error, hint string) error
 	Freshness(ctx context.Context, linearizable bool) (api.Freshness, error)
-}
-
-// RestoreChecker reports whether the content needed for a rollback still exists.
-type RestoreChecker interface {
-	CheckRestorable(ctx context.Context, v *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error
 }
 
 // Options holds the dependencies of a Service.
@@ -44,9 +35,6 @@ type Options struct {
 	Quorum  Quorum
 	Leases  *Leases
 	Puller  fetch.Puller
-	Checker RestoreChecker
-	// Proposer takes the commands for folders that this node does not sync.
-	Proposer *propose.Proposer
 	// Checkpoints and Sizes may both be nil.
 	Checkpoints *checkpoint.Store
 	Sizes       CheckpointSizes
@@ -54,40 +42,31 @@ type Options struct {
 	Guest *folder.GuestPolicy
 }
 
-// Service implements the history commands of a running node. It is safe for concurrent use.
+// Service reads the history of a running node. It is safe for concurrent use.
 type Service struct {
 	*Library
-	*reader // of the current history
 
-	members *cluster.Members
 	folders *manager.Manager
-	quorum  Quorum
-	checker RestoreChecker
-	authors authors
 }
 
 // New returns a Service.
 func New(o Options) *Service {
+	source := liveSource{manager: o.Folders, members: o.Members, peers: o.Peers, quorum: o.Quorum}
 	current := &reader{
-		source:  liveSource{manager: o.Folders, members: o.Members, peers: o.Peers, quorum: o.Quorum},
-		self:    o.Members.Self(),
-		machine: o.Machine,
-		local:   o.Local,
-		chunks:  o.Chunks,
-		puller:  o.Puller,
-		leases:  o.Leases,
-		guest:   o.Guest,
+		source:   source,
+		resolver: revisions.Resolver{NodeName: source.nodeName},
+		views:    revisions.NewViews(o.Members.Self(), o.Machine, o.Local, source.hasLeader),
+		chunks:   o.Chunks,
+		puller:   o.Puller,
+		leases:   o.Leases,
+		guest:    o.Guest,
 	}
-	return &Service{
-		Library: newLibrary(current, o.Checkpoints, o.Sizes),
-		reader:  current,
-		members: o.Members,
-		folders: o.Folders,
-		quorum:  o.Quorum,
-		checker: o.Checker,
-		authors: authors{proposer: o.Proposer, chunks: o.Chunks, quorum: o.Quorum},
-	}
+	return &Service{Library: newLibrary(current, o.Local, o.Checkpoints, o.Sizes), folders: o.Folders}
 }
+
+// Views returns the views of the current history. Commands that change it share them, and so their cache.
+// Close closes them.
+func (s *Service) Views() *revisions.Views { return s.current.views }
 
 // errStop ends an iteration early.
 var errStop = errors.New("stop iteration")
@@ -97,10 +76,4 @@ func ignoreStop(err error) error {
 		return nil
 	}
 	return err
-}
-
-// displayPath escapes p for use in messages.
-func displayPath(p id.Path) string {
-	text, _ := api.EncodePath(string(p))
-	return text
 }

@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -26,27 +24,18 @@ func newFixture(t testing.TB) *fixture { return withService(historytest.New(t)) 
 
 func withService(h *historytest.Fixture) *fixture {
 	return &fixture{h, New(Options{
-		Machine: h.Machine, Local: h.Local, Members: h.Members, Folders: h.Folders, Quorum: localQuorum{}, Checker: allRestorable{},
-		Proposer: propose.New(propose.Options{Self: h.Self, Local: h.Local, Machine: h.Machine}),
+		Machine: h.Machine, Local: h.Local, Members: h.Members, Folders: h.Folders, Quorum: localQuorum{},
 	})}
 }
 
-// localQuorum supports only reads.
-type localQuorum struct{ Quorum }
+// localQuorum has no leader.
+type localQuorum struct{}
 
 func (localQuorum) Freshness(context.Context, bool) (api.Freshness, error) {
 	return api.Freshness{}, nil
 }
 
-func (localQuorum) Unreachable(context.Context) bool { return false }
-
 func (localQuorum) Leader() id.Node { return id.Node{} }
-
-type allRestorable struct{}
-
-func (allRestorable) CheckRestorable(context.Context, *meta.View, meta.Folder, id.Path, id.Revision, id.Revision) error {
-	return nil
-}
 
 func number(r uint64) api.Rev {
 	return api.Rev{Kind: api.RevNumber, Number: r, Text: fmt.Sprint(r)}
@@ -111,20 +100,10 @@ func (fx *fixture) log(path string, r api.LogRequest) (got []string, err error) 
 	return got, err
 }
 
-func sample(t *testing.T) *fixture {
-	fx := newFixture(t)
-	fx.Commit("dir d", "put d/a one", "put d/b two", "put f one") // 1
-	fx.Commit("put d/a three", "del f")                           // 2
-	fx.Commit("mv d e")                                           // 3
-	fx.Commit("mv e/a top", "put e/c new")                        // 4
-	fx.Commit("mv top last")                                      // 5
-	fx.Commit("put last four")                                    // 6
-	return fx
-}
-
 func TestShow(t *testing.T) {
 	t.Parallel()
-	fx := sample(t)
+	fx := newFixture(t)
+	fx.CommitSample()
 	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v3", Revision: 3})
 	for _, c := range []struct {
 		path  string
@@ -167,7 +146,8 @@ func (fx *fixture) diff(r api.DiffRequest) (info api.DiffInfo, got []string, err
 
 func TestDiff(t *testing.T) {
 	t.Parallel()
-	fx := sample(t)
+	fx := newFixture(t)
+	fx.CommitSample()
 	for _, c := range []struct {
 		old  string
 		a    uint64
@@ -233,131 +213,10 @@ func TestSwappedNames(t *testing.T) {
 	}
 }
 
-func TestNotExistError(t *testing.T) {
-	t.Parallel()
-	fx := sample(t)
-	v := fx.Machine.View()
-	defer v.Close()
-	f := meta.Folder{ID: fx.Folder, Name: "docs"}
-	for _, c := range []struct {
-		path id.Path
-		r    id.Revision
-		want string
-	}{
-		{"f", 5, "docs:f does not exist at revision 5: it was deleted in revision 2 by a; the previous version is docs:f@1"},
-		{"d/a", 4, "docs:d/a does not exist at revision 4: it was renamed to docs:e/a in revision 3 by a"},
-		{"last", 2, "docs:last does not exist at revision 2: it first appears in revision 5; use its earlier name, docs:d/a@2"},
-		{"e/c", 2, "docs:e/c does not exist at revision 2: it first appears in revision 4; see `lockstep log docs:e/c`"},
-		{"no", 2, `folder "docs" has no history of "no"; check that path, which is shown relative to the folder's root; ` + "`lockstep ls docs` lists what is there"},
-	} {
-		if err := fx.notExistError(v, f, c.path, c.r); err == nil || api.ErrorText(err) != c.want {
-			t.Errorf("%v\nwant %s", err, c.want)
-		}
-	}
-}
-
-// A time that falls among out-of-order timestamps is rejected with a list of candidates.
-func TestAmbiguousTime(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t)
-	start := fx.Now
-	fx.Commit("put f 1")
-	fx.Now = start.Add(time.Hour) // the clock jumps ahead
-	fx.CommitNow("put f 2")
-	fx.CommitNow("put f 3")
-	fx.Now = start.Add(2 * time.Minute)
-	fx.CommitNow("put f 4")
-	v := fx.Machine.View()
-	defer v.Close()
-	f := meta.Folder{ID: fx.Folder, Name: "docs"}
-	at := func(m time.Duration) (meta.Commit, error) {
-		c, err := fx.resolve(v, f, "", api.Rev{Kind: api.RevTime, Time: start.Add(m * time.Minute), Text: "then"})
-		return c.Commit, err
-	}
-	_, err := at(3)
-	if api.CodeOf(err) != api.CodeFailed {
-		t.Fatalf("%v", err)
-	}
-	var got []string
-	for _, x := range api.AsError(err).Paths {
-		got = append(got, x.Path)
-	}
-	if want := []string{"docs@4", "docs@3", "docs@2", "docs@1"}; !slices.Equal(got, want) {
-		t.Errorf("candidates %q, want %q", got, want)
-	}
-	if c, err := at(120); err != nil || c.Revision != 4 {
-		t.Errorf("after all timestamps: got revision %d, %v; want 4", c.Revision, err)
-	}
-	if c, err := at(1); err != nil || c.Revision != 1 {
-		t.Errorf("before the jump: got revision %d, %v; want 1", c.Revision, err)
-	}
-	if _, err := at(0); err == nil {
-		t.Error("a time before the first revision was accepted")
-	}
-}
-
-func TestRollbackOfRenamedFileKeepsItsName(t *testing.T) {
-	t.Parallel()
-	fx := sample(t)
-	before := fx.Machine.View()
-	defer before.Close()
-	c, _, err1 := before.Commit(fx.Folder, 1)
-	want, _, err2 := before.At(fx.Folder, "d/a", 1)
-	out := fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: "last", Target: 1, TargetHash: c.Hash.Prefix()})
-	after := fx.Machine.View()
-	defer after.Close()
-	got, _, err3 := after.At(fx.Folder, "last", out.Revision)
-	if err := errors.Join(err1, err2, err3); err != nil || got.ID != want.ID || got.Entry != want.Entry {
-		t.Errorf("got %+v, %v; want %+v", got, err, want)
-	}
-}
-
-func TestRollbackMatchesDryRun(t *testing.T) {
-	t.Parallel()
-	for _, path := range []id.Path{"", "d", "d/a", "e", "last", "f"} {
-		for target := uint64(1); target <= 6; target++ {
-			fx := sample(t)
-			var listed []string
-			res, err := fx.Rollback(context.Background(), api.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
-				func(c api.RollbackChange) error { listed = append(listed, c.Path); return nil })
-			if renamedLater := path == "e" && target < 3; renamedLater != (err != nil) || err != nil && !strings.Contains(api.ErrorText(err), "was named d ") {
-				t.Fatalf("rollback %q to %d: %v", path, target, err)
-			} else if renamedLater {
-				continue
-			}
-			if !slices.IsSorted(listed) {
-				t.Errorf("not in path order: %q", listed)
-			}
-			v := fx.Machine.View()
-			c, _, err := v.Commit(fx.Folder, id.Revision(target))
-			v.Close()
-			if err != nil {
-				t.Fatal(err)
-			}
-			fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
-			var done []string
-			v = fx.Machine.View()
-			err = v.Compare(fx.Folder, "", id.Revision(res.Previous), id.Revision(res.Previous+1), func(_, x meta.Version) error {
-				done = append(done, string(x.Path))
-				return nil
-			})
-			if err := errors.Join(err, v.Close()); err != nil {
-				t.Fatal(err)
-			}
-			var n uint64
-			for _, x := range res.Counts {
-				n += x
-			}
-			if !slices.Equal(done, listed) || n != res.Changes || int(n) != len(listed) {
-				t.Errorf("rollback %q to %d: listed %q (%d, counts %v), did %q", path, target, listed, res.Changes, res.Counts, done)
-			}
-		}
-	}
-}
-
 func TestTree(t *testing.T) {
 	t.Parallel()
-	fx := sample(t)
+	fx := newFixture(t)
+	fx.CommitSample()
 	tree := func(path string, r uint64) (info api.TreeInfo, got []string, err error) {
 		err = fx.Tree(context.Background(), api.TreeRequest{Target: docs(path), Rev: number(r)}, func(it api.TreeItem) error {
 			if it.Info != nil {
@@ -420,11 +279,8 @@ func TestTimeBeforeFirstRevision(t *testing.T) {
 		}
 	}
 
-	_, rollbackErr := fx.Rollback(t.Context(), api.RollbackRequest{Target: docs(""), Rev: early}, nil)
-	restoreErr := fx.Tree(t.Context(), api.TreeRequest{Target: docs(""), Rev: early}, nil)
-	for name, err := range map[string]error{"rollback": rollbackErr, "restore": restoreErr} {
-		if err == nil || !strings.Contains(api.ErrorText(err), "before the folder's first revision") {
-			t.Errorf("%s: got %v, want a refusal", name, err)
-		}
+	err := fx.Tree(t.Context(), api.TreeRequest{Target: docs(""), Rev: early}, nil)
+	if err == nil || !strings.Contains(api.ErrorText(err), "before the folder's first revision") {
+		t.Errorf("restore: got %v, want a refusal", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
-	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -37,7 +37,7 @@ func (n *node) guestRole(share *guest.Share) role {
 			})
 			return sender
 		},
-		quorum:       func() history.Quorum { return guest.Quorum{Quorum: n.quorum, Share: share} },
+		quorum:       func() author.Quorum { return guest.Quorum{Quorum: n.quorum, Share: share} },
 		awaitHistory: share.AwaitMirror,
 		services: func() []func(context.Context) error {
 			up, down := n.peers.Objects.Limits()

@@ -20,7 +20,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
+	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/checkpoint"
 	"github.com/lockstep-sync/lockstep/daemon/home/config"
@@ -114,7 +116,8 @@ type node struct {
 
 	// History and storage.
 	history   *history.Service
-	conflicts *history.ConflictService
+	rewind    *rewind.Service
+	conflicts *conflicts.Service
 	leases    *history.Leases
 	keepers   *keeper.Service
 	remotes   *remote.Service

@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
-	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
 	"github.com/lockstep-sync/lockstep/daemon/share/guest"
 	"github.com/lockstep-sync/lockstep/daemon/status"
@@ -23,7 +23,7 @@ type role struct {
 	// sender returns what takes proposals, given what takes them to the leader.
 	sender func(toLeader propose.Sender) propose.Sender
 	// quorum returns what the history commands commit through.
-	quorum func() history.Quorum
+	quorum func() author.Quorum
 	// awaitHistory returns when the engines may compare their files with history.
 	awaitHistory func(context.Context) error
 	// services returns what runs in addition once the cluster exists.
@@ -59,7 +59,7 @@ func (n *node) memberRole() role {
 		listen:         func() (net.Listener, error) { return n.home.Listen(&n.cfg, n.log) },
 		networkChanged: func() { n.mapper.NetworkChanged() },
 		sender:         func(toLeader propose.Sender) propose.Sender { return toLeader },
-		quorum:         func() history.Quorum { return n.quorum },
+		quorum:         func() author.Quorum { return n.quorum },
 		awaitHistory:   func(context.Context) error { return nil },
 		services:       n.memberServices,
 		api:            func(h api.Handlers) api.Handlers { return h },

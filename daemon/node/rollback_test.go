@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 )
 
 func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
@@ -49,7 +50,7 @@ func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
 
 // delayedQuorum calls meanwhile before it waits for a leader.
 type delayedQuorum struct {
-	history.Quorum
+	author.Quorum
 	meanwhile func()
 }
 
@@ -68,9 +69,10 @@ func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
 	}
 	file := filepath.Join(root, "f")
 	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
-	svc := history.New(history.Options{
-		Machine: n.machine, Local: n.local, Members: n.members, Folders: n.folders, Checker: n.scrubber,
-		Quorum: delayedQuorum{n.quorum, func() { commitEach(t, ctx, c, file, []byte("concurrent")) }},
+	svc := rewind.New(rewind.Options{
+		Views: n.history.Views(), Resolve: n.folders.Resolve, NodeName: n.members.NameInHistory, Checker: n.scrubber,
+		HasCheckpoints: n.history.HasCheckpoints,
+		Quorum:         delayedQuorum{n.quorum, func() { commitEach(t, ctx, c, file, []byte("concurrent")) }},
 	})
 	res, err := svc.Rollback(ctx, api.RollbackRequest{Target: docs(""), Rev: number(1)}, nil)
 	if err != nil || !strings.Contains(res.Notice, "f changed in revision") {

@@ -13,6 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/conflicts"
+	"github.com/lockstep-sync/lockstep/daemon/history/rewind"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/home/readcache"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -269,21 +272,31 @@ func (n *node) wireStorage() (err error) {
 		Folders: n.folders, Collector: n.collector, Keepers: n.keepers, Clock: n.clock, Checkpoints: n.checkpoints, Log: n.log,
 		Peers: n.peers.Presence, Buckets: n.remotes.States, ReadCache: n.readCache,
 	})
-	n.history = history.New(history.Options{
-		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Folders: n.folders,
-		Peers:  n.peers.Presence,
-		Quorum: n.role.quorum(), Leases: n.leases, Puller: puller, Checker: n.scrubber, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
-		Guest: n.role.policy, Proposer: n.proposer,
-	})
-	n.conflicts = history.NewConflictService(history.ConflictOptions{
-		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.role.quorum(),
-		Proposer: n.proposer, History: n.history,
-	})
+	n.wireHistory(puller)
 	n.backup = backup.New(backup.Options{
 		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.metaStore, Chunks: n.chunks, Members: n.members,
 		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
 	})
 	return nil
+}
+
+// wireHistory creates the services that read history, rewind it and resolve conflicts.
+func (n *node) wireHistory(puller *history.Puller) {
+	quorum := n.role.quorum()
+	n.history = history.New(history.Options{
+		Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members, Folders: n.folders,
+		Quorum: quorum, Leases: n.leases, Puller: puller, Checkpoints: n.checkpoints, Sizes: n.checkpointSizes,
+		Peers: n.peers.Presence, Guest: n.role.policy,
+	})
+	authors := author.NewSource(n.proposer, n.chunks, quorum)
+	n.rewind = rewind.New(rewind.Options{
+		Views: n.history.Views(), Resolve: n.folders.Resolve, NodeName: n.members.NameInHistory, Authors: authors,
+		Quorum: quorum, Checker: n.scrubber, HasCheckpoints: n.history.HasCheckpoints, Guest: n.role.policy,
+	})
+	n.conflicts = conflicts.New(conflicts.Options{
+		Home: n.home, Views: n.history.Views(), Chunks: n.chunks, Members: n.members, Folders: n.folders,
+		Authors: authors, Quorum: quorum,
+	})
 }
 
 // packDirPath returns the directory that contains the packs of folder f, or the home if f is zero.

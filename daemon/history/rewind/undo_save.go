@@ -1,8 +1,9 @@
-package history
+package rewind
 
 import (
 	"slices"
 
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -16,7 +17,7 @@ func (u undoSelector) wholeSave(p id.Path, changes []pastChange) ([]pastChange, 
 	if save == nil || !save.Path.Within(p) {
 		return changes, u.tree.Err()
 	}
-	base, err := retainedBefore(u.view, u.folder.ID, save.Ended.Revision)
+	base, err := revisions.RetainedBefore(u.view, u.folder.ID, save.Ended.Revision)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package history
+package rewind
 
 import (
 	"context"
@@ -12,8 +12,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -26,7 +27,7 @@ import (
 func (s *Service) Undo(ctx context.Context, r api.UndoRequest, emit func(api.RollbackChange) error) (api.UndoResult, error) {
 	res, list, err := s.undo(ctx, r)
 	if err != nil {
-		return res, s.pointToCheckpoints(err)
+		return res, revisions.PointToCheckpoints(err, s.hasCheckpoints)
 	}
 	for _, c := range list {
 		if err := emit(c); err != nil {
@@ -38,13 +39,13 @@ func (s *Service) Undo(ctx context.Context, r api.UndoRequest, emit func(api.Rol
 
 func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, []api.RollbackChange, error) {
 	res := api.UndoResult{DryRun: r.DryRun, Counts: map[string]uint64{}}
-	f, e, p, err := s.folders.Resolve(r.Target)
+	f, e, p, err := s.resolveTarget(r.Target)
 	if err != nil {
 		return res, nil, err
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.of(f, e)
+	by, err := s.authors.Of(f, e)
 	if err != nil {
 		return res, nil, err
 	}
@@ -71,7 +72,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if err != nil {
 		return res, nil, err
 	}
-	res.Previous = publicNumber(v, f.ID, head.Revision)
+	res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
 	selector := undoSelector{view: v, tree: v.Entries(f.ID), folder: f, head: head.Revision}
 	changes, err := s.selectUndo(selector, e, p, r)
 	if err != nil {
@@ -81,10 +82,10 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 	if err != nil {
 		return res, nil, err
 	}
-	res.Undone = publicNumber(v, f.ID, undone.Revision)
-	res.Node = s.source.nodeName(undone.Node)
+	res.Undone = revisions.PublicNumber(v, f.ID, undone.Revision)
+	res.Node = s.resolver.NodeName(undone.Node)
 	if first := changes[len(changes)-1].revision; first != undone.Revision {
-		res.FirstUndone = publicNumber(v, f.ID, first)
+		res.FirstUndone = revisions.PublicNumber(v, f.ID, first)
 	}
 	if r.Rev == nil { // A rollback would also take back what came after a named revision.
 		if res.Arrival, err = selector.arrival(p, changes); err != nil {
@@ -134,7 +135,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 }
 
 // prepareUndo checks that this node can change the folder, and calls saveChanges.
-func (s *Service) prepareUndo(ctx context.Context, f meta.Folder, by author, e *folder.Engine) (offline bool, err error) {
+func (s *Service) prepareUndo(ctx context.Context, f meta.Folder, by author.Author, e *folder.Engine) (offline bool, err error) {
 	if e != nil && !e.SendsEdits() { // The last change on its disk need not be the last one in history.
 		return false, fmt.Errorf("this machine only receives folder %q; undo the change on a machine that sends changes", f.Name)
 	}
@@ -147,14 +148,14 @@ func (s *Service) prepareUndo(ctx context.Context, f meta.Folder, by author, e *
 
 // selectUndo returns the changes that r asks to take back. e may be nil.
 func (s *Service) selectUndo(u undoSelector, e *folder.Engine, p id.Path, r api.UndoRequest) ([]pastChange, error) {
-	if err := checkKnown(u.view, u.folder, p); err != nil {
+	if err := revisions.CheckKnown(u.view, u.folder, p); err != nil {
 		return nil, err
 	}
 	if err := checkSeen(u.view, u.folder, p, r.IfUnchangedSince, u.head); err != nil {
 		return nil, err
 	}
 	if r.Rev != nil {
-		commit, err := s.lookupCommit(u.view, u.folder, *r.Rev)
+		commit, err := s.resolver.Lookup(u.view, u.folder, *r.Rev)
 		if err != nil {
 			return nil, err
 		}
@@ -242,7 +243,7 @@ func (s *Service) undoLocally(ctx context.Context, e *folder.Engine, f meta.Fold
 	}
 	for _, x := range edits {
 		if !e.Includes(x) {
-			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", displayPath(x.Path))
+			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.DisplayPath(x.Path))
 		}
 	}
 	revision, err := s.editLocally(ctx, e, f.ID, edits)
@@ -258,7 +259,7 @@ func (s *Service) undoLocally(ctx context.Context, e *folder.Engine, f meta.Fold
 	return nil
 }
 
-func (s *Service) commitUndo(ctx context.Context, by author, cmd meta.CommitCmd, res *api.UndoResult) error {
+func (s *Service) commitUndo(ctx context.Context, by author.Author, cmd meta.CommitCmd, res *api.UndoResult) error {
 	out, err := s.submit(ctx, by, "undo", cmd)
 	switch {
 	case err != nil:
@@ -269,20 +270,6 @@ func (s *Service) commitUndo(ctx context.Context, by author, cmd meta.CommitCmd,
 		return fmt.Errorf("undo revision %d: %s", res.Undone, out.Reason)
 	}
 	res.Revision = uint64(out.Revision)
-	res.OnDisk = by.waitOnDisk(ctx, out.Revision)
+	res.OnDisk = by.WaitOnDisk(ctx, out.Revision)
 	return nil
-}
-
-// submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.
-func (s *Service) submit(ctx context.Context, by author, op string, cmd meta.Command) (meta.Outcome, error) {
-	ctx, cancel := s.quorum.CommitContext(ctx)
-	defer cancel()
-	if err := s.quorum.WaitLeader(ctx); err != nil {
-		return meta.Outcome{}, s.quorum.CommitError(op, err, "")
-	}
-	out, err := by.Submit(ctx, cmd)
-	if err != nil {
-		return meta.Outcome{}, s.quorum.CommitError(op, err, cluster.HintQueued)
-	}
-	return out, nil
 }

@@ -1,4 +1,4 @@
-package history
+package revisions
 
 import (
 	"errors"
@@ -12,48 +12,26 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// resolved is the result of resolving a revision argument.
-type resolved struct {
+// Resolved is the result of resolving a revision argument.
+type Resolved struct {
 	meta.Commit
-	// path is where to read. It is the requested path, unless the save ended up at another one.
-	path id.Path
-	// notice is a message for the user if the result is not exactly what was requested.
-	notice string
+	// Path is where to read. It is the requested path, unless the save ended up at another one.
+	Path id.Path
+	// Notice is a message for the user if the result is not exactly what was requested.
+	Notice string
 }
 
-// openRevision resolves PATH@REV. On success the caller must close the view.
-func (s *reader) openRevision(t api.Target, r api.Rev) (v *meta.View, f meta.Folder, p id.Path, c resolved, err error) {
-	if f, _, p, err = s.source.resolve(t); err != nil {
-		return nil, f, p, c, err
-	}
-	if v, err = s.view(r, f.ID); err != nil {
-		return nil, f, p, c, err
-	}
-	if c, err = s.resolve(v, f, p, r); err != nil {
-		return nil, f, p, c, errors.Join(err, v.Close())
-	}
-	return v, f, c.path, c, nil
+// Resolver finds the revisions that users name, and explains what is not there. It has no state.
+type Resolver struct {
+	// NodeName returns the name of a revision's author.
+	NodeName func(id.Node) string
 }
 
-// OpenRevision returns the retained revision that r means for the whole of folder f, the number by which
-// clients know it, and a view that has it. On success the caller must close the view.
-func (s *Service) OpenRevision(f meta.Folder, r api.Rev) (v *meta.View, c meta.Commit, number uint64, err error) {
-	v, err = s.reader.view(r, f.ID)
-	if err != nil {
-		return nil, c, 0, err
-	}
-	found, err := s.reader.resolve(v, f, "", r)
-	if err != nil {
-		return nil, c, 0, errors.Join(err, v.Close())
-	}
-	return v, found.Commit, publicNumber(v, f.ID, found.Revision), nil
-}
-
-// resolve returns the commit to read for path p at r, substituting a retained revision for a
+// Resolve returns the commit to read for path p at r, substituting a retained revision for a
 // pruned one where possible. An empty p means the whole folder.
-func (s *reader) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (resolved, error) {
-	commit, err := s.lookupCommit(v, f, r)
-	c := resolved{Commit: commit, path: p}
+func (s Resolver) Resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (Resolved, error) {
+	commit, err := s.Lookup(v, f, r)
+	c := Resolved{Commit: commit, Path: p}
 	switch {
 	case err != nil:
 	case r.Kind == api.RevTime:
@@ -74,25 +52,26 @@ func (s *reader) resolve(v *meta.View, f meta.Folder, p id.Path, r api.Rev) (res
 	if retained {
 		return c, nil
 	}
-	other, notice, err := s.substitute(v, f, c.path, r, c.Revision)
+	other, notice, err := substitute(v, f, c.Path, r, c.Revision)
 	if err != nil {
-		return resolved{}, err
+		return Resolved{}, err
 	}
-	c.notice = joinNotices(c.notice, notice)
+	c.Notice = JoinNotices(c.Notice, notice)
 	c.Commit, _, err = v.Commit(f.ID, other)
 	return c, err
 }
 
-func joinNotices(a, b string) string {
+// JoinNotices joins two notices, either of which may be empty.
+func JoinNotices(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
 	}
 	return a + "; " + b
 }
 
-// lookupCommit returns the commit that r refers to, even if it was pruned. For a time, that is the
+// Lookup returns the commit that r refers to, even if it was pruned. For a time, that is the
 // last commit by then, and is zero if there is none.
-func (s *reader) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
+func (s Resolver) Lookup(v *meta.View, f meta.Folder, r api.Rev) (meta.Commit, error) {
 	head, err := v.Head(f.ID)
 	if err != nil {
 		return head, err
@@ -102,10 +81,10 @@ func (s *reader) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Comm
 	case api.RevNumber:
 		n := id.Revision(r.Number)
 		if api.IsQueued(r.Number) {
-			if want, err = lookupSave(v, f, r.Number); err != nil {
+			if want, err = LookupSave(v, f, r.Number); err != nil {
 				return head, err
 			}
-		} else if committedUpTo(v, f.ID, n) == n {
+		} else if CommittedUpTo(v, f.ID, n) == n {
 			want = n
 		}
 	case api.RevHead:
@@ -138,7 +117,7 @@ func (s *reader) lookupCommit(v *meta.View, f meta.Folder, r api.Rev) (meta.Comm
 	}
 	c, ok, err := v.Commit(f.ID, want)
 	if err == nil && !ok && r.Kind != api.RevTime {
-		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, label(v, f.ID, head.Revision)).
+		err = reason.Errorf(reason.NotInHistory, "folder %q has no revision %s; the latest is %s", f.Name, r.Text, Label(v, f.ID, head.Revision)).
 			WithDetail(f.Name)
 	}
 	return c, err
@@ -150,7 +129,7 @@ const maxCandidates = 20
 // ambiguousTimeError lists the revisions that a time could mean when timestamps are out of
 // order. want is the newest revision with a timestamp up to that time, and later holds older
 // revisions with timestamps after it.
-func (s *reader) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision) error {
+func (s Resolver) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want id.Revision, later []id.Revision) error {
 	type candidate struct {
 		r      id.Revision
 		reason string
@@ -173,17 +152,17 @@ func (s *reader) ambiguousTimeError(v *meta.View, f meta.Folder, r api.Rev, want
 			return err
 		}
 		paths = append(paths, reason.Item{
-			Path: fmt.Sprintf("%s@%s", f.Name, label(v, f.ID, x.r)),
-			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.source.nodeName(c.Node), x.reason),
+			Path: fmt.Sprintf("%s@%s", f.Name, Label(v, f.ID, x.r)),
+			Note: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.NodeName(c.Node), x.reason),
 		})
 	}
 	return reason.Errorf(reason.AmbiguousTime, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
 		r.Text, f.Name).WithItems(paths)
 }
 
-// notExistError explains why p does not exist at revision r.
-func (s *reader) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
-	name, at := f.Name+":"+displayPath(p), label(v, f.ID, r)
+// NotExistError explains why p does not exist at revision r.
+func (s Resolver) NotExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
+	name, at := f.Name+":"+api.DisplayPath(p), Label(v, f.ID, r)
 	x, ok, err := v.At(f.ID, p, r)
 	if err != nil {
 		return err
@@ -193,12 +172,12 @@ func (s *reader) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revi
 		if err != nil {
 			return err
 		}
-		author := s.source.nodeName(c.Node)
+		author := s.NodeName(c.Node)
 		if x.To != "" {
-			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, displayPath(x.To), label(v, f.ID, x.Revision), author)
+			return fmt.Errorf("%s does not exist at revision %s: it was renamed to %s:%s in revision %s by %s", name, at, f.Name, api.DisplayPath(x.To), Label(v, f.ID, x.Revision), author)
 		}
-		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, label(v, f.ID, x.Revision), author)
-		retained, err := retainedBefore(v, f.ID, x.Revision)
+		notFound := fmt.Errorf("%s does not exist at revision %s: it was deleted in revision %s by %s", name, at, Label(v, f.ID, x.Revision), author)
+		retained, err := RetainedBefore(v, f.ID, x.Revision)
 		if err != nil {
 			return err
 		}
@@ -209,7 +188,7 @@ func (s *reader) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revi
 		if old.Entry.Kind == entry.Absent {
 			return notFound
 		}
-		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + label(v, f.ID, retained))
+		return reason.Errorf(reason.PathWasDeleted, "%w", notFound).WithDetail(name + "@" + Label(v, f.ID, retained))
 	}
 	var first meta.Version
 	err = v.History(f.ID, p, func(x meta.Version) error { first = x; return nil })
@@ -217,25 +196,25 @@ func (s *reader) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revi
 		return err
 	}
 	if first.Path == "" {
-		return noHistoryError(f, p)
+		return NoHistoryError(f, p)
 	}
-	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s", name, at, label(v, f.ID, first.Revision))
+	notFound := fmt.Errorf("%s does not exist at revision %s: it first appears in revision %s", name, at, Label(v, f.ID, first.Revision))
 	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}
 	if prev != "" {
-		return reason.Errorf(reason.PathHadOtherName, "%w", notFound).WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, displayPath(prev), at))
+		return reason.Errorf(reason.PathHadOtherName, "%w", notFound).WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(prev), at))
 	}
 	return reason.Errorf(reason.NotInHistory, "%w", notFound).WithDetail(name)
 }
 
-func noHistoryError(f meta.Folder, p id.Path) error {
+func NoHistoryError(f meta.Folder, p id.Path) error {
 	return reason.Errorf(reason.PathNeverTracked, "folder %q has no history of %q", f.Name, string(p)).WithFolder(f.Name)
 }
 
-// lastKind returns the kind that p had when it last existed, or entry.Absent if it never did.
-func lastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
+// LastKind returns the kind that p had when it last existed, or entry.Absent if it never did.
+func LastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
 	if p == "" {
 		return entry.Dir, nil
 	}
@@ -248,9 +227,9 @@ func lastKind(v *meta.View, f id.Folder, p id.Path) (k entry.Kind, err error) {
 	return k, ignoreStop(err)
 }
 
-// checkKnown returns an error if p has no history. That is probably a typo, which an empty
+// CheckKnown returns an error if p has no history. That is probably a typo, which an empty
 // result would hide.
-func checkKnown(v *meta.View, f meta.Folder, p id.Path) error {
+func CheckKnown(v *meta.View, f meta.Folder, p id.Path) error {
 	if p == "" {
 		return nil
 	}
@@ -261,5 +240,14 @@ func checkKnown(v *meta.View, f meta.Folder, p id.Path) error {
 	if err != nil {
 		return err
 	}
-	return noHistoryError(f, p)
+	return NoHistoryError(f, p)
+}
+
+// DescribeTag returns the tag t of folder f as clients see it.
+func (s Resolver) DescribeTag(v *meta.View, f meta.Folder, t meta.Tag) (api.Tag, error) {
+	c, _, err := v.Commit(f.ID, t.Revision)
+	return api.Tag{
+		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
+		Node: s.NodeName(t.Node), RevisionTime: c.Time,
+	}, err
 }

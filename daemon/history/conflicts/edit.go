@@ -1,4 +1,4 @@
-package history
+package conflicts
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -20,7 +21,7 @@ import (
 
 // resolvesByEditing reports whether x is resolved by changing the files on this node, which the state machine
 // takes for a resolution when the copy goes. That is all a guest can propose, and all a member can queue.
-func (s *ConflictService) resolvesByEditing(
+func (s *Service) resolvesByEditing(
 	ctx context.Context, f meta.Folder, e *folder.Engine, x meta.Conflict, keep meta.Keep,
 ) bool {
 	if f.IsMirror() {
@@ -32,7 +33,7 @@ func (s *ConflictService) resolvesByEditing(
 }
 
 // resolveByEditing carries out cmd as the user would by hand.
-func (s *ConflictService) resolveByEditing(
+func (s *Service) resolveByEditing(
 	ctx context.Context, f meta.Folder, e *folder.Engine, r api.ResolveRequest, cmd meta.ResolveCmd,
 ) (res api.ResolveResult, err error) {
 	if err := s.saveEdits(ctx, f, e); err != nil {
@@ -49,7 +50,7 @@ func (s *ConflictService) resolveByEditing(
 		return res, err
 	}
 
-	v, err := s.history.queuedView(f.ID)
+	v, err := s.views.Queued(f.ID)
 	if err != nil {
 		return res, err
 	}
@@ -62,17 +63,17 @@ func (s *ConflictService) resolveByEditing(
 	if err != nil {
 		return res, err
 	}
-	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: publicNumber(v, f.ID, head.Revision)}
+	res = api.ResolveResult{Conflict: s.describe(f.Name, x), Revision: revisions.PublicNumber(v, f.ID, head.Revision)}
 	res.OnDisk = true
 	res.Local = api.IsQueued(res.Revision)
 	if cmd.Keep == meta.KeepBoth {
-		res.KeptAs = displayPath(plan.moveTo)
+		res.KeptAs = api.DisplayPath(plan.moveTo)
 	}
 	return res, nil
 }
 
 // saveEdits queues the local changes. A guest that reaches the owner also waits for their commit.
-func (s *ConflictService) saveEdits(ctx context.Context, f meta.Folder, e *folder.Engine) error {
+func (s *Service) saveEdits(ctx context.Context, f meta.Folder, e *folder.Engine) error {
 	if err := e.Capture(ctx); err != nil {
 		return err
 	}
@@ -125,8 +126,8 @@ func (p *editPlan) removeChildren(t *history.Tree, at id.Path, dir entry.ID) {
 }
 
 // planEdits translates cmd into changes to the files as they are after the queued saves.
-func (s *ConflictService) planEdits(f meta.Folder, r api.ResolveRequest, cmd meta.ResolveCmd) (*editPlan, error) {
-	v, err := s.history.queuedView(f.ID)
+func (s *Service) planEdits(f meta.Folder, r api.ResolveRequest, cmd meta.ResolveCmd) (*editPlan, error) {
+	v, err := s.views.Queued(f.ID)
 	if err != nil {
 		return nil, err
 	}

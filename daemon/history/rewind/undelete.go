@@ -1,4 +1,4 @@
-package history
+package rewind
 
 import (
 	"cmp"
@@ -14,6 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/history/saves"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -30,51 +32,20 @@ const (
 	maxUndeletePaths = 10_000
 )
 
-// deletion is a deleted path that can be recovered.
-type deletion struct {
-	last   meta.Version // the last retained version
-	until  id.Revision  // the newest retained revision that has it
-	commit meta.Commit
-
-	discarded bool // the user deleted it by resolving a conflict
-}
-
-// deletionOf reports whether x is the tombstone of a path that can be recovered. Renamed and
-// forgotten paths also leave tombstones, but their files still exist.
-func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool, err error) {
-	if x.Revision == 0 || x.Entry.Kind != entry.Absent || x.To != "" || x.Lost.Kind != entry.Absent {
-		return d, false, nil
-	}
-	c, _, err := v.Commit(f, x.Revision)
-	if err != nil {
-		return d, false, err
-	}
-	if c.Origin == meta.OriginForget {
-		return d, false, nil
-	}
-	d.commit = c
-	d.discarded = c.Origin == meta.OriginResolve
-	if d.until, err = retainedBefore(v, f, x.Revision); err != nil {
-		return d, false, err
-	}
-	d.last, _, err = v.At(f, x.Path, d.until)
-	return d, d.last.Entry.Kind != entry.Absent, err
-}
-
 // Undelete recovers the last retained version of the deleted paths at or below the target. With
 // r.DryRun it emits them instead, parents first.
 //
 // It skips paths that exist on this node's disk, and the state machine skips those that exist when
 // the command is applied. It may create several revisions, which remain if a later one fails.
 func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func(api.RollbackChange) error) (api.UndeleteResult, error) {
-	f, e, p, err := s.folders.Resolve(r.Target)
+	f, e, p, err := s.resolveTarget(r.Target)
 	if err != nil {
 		return api.UndeleteResult{}, err
 	}
 	plan := undeletePlan{req: r, folder: f.ID, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
 	plan.res = api.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
 	plan.res.Path, plan.res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.of(f, e)
+	by, err := s.authors.Of(f, e)
 	if err != nil {
 		return plan.res, err
 	}
@@ -82,7 +53,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	if !r.DryRun {
 		if offline, err = s.saveChanges(ctx, by, e); err != nil {
 			err = s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
-			return plan.res, namePausedFolder(err, f.Name)
+			return plan.res, author.NamePausedFolder(err, f.Name)
 		}
 	}
 	if e != nil {
@@ -103,13 +74,13 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	plan.saves = saves.NewFinder(v, f.ID, v.Entries(f.ID))
 	plan.limits = s.guestLimits(v, f.ID, e)
 	plan.head = head.Revision
-	plan.res.Previous = publicNumber(v, f.ID, head.Revision)
+	plan.res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
 	self, _, err := v.At(f.ID, p, head.Revision)
 	if err != nil {
 		return plan.res, err
 	}
 	if p != "" && self.Revision == 0 {
-		return plan.res, s.notExistError(v, f, p, head.Revision)
+		return plan.res, s.resolver.NotExistError(v, f, p, head.Revision)
 	}
 	if err := plan.add(self); err != nil {
 		return plan.res, err
@@ -127,7 +98,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		plan.res.Skipped, plan.res.Notice = plan.limits.report()
 	}
 	if self.To != "" && len(plan.paths) == 0 {
-		return plan.res, s.notExistError(v, f, p, head.Revision)
+		return plan.res, s.resolver.NotExistError(v, f, p, head.Revision)
 	}
 	if err := plan.checkTarget(self); err != nil {
 		return plan.res, err
@@ -143,10 +114,10 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		return plan.res, err
 	}
 	for _, d := range plan.paths {
-		if d.last.Entry.Kind != entry.File {
+		if d.Last.Entry.Kind != entry.File {
 			continue
 		}
-		if err := s.checker.CheckRestorable(ctx, v, f, d.last.Path, d.until, head.Revision); err != nil {
+		if err := s.checker.CheckRestorable(ctx, v, f, d.Last.Path, d.Until, head.Revision); err != nil {
 			return plan.res, err
 		}
 	}
@@ -156,7 +127,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	return s.commitUndelete(ctx, by, &plan)
 }
 
-func (s *Service) commitUndelete(ctx context.Context, by author, plan *undeletePlan) (api.UndeleteResult, error) {
+func (s *Service) commitUndelete(ctx context.Context, by author.Author, plan *undeletePlan) (api.UndeleteResult, error) {
 	const op = "undelete"
 	res := plan.res
 	res.Changes = 0
@@ -176,23 +147,23 @@ func (s *Service) commitUndelete(ctx context.Context, by author, plan *undeleteP
 		res.Revision = max(res.Revision, uint64(c.Revision))
 		res.Changes = res.Changes + c.Changes
 	}
-	res.OnDisk = res.Revision != 0 && by.waitOnDisk(ctx, id.Revision(res.Revision))
+	res.OnDisk = res.Revision != 0 && by.WaitOnDisk(ctx, id.Revision(res.Revision))
 	return res, nil
 }
 
 // undeleteCommands sorts paths and groups them into few commands, of which it sets only Target and
 // Undelete. Each version is visible in an interval of revisions, so this is greedy interval stabbing.
-func undeleteCommands(paths []deletion) (cmds []meta.RollbackCmd) {
-	slices.SortStableFunc(paths, func(a, b deletion) int { return cmp.Compare(a.until, b.until) })
+func undeleteCommands(paths []revisions.Deletion) (cmds []meta.RollbackCmd) {
+	slices.SortStableFunc(paths, func(a, b revisions.Deletion) int { return cmp.Compare(a.Until, b.Until) })
 	var cmd *meta.RollbackCmd
 	size := 0
 	for _, d := range paths {
-		if cmd == nil || d.last.Revision > cmd.Target || size >= maxUndeleteBytes || len(cmd.Undelete) == maxUndeletePaths {
-			cmds = append(cmds, meta.RollbackCmd{Target: d.until})
+		if cmd == nil || d.Last.Revision > cmd.Target || size >= maxUndeleteBytes || len(cmd.Undelete) == maxUndeletePaths {
+			cmds = append(cmds, meta.RollbackCmd{Target: d.Until})
 			cmd, size = &cmds[len(cmds)-1], 0
 		}
-		cmd.Undelete = append(cmd.Undelete, d.last.Path)
-		size += len(d.last.Path)
+		cmd.Undelete = append(cmd.Undelete, d.Last.Path)
+		size += len(d.Last.Path)
 	}
 	return cmds
 }
@@ -210,7 +181,7 @@ type undeletePlan struct {
 	limits *guestLimits // nil except on a guest
 
 	dirs  map[id.Path]*plannedDir
-	paths []deletion
+	paths []revisions.Deletion
 	res   api.UndeleteResult
 
 	offline bool
@@ -228,7 +199,7 @@ type plannedDir struct {
 
 // add considers the newest version of a path. Parents must be added before their children.
 func (u *undeletePlan) add(x meta.Version) error {
-	d, ok, err := deletionOf(u.view, u.folder, x)
+	d, ok, err := revisions.DeletionOf(u.view, u.folder, x)
 	if err != nil {
 		return err
 	}
@@ -236,24 +207,24 @@ func (u *undeletePlan) add(x meta.Version) error {
 		return nil
 	}
 	isAskedFor := x.Path == u.target || u.req.All
-	isTemporary := !isAskedFor && u.saves.WasTemporary(d.last, x.Revision)
+	isTemporary := !isAskedFor && u.saves.WasTemporary(d.Last, x.Revision)
 	if err := u.saves.Err(); err != nil {
 		return err
 	}
 	if isTemporary {
 		return nil
 	}
-	if d.last.Purged {
+	if d.Last.Purged {
 		u.res.Purged++
 		if x.Path == u.target {
-			return purgedError(u.res.Folder, d.last)
+			return revisions.PurgedError(u.res.Folder, d.Last)
 		}
 		return nil
 	}
 	if x.Path == u.target {
-		u.targetDiscarded = d.discarded
+		u.targetDiscarded = d.Discarded
 	}
-	if d.discarded && !u.targetDiscarded && !u.req.All {
+	if d.Discarded && !u.targetDiscarded && !u.req.All {
 		return nil
 	}
 	parent, err := u.dir(x.Path.Dir())
@@ -264,15 +235,15 @@ func (u *undeletePlan) add(x meta.Version) error {
 	if since.IsZero() && !u.req.All {
 		since = parent.since
 	}
-	if d.commit.SavedAt().Before(since) {
+	if d.Commit.SavedAt().Before(since) {
 		u.res.Older++
 		return nil
 	}
-	if u.limits != nil && u.limits.forbidsRestoring(x.Path, d.last.Entry, d.until) {
+	if u.limits != nil && u.limits.forbidsRestoring(x.Path, d.Last.Entry, d.Until) {
 		u.limits.left[x.Path] = true
 		return nil
 	}
-	isDir := d.last.Entry.Kind == entry.Dir
+	isDir := d.Last.Entry.Kind == entry.Dir
 	var local fs.FileInfo
 	if !parent.occupied {
 		if local, err = u.stat(x.Path); err != nil {
@@ -287,10 +258,10 @@ func (u *undeletePlan) add(x meta.Version) error {
 	}
 	u.paths = append(u.paths, d)
 	if isDir {
-		return u.createDir(x.Path, d.until)
+		return u.createDir(x.Path, d.Until)
 	}
 	u.dirs[x.Path] = &plannedDir{occupied: true} // it may once have been a directory
-	return u.create(x.Path, d.last.Entry, d.until)
+	return u.create(x.Path, d.Last.Entry, d.Until)
 }
 
 // dir returns the state of p as a parent.
@@ -380,7 +351,7 @@ func (u *undeletePlan) stat(p id.Path) (info fs.FileInfo, err error) {
 // checkTarget returns an error if the plan cannot recover the path that the user named, whose newest
 // version is x. An existing directory with nothing to recover is not an error.
 func (u *undeletePlan) checkTarget(x meta.Version) error {
-	name := u.res.Folder + ":" + displayPath(u.target)
+	name := u.res.Folder + ":" + api.DisplayPath(u.target)
 	if x.Entry.Kind != entry.Absent {
 		local, err := u.stat(u.target)
 		switch {

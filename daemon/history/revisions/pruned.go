@@ -1,4 +1,4 @@
-package history
+package revisions
 
 import (
 	"fmt"
@@ -11,38 +11,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// PruneState describes how far a folder has been pruned. It is comparable and changes whenever
-// a version is deleted.
-type PruneState struct {
-	Revisions uint64        // number of pruned revisions
-	next      meta.Position // sweep position, or zero if nothing is left to sweep
-}
-
-// PruneStateOf returns the prune state of folder f.
-func PruneStateOf(v *meta.View, f id.Folder) (PruneState, error) {
-	dropped, err := v.PrunedRanges(f)
-	if err != nil {
-		return PruneState{}, err
-	}
-	next, _, err := v.Unswept(f, 1)
-	return PruneState{CountRevisions(dropped), next}, err
-}
-
-// SweepPending reports whether versions of pruned revisions remain to be deleted.
-func (t PruneState) SweepPending() bool { return t.next != meta.Position{} }
-
-// CountRevisions returns the total length of the ranges.
-func CountRevisions(list []meta.RevisionRange) (n uint64) {
-	for _, x := range list {
-		n += uint64(x.Last - x.First + 1)
-	}
-	return n
-}
-
 // substitute returns a retained revision to use in place of a pruned one, and a notice for the
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
-func (s *reader) substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
+func substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, pruned id.Revision) (id.Revision, string, error) {
 	_, before, after, err := v.Retained(f.ID, pruned)
 	if err != nil {
 		return 0, "", err
@@ -52,7 +24,7 @@ func (s *reader) substitute(v *meta.View, f meta.Folder, p id.Path, r api.Rev, p
 		return 0, "", err
 	}
 	if same != 0 {
-		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", pruned, f.Name, same, displayPath(p)), nil
+		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", pruned, f.Name, same, api.DisplayPath(p)), nil
 	}
 	if r.Kind == api.RevTime && before != 0 {
 		c, _, err := v.Commit(f.ID, before)
@@ -94,8 +66,8 @@ func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revis
 	return after, nil
 }
 
-// retainedBefore returns the newest retained revision before r, or 0.
-func retainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, error) {
+// RetainedBefore returns the newest retained revision before r, or 0.
+func RetainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, error) {
 	if r <= 1 {
 		return 0, nil
 	}
@@ -103,9 +75,9 @@ func retainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, erro
 	return retained, err
 }
 
-// previousVersion returns the version of p at the newest retained revision before r.
-func previousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
-	retained, err := retainedBefore(v, f, r)
+// PreviousVersion returns the version of p at the newest retained revision before r.
+func PreviousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
+	retained, err := RetainedBefore(v, f, r)
 	if err != nil {
 		return meta.Version{}, err
 	}

@@ -1,4 +1,4 @@
-package history
+package rewind
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -249,7 +250,7 @@ func (p *undoPlan) describe() []api.RollbackChange {
 			path = p.pathAfter(s.id)
 			shown = s.value
 		}
-		c := api.RollbackChange{Action: action(s.now, s.value, from), Kind: shown.Kind.String(), Size: shown.Size}
+		c := api.RollbackChange{Action: revisions.Action(s.now, s.value, from), Kind: shown.Kind.String(), Size: shown.Size}
 		c.Path, c.PathB64 = api.EncodePath(string(path))
 		c.From, c.FromB64 = api.EncodePath(string(from))
 		list = append(list, c)

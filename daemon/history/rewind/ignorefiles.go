@@ -1,4 +1,4 @@
-package history
+package rewind
 
 import (
 	"github.com/lockstep-sync/lockstep/daemon/api"

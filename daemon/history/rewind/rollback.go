@@ -1,4 +1,4 @@
-package history
+package rewind
 
 import (
 	"context"
@@ -7,8 +7,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -18,26 +19,26 @@ import (
 // emits the changes instead. Without a quorum, it edits the local files.
 func (s *Service) Rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 	res, err := s.rollback(ctx, r, emit)
-	return res, s.pointToCheckpoints(err)
+	return res, revisions.PointToCheckpoints(err, s.hasCheckpoints)
 }
 
 func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func(api.RollbackChange) error) (api.RollbackResult, error) {
 	var res api.RollbackResult
-	f, e, p, err := s.folders.Resolve(r.Target)
+	f, e, p, err := s.resolveTarget(r.Target)
 	if err != nil {
 		return res, err
 	}
 	res.Folder = f.Name
 	res.DryRun = r.DryRun
 	res.Path, res.PathB64 = api.EncodePath(string(p))
-	by, err := s.authors.of(f, e)
+	by, err := s.authors.Of(f, e)
 	if err != nil {
 		return res, err
 	}
 	offline := false
 	if !r.DryRun {
 		if offline, err = s.prepareRollback(ctx, by, e, r); err != nil {
-			return res, namePausedFolder(err, f.Name)
+			return res, author.NamePausedFolder(err, f.Name)
 		}
 	}
 	v, err := s.planningView(f.ID, r.Rev, r.DryRun, offline)
@@ -45,7 +46,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, err
 	}
 	defer v.Close()
-	c, err := s.resolve(v, f, p, r.Rev)
+	c, err := s.resolver.Resolve(v, f, p, r.Rev)
 	if err != nil {
 		return res, err
 	}
@@ -53,16 +54,16 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	res.Target = publicNumber(v, f.ID, c.Revision)
-	res.Previous = publicNumber(v, f.ID, head.Revision)
-	res.Notice = c.notice
-	if err := checkKnown(v, f, p); err != nil {
+	res.Target = revisions.PublicNumber(v, f.ID, c.Revision)
+	res.Previous = revisions.PublicNumber(v, f.ID, head.Revision)
+	res.Notice = c.Notice
+	if err := revisions.CheckKnown(v, f, p); err != nil {
 		return res, err
 	}
 	if err := checkSeen(v, f, p, r.IfUnchangedSince, head.Revision); err != nil {
 		return res, err
 	}
-	source, err := rollbackSource(v, f, c.path, c.Revision, head.Revision)
+	source, err := rollbackSource(v, f, c.Path, c.Revision, head.Revision)
 	if err != nil {
 		return res, err
 	}
@@ -71,7 +72,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		return res, err
 	}
 	res.Purged = purged
-	res.Notice = s.notePurged(res.Notice, purged)
+	res.Notice = revisions.NotePurged(res.Notice, purged, s.hasCheckpoints)
 	changes := func(fn func(folder.Edit) error) error {
 		return rollbackEdits(v, f.ID, p, source, c.Revision, head.Revision, fn)
 	}
@@ -81,16 +82,16 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		}
 		skipped, notice := limits.report()
 		res.Skipped = skipped
-		res.Notice = joinNotices(res.Notice, notice)
+		res.Notice = revisions.JoinNotices(res.Notice, notice)
 	}
 	// No command copies from another path.
-	copiesLocally := c.path != p && e != nil && e.SendsEdits() && !r.DryRun
+	copiesLocally := c.Path != p && e != nil && e.SendsEdits() && !r.DryRun
 	if offline || copiesLocally {
 		err := s.rollBackLocally(ctx, e, f, changes, &res)
 		return res, err
 	}
-	if c.path != p && !r.DryRun {
-		return res, reason.Errorf(reason.RollbackNotSent, "%s", c.notice)
+	if c.Path != p && !r.DryRun {
+		return res, reason.Errorf(reason.RollbackNotSent, "%s", c.Notice)
 	}
 	if err := s.checker.CheckRestorable(ctx, v, f, source, c.Revision, head.Revision); err != nil {
 		return res, err
@@ -110,7 +111,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	// Other revisions may have been committed since head was read. An undo must keep them.
 	res.Previous = uint64(commit.Revision - 1)
 	res.Revision = uint64(commit.Revision)
-	after := s.machine.View()
+	after := s.views.Committed()
 	defer after.Close()
 	// Count paths, as the dry run does, rather than entries.
 	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(was, now meta.Version) error {
@@ -121,17 +122,17 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 	if err != nil {
 		return res, err
 	}
-	x, err := lastChange(after, f.ID, p, head.Revision, commit.Revision-1)
+	x, err := revisions.LastChange(after, f.ID, p, head.Revision, commit.Revision-1)
 	if x.Revision != 0 {
-		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", displayPath(x.Path), x.Revision, res.Target)
+		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", api.DisplayPath(x.Path), x.Revision, res.Target)
 	}
-	res.OnDisk = by.waitOnDisk(ctx, commit.Revision)
+	res.OnDisk = by.WaitOnDisk(ctx, commit.Revision)
 	return res, err
 }
 
 // prepareRollback calls saveChanges. If r.Seen is set, it also catches up with the leader, so that
 // checkSeen has the current head.
-func (s *Service) prepareRollback(ctx context.Context, by author, e *folder.Engine, r api.RollbackRequest) (offline bool, err error) {
+func (s *Service) prepareRollback(ctx context.Context, by author.Author, e *folder.Engine, r api.RollbackRequest) (offline bool, err error) {
 	if offline, err = s.saveChanges(ctx, by, e); err != nil {
 		return false, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
 	}
@@ -164,7 +165,7 @@ func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.
 	res.Changes = uint64(len(edits))
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
 	if e.HeldDeletes() > 0 {
-		res.Notice = joinNotices(res.Notice, api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name}))
+		res.Notice = revisions.JoinNotices(res.Notice, api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name}))
 	}
 	return err
 }
@@ -191,8 +192,8 @@ func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revi
 		return p, nil
 	}
 	if now.Entry.Kind == entry.Dir {
-		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s", displayPath(p), displayPath(old), label(v, f.ID, target)).
-			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, displayPath(old), label(v, f.ID, target)))
+		return p, reason.Errorf(reason.RollbackRenamed, "the directory %s was named %s at revision %s", api.DisplayPath(p), api.DisplayPath(old), revisions.Label(v, f.ID, target)).
+			WithDetail(fmt.Sprintf("%s:%s@%s", f.Name, api.DisplayPath(old), revisions.Label(v, f.ID, target)))
 	}
 	return old, nil
 }
@@ -204,15 +205,15 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 		return nil
 	}
 	if api.IsQueued(number) {
-		i := slices.IndexFunc(v.Queued(f.ID), func(c meta.Commit) bool { return saveID(c) == number })
+		i := slices.IndexFunc(v.Queued(f.ID), func(c meta.Commit) bool { return revisions.SaveID(c) == number })
 		if i < 0 { // Other nodes' changes may now precede it.
 			return reason.Errorf(reason.RollbackPreviewStale, "queued saves have been committed since your preview")
 		}
 		seen = v.Queued(f.ID)[i].Revision
-	} else if seen > committedUpTo(v, f.ID, head) {
+	} else if seen > revisions.CommittedUpTo(v, f.ID, head) {
 		return reason.Errorf(reason.RollbackPreviewStale, "folder %q has no revision %d", f.Name, seen)
 	}
-	x, err := lastChange(v, f.ID, p, seen, head)
+	x, err := revisions.LastChange(v, f.ID, p, seen, head)
 	if err != nil {
 		return err
 	}
@@ -220,29 +221,12 @@ func checkSeen(v *meta.View, f meta.Folder, p id.Path, number uint64, head id.Re
 		return nil
 	}
 	return reason.Errorf(reason.RollbackPreviewStale, "%s changed in revision %s, after your preview at revision %s",
-		displayPath(x.Path), label(v, f.ID, x.Revision), label(v, f.ID, seen))
-}
-
-// lastChange returns a newest version within p from the revisions in (after, last], or the zero
-// Version if there is none.
-func lastChange(v *meta.View, f id.Folder, p id.Path, after, last id.Revision) (found meta.Version, err error) {
-	err = v.Versions(f, p, last, after+1, func(x meta.Version) error {
-		found = x
-		return errStop
-	})
-	return found, ignoreStop(err)
-}
-
-// flush commits the folder's local changes.
-func flush(ctx context.Context, by author) error {
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-	defer cancel()
-	return by.Flush(ctx)
+		api.DisplayPath(x.Path), revisions.Label(v, f.ID, x.Revision), revisions.Label(v, f.ID, seen))
 }
 
 // submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
 // describe the request in errors.
-func (s *Service) submitRollback(ctx context.Context, by author, op string, t api.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
+func (s *Service) submitRollback(ctx context.Context, by author.Author, op string, t api.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
 	out, err := s.submit(ctx, by, op, cmd)
 	if err != nil {
 		return meta.Commit{}, err
@@ -250,7 +234,7 @@ func (s *Service) submitRollback(ctx context.Context, by author, op string, t ap
 	if out.Kind == meta.Refused {
 		return meta.Commit{}, fmt.Errorf("%s %s: %s", op, t, out.Reason)
 	}
-	v := s.machine.View()
+	v := s.views.Committed()
 	defer v.Close()
 	commit, _, err := v.Commit(cmd.Folder, out.Revision)
 	return commit, err
@@ -263,7 +247,7 @@ func previewRollback(ctx context.Context, changes editList, res *api.RollbackRes
 		path, prev, cur := x.Path, x.Old, x.New
 		res.Changes++
 		warnIfRulesChange(&res.Warning, path, prev, cur)
-		c := api.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
+		c := api.RollbackChange{Action: revisions.Action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
 		if cur.Kind == entry.Absent {
 			c.Kind = prev.Kind.String()
 			c.Size = prev.Size
@@ -291,7 +275,7 @@ func rollbackEdits(v *meta.View, f id.Folder, p, source id.Path, target, head id
 		if err != nil {
 			return err
 		}
-		then.Entry = entryAt(then, target)
+		then.Entry = revisions.EntryAt(then, target)
 		if now.Entry.Equivalent(then.Entry) {
 			return nil
 		}
@@ -346,9 +330,27 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 				return err
 			}
 		default:
-			return reason.Errorf(reason.RollbackParentChanged, "roll back %s: %s is now a %s", displayPath(p), displayPath(p[:i]), now.Entry.Kind).
-				WithPath(displayPath(p[:i]))
+			return reason.Errorf(reason.RollbackParentChanged, "roll back %s: %s is now a %s", api.DisplayPath(p), api.DisplayPath(p[:i]), now.Entry.Kind).
+				WithPath(api.DisplayPath(p[:i]))
 		}
 	}
 	return nil
+}
+
+// countPurged counts the purged files that a rollback of p skips. It fails if p itself is one.
+func countPurged(v *meta.View, f meta.Folder, p id.Path, target, head id.Revision) (files int, err error) {
+	if f.Purges == 0 {
+		return 0, nil
+	}
+	err = v.Compare(f.ID, p, target, head, func(then, _ meta.Version) error {
+		if !then.Purged {
+			return nil
+		}
+		files++
+		if then.Path == p {
+			return revisions.PurgedError(f.Name, then)
+		}
+		return nil
+	})
+	return files, err
 }

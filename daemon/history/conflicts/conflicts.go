@@ -1,4 +1,8 @@
-package history
+// Package conflicts lists, shows and resolves the conflicts that the state machine has recorded.
+//
+// A resolution is a command based on the revision at which the user saw the conflict, so it cannot overwrite
+// what another machine has changed since. A guest, or a member without a quorum, edits the local files instead.
+package conflicts
 
 import (
 	"cmp"
@@ -13,56 +17,60 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/home"
-	"github.com/lockstep-sync/lockstep/daemon/manager"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// ConflictOptions holds the dependencies of a ConflictService.
-type ConflictOptions struct {
-	Home    home.Dir
-	Machine *meta.Machine
-	Chunks  *chunks.Store
-	Members *cluster.Members
-	Folders *manager.Manager
-	Quorum  Quorum
-	// Proposer takes the resolutions in folders that this node does not sync.
-	Proposer *propose.Proposer
-	// History supplies the history with the queued saves.
-	History *Service
+// Folders is the part of *manager.Manager that this package uses.
+type Folders interface {
+	ByName(name string) (meta.Folder, error)
+	// Engine returns nil unless this node syncs the folder.
+	Engine(f id.Folder) *folder.Engine
 }
 
-// ConflictService lists, shows and resolves conflicts. It is safe for concurrent use.
-type ConflictService struct {
+// Options holds the dependencies of a Service.
+type Options struct {
+	// Home takes a replacement file while it is being received.
+	Home    home.Dir
+	Views   *revisions.Views
+	Chunks  *chunks.Store
+	Members *cluster.Members
+	Folders Folders
+	Authors author.Source
+	Quorum  author.Quorum
+}
+
+// Service lists, shows and resolves conflicts. It is safe for concurrent use.
+type Service struct {
 	self    id.Node
 	home    home.Dir
-	machine *meta.Machine
+	views   *revisions.Views
 	chunks  *chunks.Store
 	members *cluster.Members
-	folders *manager.Manager
-	quorum  Quorum
-	authors authors
-	history *Service
+	folders Folders
+	quorum  author.Quorum
+	authors author.Source
 
 	lastShown shownRevisions
 }
 
-// NewConflictService returns a ConflictService.
-func NewConflictService(o ConflictOptions) *ConflictService {
-	return &ConflictService{
+// New returns a Service.
+func New(o Options) *Service {
+	return &Service{
 		self:    o.Members.Self(),
 		home:    o.Home,
-		machine: o.Machine,
+		views:   o.Views,
 		chunks:  o.Chunks,
 		members: o.Members,
 		folders: o.Folders,
 		quorum:  o.Quorum,
-		history: o.History,
-		authors: authors{proposer: o.Proposer, chunks: o.Chunks, quorum: o.Quorum},
+		authors: o.Authors,
 	}
 }
 
@@ -97,10 +105,10 @@ func (l *shownRevisions) get(k conflictKey) uint64 {
 	return l.at[k]
 }
 
-// Conflicts emits each folder's open conflicts, newest first. With r.All it includes closed
+// List emits each folder's open conflicts, newest first. With r.All it includes closed
 // ones.
-func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest, emit func(api.Conflict) error) error {
-	v := s.machine.View()
+func (s *Service) List(ctx context.Context, r api.ConflictsRequest, emit func(api.Conflict) error) error {
+	v := s.views.Committed()
 	defer v.Close()
 	recs, err := v.Folders()
 	if err != nil {
@@ -130,7 +138,7 @@ func (s *ConflictService) Conflicts(ctx context.Context, r api.ConflictsRequest,
 
 // list returns the folder's conflicts in the view committed, oldest first. Those that queued saves resolve
 // count as closed.
-func (s *ConflictService) list(
+func (s *Service) list(
 	ctx context.Context, committed *meta.View, f id.Folder, withClosed bool,
 ) (all []meta.Conflict, err error) {
 	err = committed.Conflicts(f, func(x meta.Conflict) error {
@@ -156,21 +164,21 @@ func (s *ConflictService) list(
 }
 
 // CountOpen returns how many of a folder's open conflicts in v no queued save resolves.
-func (s *ConflictService) CountOpen(ctx context.Context, v *meta.View, f id.Folder) (int, error) {
+func (s *Service) CountOpen(ctx context.Context, v *meta.View, f id.Folder) (int, error) {
 	open, err := s.list(ctx, v, f, false)
 	return len(open), err
 }
 
 // view returns the history, with the folder's queued saves if there is no leader to commit them. The caller
 // must close it.
-func (s *ConflictService) view(f id.Folder) (*meta.View, error) {
+func (s *Service) view(f id.Folder) (*meta.View, error) {
 	if s.quorum.Leader().IsZero() {
-		return s.history.view(api.Rev{}, f)
+		return s.views.For(api.Rev{}, f)
 	}
-	return s.machine.View(), nil
+	return s.views.Committed(), nil
 }
 
-func (s *ConflictService) describe(folder string, c meta.Conflict) api.Conflict {
+func (s *Service) describe(folder string, c meta.Conflict) api.Conflict {
 	out := api.Conflict{
 		ID: fmt.Sprintf("%s#%d", folder, c.Number), Folder: folder,
 		BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser),
@@ -186,8 +194,8 @@ func (s *ConflictService) describe(folder string, c meta.Conflict) api.Conflict 
 }
 
 // find returns a committed conflict. One that only queued saves would cause has no lasting number.
-func (s *ConflictService) find(r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
-	v := s.machine.View()
+func (s *Service) find(r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+	v := s.views.Committed()
 	defer v.Close()
 	f, err := s.folders.ByName(r.Folder)
 	if err != nil {
@@ -200,9 +208,9 @@ func (s *ConflictService) find(r api.ConflictRequest) (meta.Folder, meta.Conflic
 	return f, x, err
 }
 
-// ConflictShow returns a conflict with its base, current and other versions, and remembers the
+// Show returns a conflict with its base, current and other versions, and remembers the
 // revision at which the user saw them.
-func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest) (d api.ConflictDetail, err error) {
+func (s *Service) Show(_ context.Context, r api.ConflictRequest) (d api.ConflictDetail, err error) {
 	f, _, err := s.find(r)
 	if err != nil {
 		return d, err
@@ -225,10 +233,10 @@ func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest)
 		return d, err
 	}
 	// A committed revision stays valid when the quorum returns, so a queued one is used only if a side needs it.
-	shown := max(committedUpTo(v, f.ID, head.Revision), sides.Current.Revision, sides.Other.Revision)
+	shown := max(revisions.CommittedUpTo(v, f.ID, head.Revision), sides.Current.Revision, sides.Other.Revision)
 	d = api.ConflictDetail{Conflict: s.describe(f.Name, x)}
-	d.Revision = publicNumber(v, f.ID, shown)
-	d.Resolved = publicNumber(v, f.ID, x.ResolvedAt)
+	d.Revision = revisions.PublicNumber(v, f.ID, shown)
+	d.Resolved = revisions.PublicNumber(v, f.ID, x.ResolvedAt)
 	d.ThisMachine = s.members.Name(s.self)
 	for to, y := range map[**api.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
@@ -239,7 +247,7 @@ func (s *ConflictService) ConflictShow(_ context.Context, r api.ConflictRequest)
 	return d, nil
 }
 
-func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.ConflictSide, error) {
+func (s *Service) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*api.ConflictSide, error) {
 	if y.Entry.Kind == entry.Absent {
 		return nil, nil
 	}
@@ -248,7 +256,7 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 		return nil, err
 	}
 	out := &api.ConflictSide{
-		Revision: publicNumber(v, f, y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node),
+		Revision: revisions.PublicNumber(v, f, y.Revision), Time: c.Time, Node: s.members.NameInHistory(c.Node),
 		Kind: y.Entry.Kind.String(), Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
 	out.Path, out.PathB64 = api.EncodePath(string(y.Path))
@@ -268,10 +276,10 @@ var keepChoices = map[string]meta.Keep{
 	api.KeepBoth: meta.KeepBoth, api.KeepWith: meta.KeepWith,
 }
 
-// ConflictResolve commits the user's resolution of an open conflict. If r.With is set, with
+// Resolve commits the user's resolution of an open conflict. If r.With is set, with
 // supplies the replacement content. It fails if another node has changed the file since the
 // conflict was shown. Without a quorum, it edits the local files.
-func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
+func (s *Service) Resolve(ctx context.Context, r api.ResolveRequest, with io.Reader) (res api.ResolveResult, err error) {
 	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
 		return res, reason.Errorf(reason.InvalidRequest, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
@@ -281,7 +289,7 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 		return res, err
 	}
 	e := s.folders.Engine(f.ID)
-	by, err := s.authors.of(f, e)
+	by, err := s.authors.Of(f, e)
 	if err != nil {
 		return res, err
 	}
@@ -294,10 +302,10 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 	}
 	if s.resolvesByEditing(ctx, f, e, x, keep) {
 		res, err = s.resolveByEditing(ctx, f, e, r, cmd)
-		return res, namePausedFolder(err, r.Folder)
+		return res, author.NamePausedFolder(err, r.Folder)
 	}
 	if err := s.prepare(ctx, by, r, &cmd); err != nil {
-		return res, namePausedFolder(err, r.Folder)
+		return res, author.NamePausedFolder(err, r.Folder)
 	}
 	op, requestCtx := "resolve "+r.ID(), ctx
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
@@ -309,32 +317,32 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r api.ResolveRequ
 	if out.Kind == meta.Refused {
 		return res, reason.Errorf(reason.ConflictNotResolvable, "%s: %s", op, out.Reason).WithDetail(r.ID())
 	}
-	v := s.machine.View()
+	v := s.views.Committed()
 	defer v.Close()
 	if x, _, err = v.Conflict(f.ID, x.Number); err != nil {
 		return res, err
 	}
 	return api.ResolveResult{
-		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision), OnDisk: by.waitOnDisk(requestCtx, out.Revision),
+		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision), OnDisk: by.WaitOnDisk(requestCtx, out.Revision),
 	}, nil
 }
 
 // findOpen returns the requested conflict, provided it is open.
-func (s *ConflictService) findOpen(r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+func (s *Service) findOpen(r api.ConflictRequest) (meta.Folder, meta.Conflict, error) {
 	f, x, err := s.find(r)
 	if err != nil {
 		return f, x, err
 	}
-	v := s.machine.View()
+	v := s.views.Committed()
 	defer v.Close()
 	return f, x, s.checkOpen(v, x, r)
 }
 
-func (s *ConflictService) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest) error {
+func (s *Service) checkOpen(v *meta.View, x meta.Conflict, r api.ConflictRequest) error {
 	switch x.State {
 	case meta.ConflictResolved:
 		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: already resolved by %s at revision %s: %s",
-			r.ID(), s.members.NameInHistory(x.ResolvedBy), label(v, x.Folder, x.ResolvedAt), x.Resolution).
+			r.ID(), s.members.NameInHistory(x.ResolvedBy), revisions.Label(v, x.Folder, x.ResolvedAt), x.Resolution).
 			WithDetail(r.ID())
 	case meta.ConflictAutomatic:
 		return reason.Errorf(reason.ConflictNotResolvable, "resolve %s: the conflict was resolved automatically", r.ID()).
@@ -344,7 +352,7 @@ func (s *ConflictService) checkOpen(v *meta.View, x meta.Conflict, r api.Conflic
 }
 
 // prepare commits local changes, and then calls setBase.
-func (s *ConflictService) prepare(ctx context.Context, by author, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
+func (s *Service) prepare(ctx context.Context, by author.Author, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
 	op := "resolve " + r.ID()
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -354,7 +362,7 @@ func (s *ConflictService) prepare(ctx context.Context, by author, r api.ResolveR
 	if err := by.Flush(ctx); err != nil {
 		return s.quorum.CommitError("commit local changes before resolving "+r.ID(), err, "nothing was resolved")
 	}
-	v := s.machine.View()
+	v := s.views.Committed()
 	defer v.Close()
 	x, _, err := v.Conflict(cmd.Folder, cmd.Conflict)
 	if err != nil {
@@ -364,7 +372,7 @@ func (s *ConflictService) prepare(ctx context.Context, by author, r api.ResolveR
 }
 
 // setBase sets the revision that cmd is based on. A replacement file inherits the mode of the file it replaces.
-func (s *ConflictService) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
+func (s *Service) setBase(v *meta.View, x meta.Conflict, r api.ResolveRequest, cmd *meta.ResolveCmd) error {
 	seen, err := v.Head(cmd.Folder)
 	if err != nil {
 		return err
@@ -398,13 +406,13 @@ func (s *ConflictService) setBase(v *meta.View, x meta.Conflict, r api.ResolveRe
 // was shown does not qualify, because changes that the user has not seen may now precede it.
 func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64) (id.Revision, error) {
 	if !api.IsQueued(n) {
-		if rev := id.Revision(n); committedUpTo(v, x.Folder, rev) == rev {
+		if rev := id.Revision(n); revisions.CommittedUpTo(v, x.Folder, rev) == rev {
 			return rev, nil
 		}
 		return 0, fmt.Errorf("resolve %s: there is no revision %d", r.ID(), n)
 	}
 	for _, c := range v.Queued(x.Folder) {
-		if saveID(c) == n {
+		if revisions.SaveID(c) == n {
 			return c.Revision, nil
 		}
 	}
@@ -415,7 +423,7 @@ func shownRevision(v *meta.View, x meta.Conflict, r api.ResolveRequest, n uint64
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
 // That is head if this node has since changed the file or its conflict copy. A change by
 // another node is an error, and with r.Strict, so is any change.
-func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
+func (s *Service) baseCommit(v *meta.View, x meta.Conflict, r api.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
 	c, ok, err := v.Commit(x.Folder, rev)
 	if err != nil {
 		return c, err
@@ -436,9 +444,8 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 			return c, err
 		}
 		if r.Strict || commit.Node != s.self {
-			text, _ := api.EncodePath(string(p))
 			return c, reason.Errorf(reason.ConflictChanged, "resolve %s: %s was changed by %s at revision %s, after you viewed the conflict",
-				r.ID(), text, s.members.NameInHistory(commit.Node), label(v, x.Folder, at.Revision)).
+				r.ID(), api.DisplayPath(p), s.members.NameInHistory(commit.Node), revisions.Label(v, x.Folder, at.Revision)).
 				WithDetail(r.ID())
 		}
 		c = head
@@ -448,7 +455,7 @@ func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r api.Resolv
 
 // storeReplacement durably stores a user-supplied file and returns its entry. The content is
 // streamed because the daemon may lack permission to read the client's files.
-func (s *ConflictService) storeReplacement(ctx context.Context, by author, w api.WithFile, r io.Reader) (out entry.Entry, err error) {
+func (s *Service) storeReplacement(ctx context.Context, by author.Author, w api.WithFile, r io.Reader) (out entry.Entry, err error) {
 	if w.Size < 0 {
 		return out, reason.Errorf(reason.InvalidRequest, "invalid file size %d", w.Size)
 	}

@@ -1,4 +1,4 @@
-package history
+package revisions
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 )
 
 // includeLateSaves advances c, the last commit up to t, to what was saved by t but committed later.
-func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) error {
+func (c *Resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) error {
 	last, err := v.NewestSaved(f, t)
 	if err != nil {
 		return err
@@ -20,7 +20,7 @@ func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 	if last <= c.Revision {
 		return nil
 	}
-	kind, err := lastKind(v, f, c.path)
+	kind, err := LastKind(v, f, c.Path)
 	if err != nil {
 		return err
 	}
@@ -31,14 +31,14 @@ func (c *resolved) includeLateSaves(v *meta.View, f id.Folder, t time.Time) erro
 }
 
 // advanceDir stops before the first change in the directory that was saved after t.
-func (c *resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
+func (c *Resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
 	stopped := false
 	for r := c.Revision + 1; r <= last; r++ {
 		next, _, err := v.Commit(f, r)
 		if err != nil {
 			return err
 		}
-		change, err := lastChange(v, f, c.path, r-1, r)
+		change, err := LastChange(v, f, c.Path, r-1, r)
 		if err != nil {
 			return err
 		}
@@ -47,14 +47,14 @@ func (c *resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 			return err
 		}
 		tooNew := next.SavedAt().After(t)
-		untouched := change.Revision == 0 && c.path != ""
+		untouched := change.Revision == 0 && c.Path != ""
 		switch {
 		case untouched && retained, untouched && tooNew:
 		case tooNew:
 			stopped = true
 		case stopped:
-			c.notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, from revision %s on; name a single file to get them",
-				label(v, f, c.Revision), label(v, f, r))
+			c.Notice = fmt.Sprintf("revision %s omits changes that were saved by that time but committed after newer ones, from revision %s on; name a single file to get them",
+				Label(v, f, c.Revision), Label(v, f, r))
 			return nil
 		default:
 			c.Commit = next
@@ -64,8 +64,8 @@ func (c *resolved) advanceDir(v *meta.View, f id.Folder, t time.Time, last id.Re
 }
 
 // advanceFile selects the file's last save up to t, on any node.
-func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
-	p := c.path
+func (c *Resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.Revision) error {
+	p := c.Path
 	current, _, err := v.At(f, p, c.Revision)
 	if err != nil {
 		return err
@@ -98,33 +98,33 @@ func (c *resolved) advanceFile(v *meta.View, f id.Folder, t time.Time, last id.R
 		case err != nil:
 			return err
 		case path == "" && !retained:
-			c.notice = "saves up to that time were pruned by the retention policy; using the last retained version"
+			c.Notice = "saves up to that time were pruned by the retention policy; using the last retained version"
 		case path == "", path != p && next.SavedAt().Before(best.SavedAt()):
 		case path == p && tooNew.Kind != entry.Absent && x.Entry.SameContent(tooNew): // Only its attributes are old enough.
 		default:
 			best = next
-			*c = resolved{Commit: next, path: path, notice: divertedNotice(p, path)}
+			*c = Resolved{Commit: next, Path: path, Notice: divertedNotice(p, path)}
 		}
 	}
 	return nil
 }
 
 // followSave adjusts c, which the user selected by the name that it had in the queue.
-func (c *resolved) followSave(v *meta.View) error {
-	path, err := findSave(v, c.path, c.Commit)
+func (c *Resolved) followSave(v *meta.View) error {
+	path, err := findSave(v, c.Path, c.Commit)
 	if err != nil {
 		return err
 	}
-	kind, err := lastKind(v, c.Folder, c.path)
+	kind, err := LastKind(v, c.Folder, c.Path)
 	if err != nil {
 		return err
 	}
 	if path != "" && kind != entry.Dir {
-		c.notice = divertedNotice(c.path, path)
-		c.path = path
+		c.Notice = divertedNotice(c.Path, path)
+		c.Path = path
 	}
-	if c.notice == "" && committedUpTo(v, c.Folder, c.Revision) == c.Revision {
-		c.notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first", api.FormatRevision(saveID(c.Commit)), c.Revision)
+	if c.Notice == "" && CommittedUpTo(v, c.Folder, c.Revision) == c.Revision {
+		c.Notice = fmt.Sprintf("%s is now revision %d, which includes anything that other machines committed first", api.FormatRevision(SaveID(c.Commit)), c.Revision)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func divertedNotice(p, actual id.Path) string {
 	if p == actual {
 		return ""
 	}
-	return fmt.Sprintf("that version of %s is in history as %s, because another machine changed or moved the file first", displayPath(p), displayPath(actual))
+	return fmt.Sprintf("that version of %s is in history as %s, because another machine changed or moved the file first", api.DisplayPath(p), api.DisplayPath(actual))
 }
 
 // findSave returns where c put what its author saved at p, or "" if it saved nothing there. That is
@@ -166,7 +166,7 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 		if err != nil {
 			return err
 		}
-		before, _, err := v.At(c.Folder, x.Path, committedUpTo(v, c.Folder, min(known, c.Revision-1)))
+		before, _, err := v.At(c.Folder, x.Path, CommittedUpTo(v, c.Folder, min(known, c.Revision-1)))
 		if err != nil {
 			return err
 		}
@@ -176,13 +176,4 @@ func findSave(v *meta.View, p id.Path, c meta.Commit) (found id.Path, err error)
 		return nil
 	})
 	return found, ignoreStop(err)
-}
-
-// entryAt returns the entry that reading x at revision r yields. The loser of a conflict that has
-// no conflict copy is readable only at its own revision.
-func entryAt(x meta.Version, r id.Revision) entry.Entry {
-	if x.Lost.Kind != entry.Absent && x.Revision == r {
-		return x.Lost
-	}
-	return x.Entry
 }

@@ -1,11 +1,14 @@
-package history
+package rewind
 
 import (
 	"context"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/history/author"
+	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -13,22 +16,22 @@ import (
 // saveChanges commits the folder's local changes, so that history preserves what a rollback replaces.
 // Without a quorum, it only queues them and reports that the rollback must be a local edit. That takes an
 // engine, and e may be nil.
-func (s *Service) saveChanges(ctx context.Context, by author, e *folder.Engine) (offline bool, err error) {
+func (s *Service) saveChanges(ctx context.Context, by author.Author, e *folder.Engine) (offline bool, err error) {
 	if e != nil && e.SendsEdits() && s.quorum.Unreachable(ctx) {
 		return true, e.Capture(ctx)
 	}
-	return false, flush(ctx, by)
+	return false, author.Flush(ctx, by)
 }
 
 // planningView returns the history in which to plan a rollback or an undelete.
 func (s *Service) planningView(f id.Folder, r api.Rev, dryRun, offline bool) (*meta.View, error) {
 	switch {
 	case offline, dryRun && api.IsQueued(r.Number):
-		return s.queuedView(f)
+		return s.views.Queued(f)
 	case dryRun:
-		return s.view(api.Rev{}, f)
+		return s.views.For(api.Rev{}, f)
 	}
-	return s.machine.View(), nil
+	return s.views.Committed(), nil
 }
 
 // editLocally changes the files on this node, and returns the public number of the resulting head.
@@ -39,11 +42,25 @@ func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder
 	if err := e.Capture(ctx); err != nil {
 		return 0, err
 	}
-	v, err := s.queuedView(f)
+	v, err := s.views.Queued(f)
 	if err != nil {
 		return 0, err
 	}
 	defer v.Close()
 	head, err := v.Head(f)
-	return publicNumber(v, f, head.Revision), err
+	return revisions.PublicNumber(v, f, head.Revision), err
+}
+
+// submit proposes cmd and waits for its outcome, which may be a refusal. op describes it in errors.
+func (s *Service) submit(ctx context.Context, by author.Author, op string, cmd meta.Command) (meta.Outcome, error) {
+	ctx, cancel := s.quorum.CommitContext(ctx)
+	defer cancel()
+	if err := s.quorum.WaitLeader(ctx); err != nil {
+		return meta.Outcome{}, s.quorum.CommitError(op, err, "")
+	}
+	out, err := by.Submit(ctx, cmd)
+	if err != nil {
+		return meta.Outcome{}, s.quorum.CommitError(op, err, cluster.HintQueued)
+	}
+	return out, nil
 }

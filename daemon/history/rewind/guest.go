@@ -1,4 +1,4 @@
-package history
+package rewind
 
 import (
 	"io/fs"
@@ -179,7 +179,7 @@ func (g *guestLimits) report() (count uint64, notice string) {
 	var names []string
 	for p := range g.left {
 		if !g.left[p.Dir()] {
-			names = append(names, displayPath(p))
+			names = append(names, api.DisplayPath(p))
 		}
 	}
 	if len(names) == 0 {

@@ -1,0 +1,50 @@
+package revisions
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/api/reason"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// PurgedError reports that the content of x, in the folder with the given name, was purged.
+func PurgedError(folder string, x meta.Version) error {
+	return reason.Errorf(reason.ContentPurged, "the content of %s at revision %d was purged", api.DisplayPath(x.Path), x.Revision).
+		WithFolder(folder)
+}
+
+// NotePurged adds the number of skipped files to a notice, and that a checkpoint may still have them.
+func NotePurged(notice string, files int, hasCheckpoints func() bool) string {
+	if files == 0 {
+		return notice
+	}
+	notice = JoinNotices(notice, fmt.Sprintf("files skipped because their content was purged: %d", files))
+	if hasCheckpoints() {
+		notice = JoinNotices(notice, api.Message(reason.New(reason.CheckpointsExist)))
+	}
+	return notice
+}
+
+// PointToCheckpoints adds to err that a checkpoint may have what the current history lacks, if that is so.
+func PointToCheckpoints(err error, hasCheckpoints func() bool) error {
+	if MayBeErased(err) && hasCheckpoints() {
+		return reason.Errorf(reason.MayBeInCheckpoint, "%w", err)
+	}
+	return err
+}
+
+// MayBeErased reports whether err can result from a purge, a prune, or the removal of a tag or a folder.
+func MayBeErased(err error) bool {
+	failure, ok := errors.AsType[*reason.Error](err)
+	if !ok {
+		return false
+	}
+	switch failure.Reason.Code {
+	case reason.ContentPurged, reason.NotInHistory, reason.PathNeverTracked, reason.UnknownRevisionName,
+		reason.UnknownFolder, reason.FolderOrFileName:
+		return true
+	}
+	return false
+}
