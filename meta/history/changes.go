@@ -10,28 +10,30 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// change returns the state of an entry at the retained revision before p, and at p. An entry that
-// replaces another at one path makes a single change. ok is false if there is nothing to report.
-func (t Paths) change(p Position) (before, after Item, ok bool) {
-	previous := t.retainedBefore(p.Revision)
-	before, after = t.Locate(p.ID, previous), t.Locate(p.ID, p.Revision)
-	after.Revision = p.Revision
+// change returns the state of an entry at the retained revision before a position, and at that position. An
+// entry that replaces another at one path makes a single change. ok is false if there is nothing to report.
+func (t Paths) change(at Position) (before, after Item, ok bool) {
+	previous := t.retainedBefore(at.Revision)
+	before, after = t.Locate(at.ID, previous), t.Locate(at.ID, at.Revision)
+	after.Revision = at.Revision
 	switch {
 	case after.State == 0 || after.State == entry.Redirected:
+		// The version is pruned, or the entry was merged into another at birth and never had a path.
 		return before, after, false
 	case after.State == entry.Deleted || after.State == entry.Forgotten:
 		after.Path = before.Path
 		// In a pruned revision, a successor is reported under the path that it has at the next retained one.
-		successor := t.Live(before.Path, p.Revision)
+		successor := t.Live(before.Path, at.Revision)
 		if !before.IsLive() {
-			return before, after, false
+			return before, after, false // No retained revision shows what was deleted.
 		}
-		replaced := successor.IsLive() && t.Locate(successor.ID, p.Revision).Path == before.Path
-		return before, after, !replaced
+		replaced := successor.IsLive() && t.Locate(successor.ID, at.Revision).Path == before.Path
+		return before, after, !replaced // A replacement is reported as the change of the successor.
 	case !before.IsLive():
+		// The entry is new, so compare it with whatever had its path.
 		before = t.Live(after.Path, previous)
 		if after.CopyOf != entry.Root {
-			after.From = t.Locate(after.CopyOf, p.Revision).Path
+			after.From = t.Locate(after.CopyOf, at.Revision).Path
 		}
 	case before.Path != after.Path:
 		after.From = before.Path
@@ -47,41 +49,53 @@ func (t Paths) change(p Position) (before, after Item, ok bool) {
 func (t Paths) Changes(root id.Path, newest, oldest id.Revision, group int) iter.Seq2[Item, Item] {
 	return func(yield func(before, after Item) bool) {
 		newest, oldest := min(newest, t.head), max(oldest, 1)
-		s := changeScan{t: t, root: root, group: group, yield: yield, carried: t.carried(root, newest, oldest)}
+		scan := changeScan{t: t, root: root, group: group, yield: yield, carried: t.carried(root, newest, oldest)}
 		// Scan the revision index. If most of it is irrelevant, try to read the subtree instead.
-		for r, limit := newest, 64; r >= oldest && s.revision(r, t.Between(r, r)); r-- {
-			if root == "" || s.skipped < limit || limit > maxIndexed {
-				continue
-			}
-			limit = 2 * s.skipped
-			if rest, ok := t.versionsBelow(root, r-1, oldest, min(s.skipped, maxIndexed)); ok {
-				revisions := slices.AppendSeq(slices.Collect(maps.Keys(rest)), maps.Keys(s.carried))
-				slices.Sort(revisions)
-				for _, next := range slices.Backward(slices.Compact(revisions)) {
-					if next < r && !s.revision(next, slices.Values(rest[next])) {
-						break
-					}
-				}
+		threshold := 64
+		for revision := newest; revision >= oldest; revision-- {
+			if !scan.revision(revision, t.Between(revision, revision)) {
 				return
 			}
+			trySubtree := root != "" && scan.skipped >= threshold && threshold <= maxIndexed
+			if !trySubtree {
+				continue
+			}
+			// The size of the subtree is unknown. An attempt may read only as much as the scan has wasted,
+			// and the next waits until that has doubled, so failed attempts add only a constant factor.
+			threshold = 2 * scan.skipped
+			remaining, ok := t.versionsBelow(root, revision-1, oldest, min(scan.skipped, maxIndexed))
+			if !ok {
+				continue
+			}
+			// A revision that moved a directory above root has no version in the subtree, but is a change.
+			revisions := slices.AppendSeq(slices.Collect(maps.Keys(remaining)), maps.Keys(scan.carried))
+			slices.Sort(revisions)
+			for _, next := range slices.Backward(slices.Compact(revisions)) {
+				if next < revision && !scan.revision(next, slices.Values(remaining[next])) {
+					break
+				}
+			}
+			return
 		}
 	}
 }
 
-// carried returns, by revision, the entries that arrived at p or left it with a parent directory.
-func (t Paths) carried(p id.Path, newest, oldest id.Revision) map[id.Revision][]Position {
-	out := map[id.Revision][]Position{}
-	for s := range t.spans(p, newest) {
-		if p.Dir() == "" || s.last+1 < oldest {
+// carried returns, by revision, the entries that arrived at path or left it with a parent directory.
+func (t Paths) carried(path id.Path, newest, oldest id.Revision) map[id.Revision][]Position {
+	byRevision := map[id.Revision][]Position{}
+	for stay := range t.spans(path, newest) {
+		if path.Dir() == "" || stay.last+1 < oldest {
 			break
 		}
-		for _, r := range []id.Revision{s.first, s.last + 1} {
-			if r >= oldest && r <= newest && t.At(s.id, r).Revision != r {
-				out[r] = append(out[r], Position{r, s.id})
+		for _, r := range []id.Revision{stay.first, stay.last + 1} {
+			// An entry that has a version of its own at r is found in the revision index.
+			inRange := r >= oldest && r <= newest
+			if inRange && t.At(stay.id, r).Revision != r {
+				byRevision[r] = append(byRevision[r], Position{r, stay.id})
 			}
 		}
 	}
-	return out
+	return byRevision
 }
 
 // versionsBelow returns, by revision, the versions of all entries that may have been at or below
@@ -176,31 +190,35 @@ func (s *changeScan) flush() bool {
 // moves into and out of root. If anything but another such move refilled the old path,
 // the two paths are compared separately.
 func (t Paths) Diff(root id.Path, oldRev, newRev id.Revision) iter.Seq2[Item, Item] {
-	refilled := map[entry.ID]bool{} // results for entries whose old path has another entry
-	var moved func(from, to Item) bool
-	moved = func(from, to Item) bool {
+	refilledByMove := map[entry.ID]bool{} // results for entries whose old path has another entry
+	// isMove reports whether two states of an entry are yielded as one move.
+	var isMove func(from, to Item) bool
+	isMove = func(from, to Item) bool {
 		if !from.IsLive() || !to.IsLive() || from.Path == to.Path {
 			return false
 		}
-		next := t.Live(from.Path, newRev)
-		if !next.IsLive() {
+		successor := t.Live(from.Path, newRev)
+		if !successor.IsLive() {
 			return true
 		}
-		if _, known := refilled[from.ID]; !known {
-			refilled[from.ID] = true // in case the moves form a cycle
-			refilled[from.ID] = moved(t.Locate(next.ID, oldRev), next)
+		// Another entry has the old path. Unless that one is yielded as a move too, its change shows the
+		// old content of the path, which would then appear twice.
+		if _, known := refilledByMove[from.ID]; !known {
+			refilledByMove[from.ID] = true // in case the moves form a cycle
+			refilledByMove[from.ID] = isMove(t.Locate(successor.ID, oldRev), successor)
 		}
-		return refilled[from.ID]
+		return refilledByMove[from.ID]
 	}
 	return func(yield func(before, after Item) bool) {
 		for before, after := range t.Compare(root, oldRev, newRev) {
 			if after.IsLive() {
-				if from := t.Locate(after.ID, oldRev); moved(from, after) {
+				// A move is yielded at its new path, which also covers a move into root.
+				if from := t.Locate(after.ID, oldRev); isMove(from, after) {
 					before = t.Live(from.Path, oldRev)
 				}
-			} else if to := t.Locate(before.ID, newRev); moved(before, to) {
+			} else if to := t.Locate(before.ID, newRev); isMove(before, to) {
 				if to.Path.Within(root) {
-					continue
+					continue // It is yielded at its new path.
 				}
 				after = t.Live(to.Path, newRev)
 			}

@@ -140,6 +140,9 @@ type Record struct {
 	Purged bool
 }
 
+// prunedPredecessorAt reports whether the version that was current at r, which is before x, has been pruned.
+func (x *Record) prunedPredecessorAt(r id.Revision) bool { return x.Gap != 0 && x.Gap <= r }
+
 // Flags in the state byte of a record.
 const (
 	isCopy   = 0x80 // CopyOf follows

@@ -14,12 +14,15 @@ import (
 // directories that had it. The slice is reused.
 func (t Paths) namesIn(dirs []span, from string) iter.Seq2[string, []span] {
 	return func(yield func(string, []span) bool) {
+		// This is a merge of sorted lists. next has the first name of each directory that has not been
+		// yielded, or "" if there is none.
 		next := make([]string, len(dirs))
 		var having []span
 		for name, from := "", from; ; from = name + successor {
 			previous := name
 			name = ""
 			for i, dir := range dirs {
+				// Advance only the directories that had the previous name. In the first pass, that is all.
 				if next[i] == previous {
 					next[i] = t.nextName(dir.id, from)
 				}
@@ -114,30 +117,35 @@ type lister struct {
 	yield     func(Item) bool
 }
 
-// list visits the paths below p, starting at the relative path from. dirs are the spans of p.
-func (l lister) list(p id.Path, dirs []span, from string) bool {
+// list visits the paths below dir, starting at the relative path from. dirs are the spans of dir.
+func (l lister) list(dir id.Path, dirs []span, from string) bool {
 	var below descents
 	descend := func(parents []span, name, from string) {
 		if !l.recursive {
 			return
 		}
 		if dirs := l.t.withChildren(l.t.childSpans(slices.Values(parents), name)); len(dirs) > 0 {
-			below.push(p.Join(name), func() bool { return l.list(p.Join(name), dirs, from) })
+			below.push(dir.Join(name), func() bool { return l.list(dir.Join(name), dirs, from) })
 		}
 	}
-	// A directory that sorts before from can have contents that do not.
-	first, rest, nested := strings.Cut(from, "/")
-	for i := 1; i < len(first); i++ {
-		if first[i] < '/' {
-			descend(dirs, first[:i], "")
+	// A directory that sorts before from can have contents that do not: "a" is before "a.txt", but "a/b" is
+	// after it. Such a directory is a prefix of from that is followed by a byte below the slash.
+	fromName, fromRest, nested := strings.Cut(from, "/")
+	for i := 1; i < len(fromName); i++ {
+		if fromName[i] < '/' {
+			descend(dirs, fromName[:i], "")
 		}
 	}
 	if nested {
-		descend(dirs, first, rest)
+		descend(dirs, fromName, fromRest)
 	}
 	for name, having := range l.t.namesIn(dirs, from) {
-		child := p.Join(name)
-		if !below.runBefore(child) || !l.yield(l.t.newestItem(child, l.t.childSpans(slices.Values(having), name), l.revision)) {
+		child := dir.Join(name)
+		if !below.runBefore(child) {
+			return false
+		}
+		spans := l.t.childSpans(slices.Values(having), name)
+		if !l.yield(l.t.newestItem(child, spans, l.revision)) {
 			return false
 		}
 		descend(having, name, "")
