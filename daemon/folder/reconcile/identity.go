@@ -44,30 +44,36 @@ func newMatcher(synced Synced, local Local, paths []id.Path) *matcher {
 	return m
 }
 
-// match returns the record of what is at p, or zero if it is new. occupant is the record with p's
-// location. ok is false if a directory was seen in two places.
-func (m *matcher) match(p id.Path, st vfs.Stat, occupant Record) (_ Record, ok bool) {
+// match returns the record of what is at path, or zero if it is new. occupant is the record with that
+// path's location. ok is false if a directory was seen in two places.
+func (m *matcher) match(path id.Path, st vfs.Stat, occupant Record) (_ Record, ok bool) {
 	if occupant.Kind != KindOf(st) {
-		occupant = Record{}
+		occupant = Record{} // An entry never changes its kind.
 	} else if occupant.Stat.Ino == st.Ino {
 		return occupant, true
 	}
-	if m.missing != nil && !occupant.Exists() {
-		return m.byAppearance(p, st), true
+	if m.missing != nil && !occupant.Exists() { // The filesystem has no inode numbers.
+		return m.byAppearance(path, st), true
 	}
 	source := m.byInode(st)
 	switch {
 	case st.Kind != vfs.Dir && occupant.Exists():
+		// Another file has taken the name. That is how editors save, so it is an edit, except in a swap.
 		if source.Exists() && m.isSwapped(source) {
 			return source, true
 		}
 	case st.Kind != vfs.Dir:
-		if source.Exists() && m.atHome(source).Kind != st.Kind && m.isSameFile(source, p, st) {
+		// The name is new. If the old name still has a file, this one is a hard link or the backup that an
+		// editor has made, and the ID stays with the old name.
+		if source.Exists() && m.atHome(source).Kind != st.Kind && m.isSameFile(source, path, st) {
 			return source, true
 		}
-	case source.Exists() && m.isSameDir(source, p, occupant.Exists()):
-		return source, m.atHome(source).Ino != st.Ino || m.home(source) == p
+	case source.Exists() && m.isSameDir(source, path, occupant.Exists()):
+		// The disk is not a snapshot, so a directory that is being moved can appear at both ends.
+		seenTwice := m.atHome(source).Ino == st.Ino && m.home(source) != path
+		return source, !seenTwice
 	case occupant.Exists() && m.movedTo(occupant) != "":
+		// The occupant has taken its ID elsewhere, and a new directory has its name.
 		return Record{}, true
 	}
 	return occupant, true
@@ -226,28 +232,32 @@ func (m *matcher) isSameDir(r Record, p id.Path, overridesPath bool) bool {
 	return known || m.local.Stat(p).MTime == r.Stat.MTime
 }
 
-// isSwapped reports whether r is in a cycle of files under examination that took each other's names.
-func (m *matcher) isSwapped(r Record) bool {
+// isSwapped reports whether file is in a cycle of files under examination that took each other's names.
+func (m *matcher) isSwapped(file Record) bool {
+	// Follow each file to the one that now has its name, until that leads to a file that was visited
+	// before.
 	var chain []entry.ID
-	for r.Exists() {
-		if _, visited := m.swapped[r.ID]; visited {
+	for file.Exists() {
+		if _, visited := m.swapped[file.ID]; visited {
 			break
 		}
-		m.swapped[r.ID] = false
-		chain = append(chain, r.ID)
-		st, home := m.atHome(r), m.home(r)
-		r = m.byInode(st)
-		if m.seen[st.Ino] != home || st.Kind == vfs.Dir || !unmodified(r, st) {
+		m.swapped[file.ID] = false // This marks it as visited, and is the answer if the chain breaks.
+		chain = append(chain, file.ID)
+		st, home := m.atHome(file), m.home(file)
+		file = m.byInode(st)
+		if m.seen[st.Ino] != home || st.Kind == vfs.Dir || !unmodified(file, st) {
 			return false
 		}
 	}
-	if len(chain) == 0 {
-		return m.swapped[r.ID]
+	if len(chain) == 0 { // An earlier call has the answer.
+		return m.swapped[file.ID]
 	}
-	for _, e := range chain {
-		m.swapped[e] = len(chain) > 1 && r.ID == chain[0]
+	// A chain of one is a file that still has its own name.
+	isCycle := len(chain) > 1 && file.ID == chain[0]
+	for _, member := range chain {
+		m.swapped[member] = isCycle
 	}
-	return m.swapped[chain[0]]
+	return isCycle
 }
 
 // saveWindow is how long an editor may take to write a file after renaming it, in nanoseconds.

@@ -57,16 +57,19 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 	if s.Capabilities.NoInodes {
 		p.matcher.findMissing(paths)
 	}
+	// The root has no record. It always counts as an unchanged directory.
 	root := Record{Entry: entry.Entry{Kind: entry.Dir}}
 	p.byPath[""] = &site{old: root, new: root}
 	for _, path := range paths {
 		p.examine(path)
 	}
+	// Only when every path has been examined is it known which occupants have moved. The others are gone.
 	for _, at := range p.sites {
 		if at.occupant.Exists() && p.byID[at.occupant.ID] == nil {
 			p.planRemoval(at, holdDelete)
 		}
 	}
+	// Nothing is emitted before the waits are final, because part of a change could leave an invalid tree.
 	p.spreadWaits()
 	p.planDirTimes(paths)
 	p.plan.Changes = make([]entry.Change, 0, p.size)
@@ -140,7 +143,9 @@ func (p *localPlanner) examine(path id.Path) *site {
 	if at, ok := p.byPath[path]; ok {
 		return at
 	}
-	parent, st := p.examine(path.Dir()), p.local.Stat(path)
+	// The parent comes first. If it has moved, it still has its ID, so its children keep their locations.
+	parent := p.examine(path.Dir())
+	st := p.local.Stat(path)
 	if parent == nil || parent.new.Kind != entry.Dir || st.Kind == vfs.Other {
 		p.byPath[path] = nil
 		return nil
@@ -149,7 +154,7 @@ func (p *localPlanner) examine(path id.Path) *site {
 	p.byPath[path] = at
 	p.sites = append(p.sites, at)
 	location := entry.Location{Parent: parent.new.ID, Name: path.Base()}
-	if parent.old.Exists() {
+	if parent.old.Exists() { // A new directory has no records in it.
 		at.occupant = p.Synced.At(location)
 	}
 	if p.isOffLimits(path) { // It counts as unchanged.
@@ -159,8 +164,10 @@ func (p *localPlanner) examine(path id.Path) *site {
 		return at
 	}
 	if st.Kind == vfs.Absent || !p.includes(path, KindOf(st)) {
+		// With nothing here, the occupant is removed unless it turns up elsewhere.
 		return at
 	}
+	// Ignore rules keep only new paths out. What already has a record stays in sync.
 	if !at.occupant.Exists() && p.local.Ignored(path) && !p.admitsIgnored(at, location, st) {
 		return at
 	}
@@ -242,56 +249,59 @@ func (p *localPlanner) identify(at *site, st vfs.Stat) {
 }
 
 // read sets at.new from the disk.
-func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
-	r := &at.new
-	*r = at.old
-	if r.Location != l {
-		r.Kind = KindOf(st)
-		r.Location = l
-		r.RealName = ""
-		r.Fsynced = false
+func (p *localPlanner) read(at *site, location entry.Location, st vfs.Stat) {
+	next := &at.new
+	*next = at.old
+	if next.Location != location { // It is new or has moved.
+		next.Kind = KindOf(st)
+		next.Location = location
+		next.RealName = ""
+		next.Fsynced = false
 		if p.Capabilities.NoInodes {
-			r.Stat.Invalidate() // The move is only a guess, so the content must be read.
+			next.Stat.Invalidate() // The move is only a guess, so the content must be read.
 		}
 	}
 	if st.Kind != vfs.Dir {
-		content, storage, ok := p.local.Content(at.path)
+		content, storage, wasRead := p.local.Content(at.path)
 		switch {
-		case !ok && !at.old.Exists():
+		case !wasRead && !at.old.Exists():
 			at.wait = Unread
 			return
-		case !ok && !st.Same(r.Stat):
+		case !wasRead && !st.Same(next.Stat):
 			p.plan.Waiting[at.path] = Unread // A move need not wait for the content.
 			return
-		case !ok: // It is unchanged.
-		case content != r.Content || r.File == 0:
-			r.Content = content
-			r.Storage = storage
+		case !wasRead: // It is unchanged.
+		case content != next.Content || next.File == 0:
+			next.Content = content
+			next.Storage = storage
 		default:
-			r.Overlay = storage.Overlay
+			// The content is the same, and the chunk index refers to it by the file number that it has.
+			next.Overlay = storage.Overlay
 		}
 	}
-	if !st.Same(r.Stat) || at.arrives() || r.Stat.MayHaveMoved(st) {
+	// Same ignores a directory's times, so a directory that has moved needs its new ctime recorded
+	// explicitly.
+	if !st.Same(next.Stat) || at.arrives() || next.Stat.MayHaveMoved(st) {
 		if st.Kind == vfs.Dir && at.old.Exists() {
-			st.MTime = r.Stat.MTime // See planDirTimes.
+			st.MTime = next.Stat.MTime // See planDirTimes.
 		}
 		// Comparing stats ignores what the filesystem could not store exactly.
 		attributes := AttributesOf(st)
-		r.Attributes = r.With(attributes.Diff(AttributesOf(r.Stat)), attributes)
-		r.Stat = st
-		r.Fsynced = false
+		next.Attributes = next.With(attributes.Diff(AttributesOf(next.Stat)), attributes)
+		next.Stat = st
+		next.Fsynced = false
 	}
 	// A write to an overlay modifies the file, and merging an overlay into the file does not.
-	involvesOverlay := r.HasOverlay() || at.old.HasOverlay()
-	if r.Content == at.old.Content && involvesOverlay {
-		r.ModTime = at.old.ModTime
-	} else if r.HasOverlay() {
-		r.ModTime = r.Overlay.MTime
+	involvesOverlay := next.HasOverlay() || at.old.HasOverlay()
+	if next.Content == at.old.Content && involvesOverlay {
+		next.ModTime = at.old.ModTime
+	} else if next.HasOverlay() {
+		next.ModTime = next.Overlay.MTime
 	}
 	if !at.old.Exists() {
 		p.assignID(at)
 	} else {
-		r.Attributes = KeepUnstorable(p.Capabilities, r.Entry, at.old.Entry)
+		next.Attributes = KeepUnstorable(p.Capabilities, next.Entry, at.old.Entry)
 	}
 }
 
@@ -326,10 +336,11 @@ func (p *localPlanner) assignID(at *site) {
 
 // applyPolicy decides whether the difference between at.old and at.new is proposed.
 func (p *localPlanner) applyPolicy(at *site) {
-	matches := func(e entry.Entry) bool { return e.Content == at.new.Content && e.Mode == at.new.Mode }
+	sameAsDisk := func(e entry.Entry) bool { return e.Content == at.new.Content && e.Mode == at.new.Mode }
 	switch {
 	case at.wait != 0 || at.silent:
 	case at.new.shared() == at.old.shared():
+		// Only what other nodes never see has changed, such as the stat.
 		at.silent = true
 	case !p.ReceiveOnly && !p.fits(at.old.Entry, at.new.Entry):
 		at.wait = PlanFull
@@ -337,9 +348,10 @@ func (p *localPlanner) applyPolicy(at *site) {
 		if at.wait = p.refusal(at); at.wait == 0 {
 			p.size += weight(at.old.Entry, at.new.Entry)
 		}
-	case !at.old.Exists():
+	case !at.old.Exists(): // From here on, the node is receive-only.
 		at.wait = CreatedLocally
-	case matches(at.old.Entry) || matches(p.Remote.Head(at.old.ID).Entry):
+	case sameAsDisk(at.old.Entry) || sameAsDisk(p.Remote.Head(at.old.ID).Entry):
+		// The file has only been touched, or already is what the head wants. There is no change to report.
 		at.silent = true
 	default:
 		at.wait = ChangedLocally
@@ -358,8 +370,10 @@ func weight(values ...entry.Entry) int {
 
 func (p *localPlanner) fits(values ...entry.Entry) bool { return p.size+weight(values...) <= p.Limit }
 
+// planRemoval plans the deletion of a site's occupant, which was not found anywhere on disk.
 func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	gone := at.occupant
+	// An entry that is off disk is missing without the user having deleted it.
 	awaitsReinstall := gone.OffDisk() && !at.new.Exists()
 	if awaitsReinstall || at.wait == Unstable {
 		return
@@ -370,7 +384,7 @@ func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	switch {
 	case p.Withholding.coversName(at.path, gone.Kind): // The gate forbids that, so only the records go.
 		p.collectInside(at.removal, at.path, gone)
-	case p.ReceiveOnly && p.Remote.Head(gone.ID).IsLive():
+	case p.ReceiveOnly && p.Remote.Head(gone.ID).IsLive(): // If the head has lost it too, the record can go.
 		at.removal.wait = DeletedLocally
 	case p.plan.Waiting[target] == Unread && unmodified(gone, p.local.Stat(target)):
 		at.removal.wait = Dependency
@@ -426,6 +440,7 @@ func (p *localPlanner) collectInside(rm *removal, path id.Path, r Record) {
 // spreadWaits makes sites wait for their ancestors to arrive, and for their occupants to leave.
 // The sites that remain form a valid tree.
 func (p *localPlanner) spreadWaits() {
+	// One pass is not enough: an occupant can have moved to a later site, whose wait is not known yet.
 	for again := true; again; {
 		again = false
 		for _, at := range p.sites {
@@ -440,23 +455,25 @@ func (p *localPlanner) spreadWaits() {
 // planDirTimes adds the time of a directory if the plan changes it or its entries anyway, or if a
 // program has set the time. Ignored and temporary files therefore cause no commits.
 func (p *localPlanner) planDirTimes(paths []id.Path) {
-	due := map[*site]bool{}
+	timeIsDue := map[*site]bool{}
 	for _, at := range p.sites {
-		if at.wait == 0 && at.new != at.old && !at.silent {
-			due[at.parent] = true
-			due[p.byID[at.old.Parent]] = true
-			due[p.byID[at.old.ID]] = true
-		} else if at.removal != nil && len(at.removal.records) > 0 && !p.ReceiveOnly {
-			due[at.parent] = true
+		proposesChange := at.wait == 0 && at.new != at.old && !at.silent
+		proposesRemoval := at.removal != nil && len(at.removal.records) > 0 && !p.ReceiveOnly
+		if proposesChange {
+			timeIsDue[at.parent] = true
+			timeIsDue[p.byID[at.old.Parent]] = true // the directory that it left, if it moved
+			timeIsDue[p.byID[at.old.ID]] = true     // the entry itself
+		} else if proposesRemoval {
+			timeIsDue[at.parent] = true
 		}
 	}
 	for _, path := range paths {
 		if at := p.byPath[path]; at != nil && at.old.Kind == entry.Dir && p.userSetTime(at) {
-			due[at] = true
+			timeIsDue[at] = true
 		}
 	}
 	for _, at := range p.sites {
-		if at.old.Kind != entry.Dir || at.wait != 0 || !due[at] || p.isOffLimits(at.path) {
+		if at.old.Kind != entry.Dir || at.wait != 0 || !timeIsDue[at] || p.isOffLimits(at.path) {
 			continue
 		}
 		switch st := p.local.Stat(at.path); {
@@ -465,6 +482,7 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 			p.plan.Waiting[at.path] = PlanFull
 		default:
 			if at.silent {
+				// The time is the directory's only change, so it has not been counted yet.
 				p.size += weight(at.old.Entry, at.new.Entry)
 			}
 			at.new.ModTime = st.MTime
@@ -474,6 +492,9 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 	}
 }
 
+// userSetTime reports whether a program has set a directory's time. This node's own operations can look the
+// same, so a directory that they may have touched does not count. For those of an earlier run, only the
+// times can tell.
 func (p *localPlanner) userSetTime(at *site) bool {
 	st := p.local.Stat(at.path)
 	disturbed := p.Disturbed != nil && p.Disturbed(at.old.ID)
@@ -504,6 +525,7 @@ func (p *localPlanner) occupantWait(at *site) Reason {
 	return wait
 }
 
+// emit adds what was decided about a site to the plan.
 func (p *localPlanner) emit(at *site) {
 	if wait := cmp.Or(at.wait, p.occupantWait(at)); wait != 0 {
 		p.plan.Waiting[at.path] = wait
@@ -515,18 +537,24 @@ func (p *localPlanner) emit(at *site) {
 		return
 	}
 	p.plan.Deleted = append(p.plan.Deleted, at.path)
+	// An entry that has moved out of the tree keeps its old record while the move waits. The directories
+	// above that record must stay too. The records are ordered children first, so one pass finds them all.
 	notEmpty := map[entry.ID]bool{}
 	for _, found := range at.removal.movedOut {
 		if found.wait != 0 {
 			notEmpty[found.old.Parent] = true
 		}
 	}
-	for _, u := range at.removal.records {
-		if notEmpty[u.Old.ID] {
-			notEmpty[u.Old.Parent] = true
-		} else {
-			p.add(*u, p.ReceiveOnly || at.removal.returning[u.Old.ID] || u.Old.OffDisk() || !p.includes(u.Path, u.Old.Kind))
+	for _, removed := range at.removal.records {
+		if notEmpty[removed.Old.ID] {
+			notEmpty[removed.Old.Parent] = true
+			continue
 		}
+		// Dropping the record of an entry that was off disk, or that this node does not sync, must not
+		// delete it for everyone.
+		mayNotDelete := p.ReceiveOnly || at.removal.returning[removed.Old.ID]
+		silent := mayNotDelete || removed.Old.OffDisk() || !p.includes(removed.Path, removed.Old.Kind)
+		p.add(*removed, silent)
 	}
 }
 

@@ -103,28 +103,34 @@ const (
 	cyclic                 // it waits for an entry that is being visited
 )
 
+// visit plans an entry, unless that has been done. Entries visit those that they depend on, so the plan is
+// in an order that can be run.
 func (p *remotePlanner) visit(e entry.ID) outcome {
 	if o, ok := p.outcomes[e]; ok {
 		return o
 	}
-	p.outcomes[e] = cyclic
+	p.outcomes[e] = cyclic // Whatever reaches e again before it is decided is in a cycle with it.
 	o := p.decide(e)
+	// Only the callers that are on the stack can be part of the cycle. For later ones, e merely waits.
 	p.outcomes[e] = min(o, waiting)
 	return o
 }
 
-func (p *remotePlanner) decide(e entry.ID) outcome {
+// decide plans the next step that takes an entry from its record towards the head. The order of the cases
+// matters: each relies on those before it not applying.
+func (p *remotePlanner) decide(entryID entry.ID) outcome {
 	switch {
-	case p.busy(e):
+	case p.busy(entryID):
 		return waiting
 	case len(p.plan.Ops)+len(p.plan.Moves)+len(p.plan.Changes) >= p.Limit:
-		return p.wait(e, PlanFull)
+		return p.wait(entryID, PlanFull)
 	}
-	have, want, queued := p.Synced.Get(e), p.Remote.Head(e), p.Queued(e)
+	have, want, queued := p.Synced.Get(entryID), p.Remote.Head(entryID), p.Queued(entryID)
 	wanted := p.belongsOnDisk(have, want)
 	misplaced := wanted && have.Exists() && have.Location != want.Location
+	// Take the times that no operation sets out of the comparison.
 	if wanted && want.Kind == entry.Dir && want.ModTime != have.ModTime {
-		p.plan.DirTimes = append(p.plan.DirTimes, e)
+		p.plan.DirTimes = append(p.plan.DirTimes, entryID)
 		want.ModTime = have.ModTime
 	} else if want.Kind == entry.Symlink && want.ModTime.IsZero() { // It was not recorded.
 		want.ModTime = have.ModTime
@@ -132,36 +138,44 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	needsMove := misplaced && !have.OffDisk()
 	switch {
 	case queued == QueuedAll, queued == QueuedUpdate && !needsMove:
-		return p.wait(e, Undecided)
+		// The head does not have the local change yet, so following it would undo that change. Only a move
+		// leaves a queued update intact.
+		return p.wait(entryID, Undecided)
 	case !have.Exists() && !wanted, !wanted && p.keepsWithheldCopy(have):
 		return done
 	case have.OffDisk() && !wanted, have.OffDisk() && misplaced, have.OffDisk() && p.inObsoleteDir(have):
+		// There is no file to move or remove. If the entry is still wanted, a later plan installs it
+		// afresh.
 		return p.remove(Untrack, have)
 	case want.State == 0:
+		// A deletion would have left a tombstone. The head has never heard of the entry, so the file must
+		// stay.
 		return p.recreate(have)
 	}
 	if misplaced || !wanted {
-		if o, ok := p.keepUnderName(have, want); ok {
-			return o
+		if result, ok := p.keepUnderName(have, want); ok {
+			return result
 		}
 	}
 	switch {
 	case want.State == entry.Redirected && !p.Synced.Get(want.Redirect).Exists():
-		return p.rebind(e, want.Redirect)
+		// The entry was merged into an identical one, so the file that is here can serve as that.
+		return p.rebind(entryID, want.Redirect)
 	case want.State == entry.Forgotten, !wanted && p.leavesAlone(have):
 		return p.remove(Untrack, have)
 	case wanted && have.Entry == want.Entry && !have.OffDisk():
 		p.setVersion(have, want.Version)
 		return done
 	case p.Receives != nil && !p.Receives(want) && !have.OffDisk():
-		return p.wait(e, SendOnly)
+		return p.wait(entryID, SendOnly)
 	case !wanted:
 		return p.remove(Remove, have)
 	}
 	if original, ok := p.undecidedOriginal(want); ok {
-		p.plan.Waiting = append(p.plan.Waiting, Wait{ID: e, On: original, Reason: Undecided})
+		p.plan.Waiting = append(p.plan.Waiting, Wait{ID: entryID, On: original, Reason: Undecided})
 		return waiting
 	}
+	// An entry gets one operation per plan. If its content differs too, that is installed after the move.
 	if misplaced {
 		return p.move(have, want.Location)
 	}
@@ -307,8 +321,9 @@ func (p *remotePlanner) unfinishedBelow(dir entry.ID) (entry.ID, bool) {
 }
 
 func (p *remotePlanner) move(have Record, to entry.Location) outcome {
-	if on, o := p.makeRoom(have.ID, to); o != done {
-		return p.waitFor(have.ID, on, o)
+	// Moves and Ops are independent lists, so a move cannot rely on an operation that is only planned.
+	if blocker, result := p.makeRoom(have.ID, to); result != done {
+		return p.waitFor(have.ID, blocker, result)
 	}
 	// If the destination is inside the directory, something in between must move out first.
 	var misplaced entry.ID
@@ -323,32 +338,36 @@ func (p *remotePlanner) move(have Record, to entry.Location) outcome {
 	return p.rename(have, to, "")
 }
 
-// makeRoom plans what must happen before e can be at l. It returns the entry that takes longest.
-func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o outcome) {
-	parent := p.dir(l.Parent)
-	if p.isWithheldCopy(parent) { // The head has renamed it, but whatever is put there now gets the withheld path.
-		return l.Parent, max(p.visit(l.Parent), waiting)
+// makeRoom plans what must happen before an entry can be at a location: the parent must be on disk, and the
+// name must be free. It returns the entry that takes longest.
+func (p *remotePlanner) makeRoom(entryID entry.ID, location entry.Location) (blocker entry.ID, result outcome) {
+	parent := p.dir(location.Parent)
+	if p.isWithheldCopy(parent) {
+		// The head has renamed it, but whatever is put there now gets the withheld path.
+		return location.Parent, max(p.visit(location.Parent), waiting)
 	}
 	parentOnDisk := parent.Exists() && !parent.OffDisk()
-	if l.Parent != entry.Root && !parentOnDisk {
-		on = l.Parent
-		if o = p.visit(on); o != planned {
-			return on, max(o, waiting)
+	if location.Parent != entry.Root && !parentOnDisk {
+		blocker = location.Parent
+		if result = p.visit(blocker); result != planned {
+			return blocker, max(result, waiting)
 		}
 		if !parent.Exists() {
-			return on, o
+			return blocker, result // A new directory has no occupants.
 		}
 	}
-	occupant := p.Synced.At(l)
-	if !occupant.Exists() || occupant.ID == e {
-		return on, o
+	occupant := p.Synced.At(location)
+	if !occupant.Exists() || occupant.ID == entryID {
+		return blocker, result
 	}
-	if o = p.visit(occupant.ID); o == planned {
+	if result = p.visit(occupant.ID); result == planned {
 		return occupant.ID, planned
 	}
 	// Every cycle has an entry that waits for a name, so freeing the name breaks it.
-	if o == cyclic && !p.moving[occupant.ID] {
-		if dir, ok := p.movingAncestor(l); ok {
+	if result == cyclic && !p.moving[occupant.ID] {
+		// The paths of this plan are those from before its moves, so none is valid below a moving
+		// directory.
+		if dir, ok := p.movingAncestor(location); ok {
 			return dir, waiting
 		}
 		p.rename(occupant, p.temporaryLocation(occupant), occupant.shared().Name)
