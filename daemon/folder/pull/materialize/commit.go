@@ -69,8 +69,8 @@ func (c *commit) item(i int) *Item { return &c.staged.plan.items[i] }
 //
 // After an error, such as a failed fsync or a failed call to record, the caller must stop the
 // folder and call Recover.
-func (x *Executor) Commit(s *Staged, confirm func(item int) bool, record func([]Result) error) ([]Result, error) {
-	c, err := x.begin(s)
+func (x *Executor) Commit(staged *Staged, confirm func(item int) bool, record func([]Result) error) ([]Result, error) {
+	c, err := x.begin(staged)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,9 @@ func (x *Executor) Commit(s *Staged, confirm func(item int) bool, record func([]
 	if err != nil {
 		return nil, fmt.Errorf("install files: %w", err)
 	}
-	x.discard(c.fs, s)
+	// After an error nothing is discarded: the staging directory may hold the user's files until Recover
+	// has run.
+	x.discard(c.fs, staged)
 	return c.results, nil
 }
 
@@ -117,32 +119,39 @@ func (c *commit) setResult(i int, s State, err error) {
 // items. It syncs both changes before a subtree is installed, so that a power loss can neither
 // resurrect a partial file nor lose a big one.
 func (c *commit) assemble() {
-	p := c.staged.plan
+	plan := c.staged.plan
 	rejected := map[id.Path]bool{}
 	changed := map[id.Path]int{} // staged directory to the item at the root of its subtree
 	defer func() { c.syncStagedDirs(changed) }()
-	for _, i := range p.order {
-		owner, st := p.roles[i].owner, &c.staged.entries[i]
-		if p.roles[i].stage == entry.Absent || owner == i || c.results[owner].State != 0 {
+	for _, i := range plan.order {
+		owner, staged := plan.roles[i].owner, &c.staged.entries[i]
+		insideSubtree := plan.roles[i].stage != entry.Absent && owner != i
+		if !insideSubtree || c.results[owner].State != 0 {
 			continue
 		}
-		if rejected[p.items[i].Path.Dir()] {
+		// Parents come first, so a rejection reaches all descendants, whose staged entries went with the
+		// parent.
+		if rejected[plan.items[i].Path.Dir()] {
 			c.setResult(i, Raced, ErrChanged)
 		}
-		if c.results[i].State == 0 && st.path != st.treePath {
-			err := c.modifyStagedDir(st.treePath.Dir(), func() error { return c.fs.Rename(st.path, st.treePath, vfs.NoReplace) })
+		stagedApart := staged.path != staged.treePath // A big file is, so that its download can resume.
+		if c.results[i].State == 0 && stagedApart {
+			moveIn := func() error { return c.fs.Rename(staged.path, staged.treePath, vfs.NoReplace) }
+			err := c.modifyStagedDir(staged.treePath.Dir(), moveIn)
 			if err == nil {
-				changed[st.treePath.Dir()] = owner
-				st.stat, err = c.fs.Lstat(st.treePath) // The rename changed the ctime.
+				changed[staged.treePath.Dir()] = owner
+				staged.stat, err = c.fs.Lstat(staged.treePath) // The rename changed the ctime.
 			}
 			if err != nil {
 				c.setResult(i, Blocked, err)
 			}
 		}
 		if c.results[i].State != 0 {
-			rejected[p.items[i].Path] = true
-			changed[st.treePath.Dir()] = owner
-			if err := c.modifyStagedDir(st.treePath.Dir(), func() error { return removeAll(c.fs, st.treePath) }); err != nil {
+			rejected[plan.items[i].Path] = true
+			changed[staged.treePath.Dir()] = owner
+			remove := func() error { return removeAll(c.fs, staged.treePath) }
+			if err := c.modifyStagedDir(staged.treePath.Dir(), remove); err != nil {
+				// The subtree is installed by one rename, which would take the rejected entry along.
 				c.setResult(owner, Blocked, err)
 			}
 		}
@@ -212,6 +221,7 @@ func (c *commit) runSteps() error {
 
 // finish makes the batch durable, has it recorded, and retires its intent logs.
 func (c *commit) finish(record func([]Result) error) error {
+	// Every early return leaves the logs in place, so that Recover can finish the batch.
 	c.restoreModes()
 	if c.fatal != nil {
 		return c.fatal
@@ -219,6 +229,8 @@ func (c *commit) finish(record func([]Result) error) error {
 	if err := failpoint.Hit("materialize/before-sync"); err != nil {
 		return err
 	}
+	// Sync before recording. If a record survived a power loss and its rename did not, the old file would
+	// look like the user's edit of the new version.
 	if err := c.sync(); err != nil {
 		return err
 	}
@@ -233,6 +245,7 @@ func (c *commit) finish(record func([]Result) error) error {
 	if err := failpoint.Hit("materialize/recorded"); err != nil {
 		return err
 	}
+	// The logs go last, because until now a crash needs them to find what was installed but not recorded.
 	return c.retireLogs()
 }
 

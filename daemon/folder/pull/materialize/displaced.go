@@ -259,56 +259,64 @@ func (x *Executor) forgetSwept(fsys vfs.FS, gone []*displacedEntry) error {
 	return nil
 }
 
-// sweepOne deletes k after rescuing it if it is unmodified, or reingesting it if not. The
+// sweepOne deletes a displaced file after rescuing it if it is unmodified, or reingesting it if not. The
 // errors vfs.ErrBusy and ErrChanged mean that it should be retried later.
-func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, k *displacedEntry) (reingested bool, err error) {
-	st, err := dirs.Lstat(k.File)
+func (x *Executor) sweepOne(
+	ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, displaced *displacedEntry,
+) (reingested bool, err error) {
+	st, err := dirs.Lstat(displaced.File)
 	if err != nil || st.Kind == vfs.Absent {
 		return false, err
 	}
-	info := k.DisplacedFile
+	info := displaced.DisplacedFile
 	info.Stat = st
-	g := &guard{}
-	defer g.release()
+	writers := &guard{}
+	defer writers.release()
 	unmodified := false
 	if st.Kind == vfs.Symlink {
-		if info.Target, err = fsys.Readlink(k.File); err != nil {
+		if info.Target, err = fsys.Readlink(displaced.File); err != nil {
 			return false, err
 		}
-		unmodified = k.Was.Kind == entry.Symlink && info.Target == k.Was.Target
+		unmodified = displaced.Was.Kind == entry.Symlink && info.Target == displaced.Was.Target
 	} else {
-		if g.file, err = openDisplaced(fsys, dirs, k.File, &st); err != nil {
+		if writers.file, err = openDisplaced(fsys, dirs, displaced.File, &st); err != nil {
 			return false, err
 		}
 		info.Stat = st
-		unmodified = k.trustStat && st.Same(k.Stat)
+		unmodified = displaced.trustStat && st.Same(displaced.Stat)
 		if !unmodified && x.hasRacyTimestamp(st) {
+			// The stat is what guards the unlink below, and another write in this tick might not change it.
 			return false, ErrChanged
 		}
-		if !unmodified && k.Was.Kind == entry.File && st.Size == k.Was.Size {
+		mayHaveOldContent := displaced.Was.Kind == entry.File && st.Size == displaced.Was.Size
+		if !unmodified && mayHaveOldContent {
 			// Writes to a mapped page that is already dirty do not update timestamps, so a hash
 			// is only reliable once there are no writers. Until then, rescue the chunks that
 			// are still intact.
-			if err := g.checkNoWriters(); err != nil {
-				return false, x.rescueBusy(ctx, k, info, g.file, err)
+			if err := writers.checkNoWriters(); err != nil {
+				return false, x.rescueBusy(ctx, displaced, info, writers.file, err)
 			}
-			sum, err := hashHandle(g.file)
+			sum, err := hashHandle(writers.file)
 			if err != nil {
 				return false, err
 			}
-			unmodified = sum == k.Was.Hash
+			unmodified = sum == displaced.Was.Hash
 		}
 	}
 	if unmodified {
-		if err = x.opts.Displaced.Rescue(ctx, info, g.file); errors.Is(err, ErrChanged) && k.trustStat {
-			k.trustStat = false // The content is corrupt. Hash it on the next sweep.
-			x.log.Warn("content of a displaced file changed without a write; check the disk for errors", "file", k.File, "path", k.Path, "error", err)
+		// The file may be the only place where this node has the chunks of the old version.
+		err = x.opts.Displaced.Rescue(ctx, info, writers.file)
+		if errors.Is(err, ErrChanged) && displaced.trustStat {
+			displaced.trustStat = false // The content is corrupt. Hash it on the next sweep.
+			x.log.Warn("content of a displaced file changed without a write; check the disk for errors",
+				"file", displaced.File, "path", displaced.Path, "error", err)
 		}
-	} else if err = g.checkNoWriters(); err != nil {
-		err = x.rescueBusy(ctx, k, info, g.file, err)
+	} else if err = writers.checkNoWriters(); err != nil {
+		// The change is not complete, so it is too early to reingest it.
+		err = x.rescueBusy(ctx, displaced, info, writers.file, err)
 	} else {
 		x.reingestMu.Lock()
-		err = x.opts.Displaced.Reingest(ctx, info, g.file)
+		err = x.opts.Displaced.Reingest(ctx, info, writers.file)
 		x.reingestMu.Unlock()
 	}
 	if err != nil {
@@ -317,7 +325,8 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 	if err := failpoint.Hit("materialize/before-drop"); err != nil {
 		return false, err
 	}
-	return !unmodified, unlinkIfUnchanged(dirs, k.File, st, g)
+	// The handler took time, during which the file may have been written again.
+	return !unmodified, unlinkIfUnchanged(dirs, displaced.File, st, writers)
 }
 
 // rescueBusy rescues the chunks of a file that is open for writing before they can be

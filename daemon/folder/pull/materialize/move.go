@@ -41,6 +41,7 @@ func (x *Executor) Move(moves []Move, record func([]Result) error) error {
 	return nil
 }
 
+// move runs one Move. An edit does not prevent it, but the result must not have a stat that hides the edit.
 func (c *commit) move(m Move) (Result, error) {
 	if m.Expect.Kind == vfs.Dir {
 		c.restoreModes() // Recover would not find overridden directories below the new path.
@@ -58,14 +59,15 @@ func (c *commit) move(m Move) (Result, error) {
 		}
 	}
 	// The rename changes the ctime, so only a lease can show that a file was not written meanwhile.
-	g, err := c.guard(m.From, m.Expect)
+	source, err := c.guard(m.From, m.Expect)
+	// If the file is open for writing or has been edited, it is moved unguarded, and rescanned.
 	if err == nil {
-		defer g.release()
+		defer source.release()
 	}
 	if m.InUse != nil && m.InUse(c.fs, m.From) {
 		return Result{}, vfs.ErrBusy
 	}
-	unchanged := err == nil && g.detectsWrites(st)
+	unchanged := err == nil && source.detectsWrites(st)
 	if err := c.renameAt("materialize/before-move", m.From, m.To, vfs.NoReplace); err != nil {
 		return Result{}, err
 	}
@@ -76,7 +78,7 @@ func (c *commit) move(m Move) (Result, error) {
 		st, err = c.fs.Lstat(m.To)
 	}
 	st = c.withOriginalMode(m.To, st)
-	if err == nil && unchanged && g.intact() && st.SameIgnoringCTime(m.Expect) {
+	if err == nil && unchanged && source.intact() && st.SameIgnoringCTime(m.Expect) {
 		return Result{Stat: st}, nil
 	}
 	return Result{Stat: m.Expect, Rescan: true}, nil

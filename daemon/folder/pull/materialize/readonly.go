@@ -19,59 +19,65 @@ type modeOverride struct {
 	mode, original uint32
 }
 
-// withWritableDirs runs f. On a permission error, it makes the read-only directories among dirs
-// writable until the end of the batch and runs f again. Their modes are logged first so that
-// Recover can restore them. If f is a rename, to is its target.
-func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, f func() error) error {
-	err := f()
+// withWritableDirs runs operation. On a permission error, it makes the read-only directories among dirs
+// writable until the end of the batch and runs it again. Their modes are logged first so that Recover can
+// restore them. If the operation is a rename, to is its target.
+func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, operation func() error) error {
+	err := operation()
 	if !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	var list []intent
-	var paths []id.Path
-	was := map[id.Path]vfs.Stat{}
-	for _, d := range dirs {
-		st, serr := c.fs.Lstat(d)
-		if _, overridden := c.overrides[d]; serr != nil || st.Kind != vfs.Dir || writable(st.Mode) || overridden || d == "" {
+	var intents []intent
+	var readOnly []id.Path
+	originals := map[id.Path]vfs.Stat{}
+	for _, dir := range dirs {
+		original, statErr := c.fs.Lstat(dir)
+		isReadOnlyDir := statErr == nil && original.Kind == vfs.Dir && !writable(original.Mode)
+		_, overridden := c.overrides[dir]
+		if !isReadOnlyDir || overridden || dir == "" {
 			continue
 		}
-		open := st
-		open.Mode |= 0o300
-		for _, p := range []id.Path{d, to} { // d itself may be what is renamed.
-			in := intent{op: opDirMode, path: p, expect: open, new: st}
+		opened := original
+		opened.Mode |= 0o300
+		// dir itself may be what is renamed, so a crash can leave it at either path. Recover checks the inode.
+		for _, p := range []id.Path{dir, to} {
+			in := intent{op: opDirMode, path: p, expect: opened, new: original}
+			// If the batch gives the directory a new mode, Recover sets that one.
 			if i, ok := c.staged.plan.byPath[p]; ok && c.item(i).Want.Kind == entry.Dir {
 				in.new.Mode = c.item(i).Want.Mode
 			}
-			list = append(list, in)
+			intents = append(intents, in)
 		}
-		paths = append(paths, d)
-		was[d] = st
-		c.overrides[d] = modeOverride{ino: st.Ino, mode: open.Mode, original: st.Mode}
+		readOnly = append(readOnly, dir)
+		originals[dir] = original
+		c.overrides[dir] = modeOverride{ino: original.Ino, mode: opened.Mode, original: original.Mode}
 	}
-	if len(paths) == 0 {
-		return err
+	if len(readOnly) == 0 {
+		return err // The permission error has another cause.
 	}
-	p := tmpDir + "/" + intentsPrefix + id.Path(fmt.Sprintf("%s-%d", c.batch, len(c.intentLogs)))
-	if werr := writeIntents(c.fs, p, withoutReserved(list)); werr != nil {
-		for _, d := range paths {
-			delete(c.overrides, d)
+	// Without a log, a crash would leave the temporary mode, and a scan would take it for the user's
+	// change.
+	logPath := tmpDir + "/" + intentsPrefix + id.Path(fmt.Sprintf("%s-%d", c.batch, len(c.intentLogs)))
+	if logErr := writeIntents(c.fs, logPath, withoutReserved(intents)); logErr != nil {
+		for _, dir := range readOnly {
+			delete(c.overrides, dir)
 		}
-		return errors.Join(err, werr)
+		return errors.Join(err, logErr)
 	}
-	c.intentLogs = append(c.intentLogs, p)
+	c.intentLogs = append(c.intentLogs, logPath)
 	if err := failpoint.Hit("materialize/before-writable"); err != nil {
 		return err
 	}
-	for _, d := range paths {
-		if cerr := c.fs.ChmodSame(d, was[d], c.overrides[d].mode); cerr != nil {
-			delete(c.overrides, d)
-			if classify(cerr) == Raced {
-				return cerr // The directory has been changed or replaced.
+	for _, dir := range readOnly {
+		if chmodErr := c.fs.ChmodSame(dir, originals[dir], c.overrides[dir].mode); chmodErr != nil {
+			delete(c.overrides, dir)
+			if classify(chmodErr) == Raced {
+				return chmodErr // The directory has been changed or replaced.
 			}
 			return err
 		}
 	}
-	return f()
+	return operation()
 }
 
 // rebaseOverrides updates the paths in c.overrides after a rename.

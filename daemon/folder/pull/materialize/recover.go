@@ -95,34 +95,36 @@ func (x *Executor) stillUseful(fsys vfs.FS, name string) bool {
 
 // recoverBatch processes one intent log.
 func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
-	p := tmpDir.Join(name)
-	list, err := readIntents(fsys, p)
+	logPath := tmpDir.Join(name)
+	intents, err := readIntents(fsys, logPath)
 	if errors.Is(err, errCorruptIntents) {
 		// The log never became durable, so none of its steps ran.
-		x.log.Info("discarding incomplete intent log", "file", p, "err", err)
-		return fsys.Unlink(p)
+		x.log.Info("discarding incomplete intent log", "file", logPath, "err", err)
+		return fsys.Unlink(logPath)
 	}
 	if err != nil {
 		return err
 	}
 	touched := map[id.Path]bool{tmpDir: true}
-	r := &recovery{exec: x, fs: fsys, markDirty: func(d id.Path) { touched[d] = true }}
-	for i := len(list) - 1; i >= 0; i-- { // Undo the steps in reverse order.
-		if err := r.step(&list[i]); err != nil {
-			return fmt.Errorf("%v %q: %w", list[i].op, list[i].path, err)
+	replay := &recovery{exec: x, fs: fsys, markDirty: func(d id.Path) { touched[d] = true }}
+	for i := len(intents) - 1; i >= 0; i-- { // Undo the steps in reverse order.
+		if err := replay.step(&intents[i]); err != nil {
+			return fmt.Errorf("%v %q: %w", intents[i].op, intents[i].path, err)
 		}
 		if err := failpoint.Hit("materialize/recover-step"); err != nil {
 			return err
 		}
 	}
+	// The repairs must be durable before the log goes, or another power loss could undo them for good.
 	if err := fsys.SyncAll(); err != nil {
 		return err
 	}
 	batch := strings.TrimPrefix(name, intentsPrefix)
 	if strings.Contains(batch, "-") { // A log of mode overrides describes no displaced files.
-		return fsys.Unlink(p)
+		return fsys.Unlink(logPath)
 	}
-	if err := fsys.Rename(p, batchPath(batch), vfs.NoReplace); err != nil {
+	// In the kept directory, the log tells loadDisplaced which version each displaced file had.
+	if err := fsys.Rename(logPath, batchPath(batch), vfs.NoReplace); err != nil {
 		return err
 	}
 	return fsys.SyncDir(keptDir)
@@ -239,36 +241,42 @@ func (r *recovery) recoverInstall(in *intent) error {
 	if in.new.Kind == vfs.Absent {
 		return nil // Staging failed, so anything at the staging path is partial.
 	}
-	st, err := r.lstat(in.stage)
+	atStage, err := r.lstat(in.stage)
 	if err != nil {
 		return err
 	}
-	isStage := st.Kind == in.new.Kind && st.Ino == in.new.Ino
-	if st.Kind == vfs.Absent || isStage {
+	stillStaged := atStage.Kind == in.new.Kind && atStage.Ino == in.new.Ino
+	if atStage.Kind == vfs.Absent || stillStaged {
+		// Nothing is displaced here. But a replacement without exchange may have moved the old entry to the
+		// kept directory, and may have stopped before it filled the path again.
 		if err := r.restoreIfUnexpected(in); err != nil {
 			return err
 		}
-		if isStage {
+		if stillStaged {
 			return r.restoreVacated(in)
 		}
 		return nil
 	}
-	if st.Kind == vfs.Dir && in.expect.Kind == vfs.Dir && st.Ino == in.expect.Ino {
+	// The exchange happened. If it displaced what was expected, complete the step.
+	isExpectedDir := atStage.Kind == vfs.Dir && in.expect.Kind == vfs.Dir && atStage.Ino == in.expect.Ino
+	if isExpectedDir {
 		if r.fs.Rmdir(in.stage) == nil {
 			return nil // It was empty, as expected.
 		}
-	} else if st.SameIgnoringCTime(in.expect) {
+	} else if atStage.SameIgnoringCTime(in.expect) {
 		if in.displacesInPlace() {
 			return nil // The caller may have recorded this location.
 		}
 		return r.rename(in.stage, in.kept, vfs.NoReplace)
 	}
 	// The exchange displaced a change by the user, and the crash prevented the rollback.
-	at, err := r.lstat(in.path)
+	atPath, err := r.lstat(in.path)
 	if err != nil {
 		return err
 	}
-	if at.SameIgnoringCTime(in.new) && at.Kind != vfs.Dir { // A directory's stat does not reveal changes inside it.
+	// Swap back only if that displaces nothing of the user's. A directory's stat does not reveal changes inside it.
+	installedIsUntouched := atPath.SameIgnoringCTime(in.new) && atPath.Kind != vfs.Dir
+	if installedIsUntouched {
 		if err := unlessRaced(r.rename(in.stage, in.path, vfs.Exchange)); err != nil {
 			return err
 		}
@@ -277,17 +285,19 @@ func (r *recovery) recoverInstall(in *intent) error {
 		}
 		// Either the user modified the new file, or the exchange failed and the staging path
 		// still has the user's entry, which may be a directory.
-		if st, err = r.lstat(in.stage); err != nil {
+		if atStage, err = r.lstat(in.stage); err != nil {
 			return err
 		}
-	} else if at.Kind == vfs.Absent && isFileOrSymlink(st) {
+	} else if atPath.Kind == vfs.Absent && isFileOrSymlink(atStage) {
 		err := r.rename(in.stage, in.path, vfs.NoReplace)
 		if classify(err) != Raced {
 			return err
 		}
 		// The path is no longer available, so leave the entry for Sweep to reingest.
 	}
-	if isFileOrSymlink(st) {
+	// What is left may be the user's, and must not be cleaned up with the staged files. Sweep reingests a
+	// file from the kept directory. Anything else needs a name in the folder.
+	if isFileOrSymlink(atStage) {
 		return r.rename(in.stage, in.kept, vfs.NoReplace)
 	}
 	return r.putBack(in.stage, in.path)
@@ -448,15 +458,16 @@ func (x *Executor) loadDisplaced(fsys vfs.FS) error {
 	return nil
 }
 
+// loadDisplacedFile tracks the file that a logged step has displaced. It returns nil if there is none.
 func (x *Executor) loadDisplacedFile(fsys vfs.FS, batch string, in *intent) (*displacedEntry, error) {
-	p, path := in.kept, in.path
-	if p == "" {
+	file := in.kept
+	if file == "" {
 		return nil, nil
 	}
-	st, err := fsys.Lstat(p)
+	st, err := fsys.Lstat(file)
 	if err == nil && st.Kind == vfs.Absent && in.displacesInPlace() {
-		p = in.stage
-		if st, err = fsys.Lstat(p); st.Kind == in.new.Kind && st.Ino == in.new.Ino {
+		file = in.stage
+		if st, err = fsys.Lstat(file); st.Kind == in.new.Kind && st.Ino == in.new.Ino {
 			return nil, err // This is the unused staged entry.
 		}
 	}
@@ -466,16 +477,22 @@ func (x *Executor) loadDisplacedFile(fsys vfs.FS, batch string, in *intent) (*di
 	if !isFileOrSymlink(st) {
 		return nil, nil
 	}
-	k := &displacedEntry{
-		DisplacedFile: DisplacedFile{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
-		batch:         batch,
-		due:           x.now().Add(unleasedGrace),
+	displaced := &displacedEntry{
+		DisplacedFile: DisplacedFile{
+			File: file, Path: in.path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target,
+		},
+		batch: batch,
+		due:   x.now().Add(unleasedGrace),
 	}
-	if displaced := time.Unix(0, st.CTime).Add(unleasedGrace); st.Ino == in.expect.Ino && st.CTime > in.expect.CTime && displaced.Before(k.due) {
-		k.due = displaced // Count from the rename, so that frequent restarts cannot postpone the sweep forever.
+	// Count from the rename, so that frequent restarts cannot postpone the sweep forever. The ctime tells
+	// when that was only if the rename has advanced it.
+	ctimeShowsRename := st.Ino == in.expect.Ino && st.CTime > in.expect.CTime
+	graceEnd := time.Unix(0, st.CTime).Add(unleasedGrace)
+	if ctimeShowsRename && graceEnd.Before(displaced.due) {
+		displaced.due = graceEnd
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.displaced[p] = k
-	return k, nil
+	x.displaced[file] = displaced
+	return displaced, nil
 }

@@ -12,30 +12,33 @@ import (
 // undoExchange rolls back an exchange that displaced an unexpected entry. If the user has
 // changed the path again, the newest entry stays there and the older one is preserved.
 func (c *commit) undoExchange(s *step, in *intent) error {
+	// The first exchange is the rollback. The second happens only if that displaced a newer change.
 	for range 2 {
-		before, _ := c.fs.Lstat(s.path)
+		beforeUndo, _ := c.fs.Lstat(s.path)
 		if err := c.renameAt("materialize/before-undo", in.stage, s.path, vfs.Exchange); err != nil {
 			if errors.Is(err, fs.ErrNotExist) && c.rename(in.stage, s.path, vfs.NoReplace) == nil {
 				return nil // The user removed the new entry, so a plain rename restored the old one.
 			}
 			break
 		}
-		st, err := c.fs.Lstat(in.stage)
+		swappedOut, err := c.fs.Lstat(in.stage)
 		if err != nil {
 			return err
 		}
-		if st.SameIgnoringCTime(in.new) {
-			return c.preserveRolledBack(s, in, st, before)
+		if swappedOut.SameIgnoringCTime(in.new) {
+			return c.preserveRolledBack(s, in, swappedOut, beforeUndo)
 		}
 		// The user changed the new entry too. That change is the newest, so swap it back.
 	}
-	st, err := c.fs.Lstat(in.stage)
+	// The rollback did not leave the staged entry at the staging path, or failed. What is there instead must
+	// not be deleted with the staging directory.
+	swappedOut, err := c.fs.Lstat(in.stage)
 	if err != nil {
 		// The entry may be the user's. Fail the commit so that it survives until Recover.
 		c.fatal = fmt.Errorf("stat file moved from %q to %q: %w", s.path, in.stage, err)
 		return err
 	}
-	if st.Kind == vfs.Absent || st.SameIgnoringCTime(in.new) {
+	if swappedOut.Kind == vfs.Absent || swappedOut.SameIgnoringCTime(in.new) {
 		return nil
 	}
 	c.preserveUserEntry(in, in.stage, s.path)
@@ -46,9 +49,10 @@ func (c *commit) undoExchange(s *step, in *intent) error {
 // program may have opened or modified it. st is its current stat, and before is its stat just
 // before the rollback.
 func (c *commit) preserveRolledBack(s *step, in *intent, st, before vfs.Stat) error {
-	it := &c.staged.plan.items[s.item]
+	item := &c.staged.plan.items[s.item]
 	switch {
 	case st.Kind == vfs.Dir:
+		// Sweep cannot reingest a directory, so one that the user has changed must become visible again.
 		if c.subtreeUnmodified(s.item) {
 			return nil
 		}
@@ -59,9 +63,11 @@ func (c *commit) preserveRolledBack(s *step, in *intent, st, before vfs.Stat) er
 	case st.Kind != vfs.File, st.Size >= bigFile && before.Same(c.exchanged) && c.stagedUnmodified(in):
 		return nil // An intact big file stays staged so that it is not pulled again.
 	}
+	// A program may still have the file open. Treat it as a displaced copy of the new version, so that
+	// Sweep reingests it if it turns out to differ from that.
 	rolledBack := *in
-	rolledBack.was = it.Want
-	rolledBack.wasVer = it.Version
+	rolledBack.was = item.Want
+	rolledBack.wasVer = item.Version
 	if err := c.rename(in.stage, in.kept, vfs.NoReplace); err != nil {
 		c.fatal = fmt.Errorf("preserve rolled-back version of %q at %q: %w", s.path, in.stage, err)
 		return err

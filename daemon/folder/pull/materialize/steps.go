@@ -209,40 +209,46 @@ func (c *commit) verifyInstalled(s *step, in *intent) error {
 	if err := failpoint.Hit("materialize/placed"); err != nil {
 		return err
 	}
-	st, err := c.dirs.Lstat(s.path)
+	current, err := c.dirs.Lstat(s.path)
 	if err != nil {
 		return err
 	}
-	if c.doneIfVanished(s, st, in.new) {
+	if c.doneIfVanished(s, current, in.new) {
 		return nil
 	}
-	if st.Kind != in.new.Kind || st.Ino != in.new.Ino {
+	if current.Kind != in.new.Kind || current.Ino != in.new.Ino {
 		// The user has already replaced it. The replacement is not derived from this version,
 		// so the version must not be recorded.
 		return ErrChanged
 	}
-	written := st.Kind == vfs.File && c.exchanged.Ino == st.Ino && c.exchanged.CTime != st.CTime
-	st = c.withOriginalMode(s.path, st)
-	if written || !st.SameIgnoringCTime(in.new) {
-		c.markDone(s.item, in.new) // The user has modified the new version.
+	// The rename changed the ctime, so that of the staged file says nothing. The one from just after the
+	// exchange reveals even a write that kept the size and mtime.
+	wasExchanged := current.Kind == vfs.File && c.exchanged.Ino == current.Ino
+	writtenSinceExchange := wasExchanged && c.exchanged.CTime != current.CTime
+	current = c.withOriginalMode(s.path, current)
+	if writtenSinceExchange || !current.SameIgnoringCTime(in.new) {
+		// The user has modified the new version. Recording the current stat would hide that from every scan.
+		c.markDone(s.item, in.new)
 		c.results[s.item].Rescan = true
 		return nil
 	}
-	c.markDone(s.item, st)
+	c.markDone(s.item, current)
 	return nil
 }
 
 // replace exchanges the staged entry with the expected file or symlink, which becomes a
 // displaced file.
 func (c *commit) replace(s *step, in *intent) error {
-	g, err := c.guardUnused(s)
+	oldFile, err := c.guardUnused(s)
 	if err != nil {
 		return err
 	}
-	defer g.release()
+	defer oldFile.release()
+	// A plain rename would destroy a file that the user has saved since the check. An exchange keeps whatever
+	// was there, so it can be examined afterwards and put back.
 	err = c.exchange("materialize/before-exchange", s, in)
 	if errors.Is(err, vfs.ErrNotSupported) {
-		return c.replaceWithoutExchange(g, s, in)
+		return c.replaceWithoutExchange(oldFile, s, in)
 	}
 	if err != nil {
 		return err
@@ -250,19 +256,22 @@ func (c *commit) replace(s *step, in *intent) error {
 	if err := failpoint.Hit("materialize/exchanged"); err != nil {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
-	if err := c.verifyDisplaced(g, in, in.stage); err != nil {
+	if err := c.verifyDisplaced(oldFile, in, in.stage); err != nil {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
 	if in.displacesInPlace() {
 		c.results[s.item].Displaced = in.stage
 		return nil
 	}
+	// The old file must leave the staging directory, which is deleted after the batch. A program may still
+	// write to it, and Sweep looks for that.
 	if err := c.renameAt("materialize/before-keep", in.stage, in.kept, vfs.NoReplace); err != nil {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
-	if st, err := c.fs.Lstat(in.kept); err == nil {
-		guarded := g.leased() || st.Kind == vfs.Symlink
-		c.trackDisplaced(in, in.kept, s.path, st, g.intact() && guarded)
+	// The rename changed the ctime again. Sweep may trust the new stat only if no writer can have got in.
+	if kept, err := c.fs.Lstat(in.kept); err == nil {
+		guarded := oldFile.leased() || kept.Kind == vfs.Symlink
+		c.trackDisplaced(in, in.kept, s.path, kept, oldFile.intact() && guarded)
 	} else {
 		c.trackDisplaced(in, in.kept, s.path, s.expect, false)
 	}
@@ -286,14 +295,17 @@ func (c *commit) exchange(window string, s *step, in *intent) (err error) {
 
 // replaceWithoutExchange replaces an entry using two renames. The path does not exist between
 // them.
-func (c *commit) replaceWithoutExchange(g *guard, s *step, in *intent) error {
+// If a crash comes then, restoreVacated puts the old entry back.
+func (c *commit) replaceWithoutExchange(oldFile *guard, s *step, in *intent) error {
 	if err := c.renameAt("materialize/before-aside", s.path, in.kept, vfs.NoReplace); err != nil {
 		return err
 	}
-	if err := c.verifyDisplaced(g, in, in.kept); err != nil {
+	if err := c.verifyDisplaced(oldFile, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
 	if err := c.renameAt("materialize/moved-aside", in.stage, s.path, vfs.NoReplace); err != nil {
+		// Sweep must not take the old file for one that has been replaced. If the user has taken the path
+		// meanwhile, putBack tracks it again.
 		c.untrackDisplaced(in.kept)
 		return c.putBack(in, in.kept, s.path, err)
 	}
@@ -313,6 +325,7 @@ func (c *commit) replaceDir(s *step, in *intent) error {
 	}
 	err := c.exchange("materialize/before-exchange-dir", s, in)
 	if errors.Is(err, vfs.ErrNotSupported) {
+		// The sync took time, and what rmdir removes cannot be put back, so check again.
 		if err := c.checkEmptyDir(s.path, s.expect); err != nil {
 			return err
 		}
@@ -330,8 +343,10 @@ func (c *commit) replaceDir(s *step, in *intent) error {
 	if err := failpoint.Hit("materialize/exchanged-dir"); err != nil {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
-	st, err := c.fs.Lstat(in.stage)
-	if err == nil && !c.withOriginalMode(in.stage, st).Same(s.expect) {
+	// The user may have replaced the directory or put something in it since the check. The stat shows the
+	// first, and rmdir fails on the second.
+	displaced, err := c.fs.Lstat(in.stage)
+	if err == nil && !c.withOriginalMode(in.stage, displaced).Same(s.expect) {
 		err = ErrChanged
 	}
 	if err == nil {
