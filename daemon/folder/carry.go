@@ -28,14 +28,14 @@ const carryBatch = 256
 // queued. It returns how many it has dealt with, and stops at one that causes ErrQueueFull or ErrRefused.
 // This node must have applied all that their sender had. A paused folder returns ErrPaused.
 func (e *Engine) Carry(ctx context.Context, commits []meta.CommitCmd) (int, error) {
-	if err := e.running(ctx); err != nil {
+	if err := e.board.running(ctx); err != nil {
 		return 0, err
 	}
 	count := 0
 	var stop error
 	for part := range slices.Chunk(commits, carryBatch) {
-		stop = e.do(ctx, func() error {
-			n, err := e.carry(part)
+		stop = e.inbox.do(ctx, func(l *loop) error {
+			n, err := l.carry(part)
 			count += n
 			return err
 		})
@@ -52,32 +52,20 @@ func (e *Engine) Carry(ctx context.Context, commits []meta.CommitCmd) (int, erro
 	return count, stop
 }
 
-// carry runs on the loop.
-func (e *Engine) carry(commits []meta.CommitCmd) (int, error) {
-	view := e.ws.Machine.View()
+func (l *loop) carry(commits []meta.CommitCmd) (int, error) {
+	view := l.ws.Machine.View()
 	defer view.Close()
-	count, err := e.tentative.Carry(view, commits)
+	count, err := l.tentative.Carry(view, commits)
 	for _, c := range commits[:count] {
-		e.noteAuthor(c.Author)
+		l.noteAuthor(c.Author)
 	}
 	if err != nil && !errors.Is(err, ErrQueueFull) && !errors.Is(err, ErrRefused) {
-		e.requestErr = err
+		l.requestErr = err
 	}
 	return count, err
 }
 
 // NoteSource makes a peer one of the first to be asked for content, as the authors of carried saves are.
 func (e *Engine) NoteSource(ctx context.Context, peer id.Node) error {
-	return e.tell(ctx, func() { e.noteAuthor(peer) })
+	return e.inbox.tell(ctx, func(l *loop) { l.noteAuthor(peer) })
 }
-
-// LeaderChanged has the folder call Options.HasLeader again. It does not block.
-func (e *Engine) LeaderChanged() {
-	select {
-	case e.leaderChanged <- struct{}{}:
-	default:
-	}
-}
-
-// Tentative returns Info.Tentative. It does no I/O.
-func (e *Engine) Tentative() Tentative { return e.board.get().tentative }

@@ -2,21 +2,18 @@ package folder
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // Content returns the folder's files as a source of committed content.
-func (e *Engine) Content() content.Files { return content.NewFiles(e.ws, e.do) }
+func (e *Engine) Content() content.Files { return content.NewFiles(e.ws, e.inbox.exclusively) }
 
 // OpenLocation opens a file so that the chunk store can read from it.
 func (e *Engine) OpenLocation(p id.Path) (chunks.LocationFile, error) {
@@ -39,7 +36,7 @@ func (e *Engine) Whole() bool { return e.opts.Only == nil }
 func (e *Engine) Only() *ignore.Only { return e.opts.Only }
 
 // Selection returns the paths that this node syncs: those of Only that no local ignore rule matches.
-func (e *Engine) Selection() *ignore.Only { return e.selection.Load() }
+func (e *Engine) Selection() *ignore.Only { return e.scope.selection.Load() }
 
 // PlanRemoval finds the files that can be taken off this node. It changes nothing.
 func (e *Engine) PlanRemoval(ctx context.Context, o vacate.Options) (*vacate.Plan, error) {
@@ -48,29 +45,4 @@ func (e *Engine) PlanRemoval(ctx context.Context, o vacate.Options) (*vacate.Pla
 	}
 	o.Unignored = e.Selection().WithoutPatterns()
 	return vacate.NewPlan(ctx, e.ws, o)
-}
-
-func (e *Engine) upload() (u content.Upload) {
-	if e.opts.Upload != nil {
-		s := e.board.get()
-		u = e.opts.Upload()
-		u.Behind = u.Behind || s.queued > 0 || s.local.Active > 0 // Peers cannot know of those changes yet.
-	}
-	return u
-}
-
-// reinstall pulls an entry that is off disk, and waits until it is on disk or cannot be installed for now.
-func (e *Engine) reinstall(ctx context.Context, target entry.ID) error {
-	if err := e.tell(ctx, func() { e.pulls.Recheck(target) }); err != nil {
-		return err
-	}
-	const minRate = 1 << 20 // bytes per second
-	tree := e.ws.Local.Tree(e.ws.ID)
-	limit := time.Minute + time.Duration(tree.Get(target).Size/minRate)*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, errors.New("its committed version has not been installed yet"))
-	defer cancel()
-	return e.until(ctx, func(snapshot) (bool, error) {
-		row := tree.Get(target)
-		return !row.OffDisk(), tree.Err()
-	})
 }

@@ -22,13 +22,21 @@ type Edit struct {
 	Old, New entry.Entry
 }
 
+// Editor changes a folder's disk on the user's behalf. It is safe for concurrent use.
+type Editor struct {
+	ws     *workspace.Workspace
+	scope  *scope
+	inbox  *inbox
+	puller *pull.Puller
+}
+
 // SendsEdits reports whether changes on this node's disk reach history.
-func (e *Engine) SendsEdits() bool { return !e.receiveOnly() }
+func (e *Editor) SendsEdits() bool { return !e.scope.receiveOnly() }
 
 // Includes reports whether this node syncs the path of an edit.
-func (e *Engine) Includes(x Edit) bool {
+func (e *Editor) Includes(x Edit) bool {
 	kind := cmp.Or(x.New.Kind, x.Old.Kind)
-	return e.includes(x.Path, kind == entry.Dir) && !e.withholds(x.Path, kind)
+	return e.scope.includes(x.Path, kind == entry.Dir) && !e.scope.withholds(x.Path, kind)
 }
 
 // Edit changes the disk as the user would, so the result syncs like any other local change. It needs
@@ -36,7 +44,7 @@ func (e *Engine) Includes(x Edit) bool {
 //
 // It changes nothing if content is unavailable or a path differs from Old. A path that the user changes
 // or holds open during the last step is left alone. In both cases the error wraps a *BlockedError.
-func (e *Engine) Edit(ctx context.Context, edits []Edit) error {
+func (e *Editor) Edit(ctx context.Context, edits []Edit) error {
 	defer e.ws.Chunks.Lease()()
 	ops, err := e.planEdits(edits)
 	if err != nil {
@@ -50,13 +58,13 @@ func (e *Engine) Edit(ctx context.Context, edits []Edit) error {
 	if err := checkEdits(ctx, job, ops); err != nil {
 		return nothingChanged(err)
 	}
-	return e.do(ctx, func() error { return e.commitEdits(job, ops, edits) })
+	return e.inbox.do(ctx, func(l *loop) error { return l.commitEdits(job, ops, edits) })
 }
 
 // Rename renames a path on the disk as the user would. It needs no quorum, and never replaces anything.
-func (e *Engine) Rename(ctx context.Context, from, to id.Path) error {
-	return e.do(ctx, func() error {
-		if e.reserved.Contains(from) || e.reserved.Contains(to) {
+func (e *Editor) Rename(ctx context.Context, from, to id.Path) error {
+	return e.inbox.do(ctx, func(l *loop) error {
+		if l.reserved.subtrees.Contains(from) || l.reserved.subtrees.Contains(to) {
 			return blockedError([]Blocked{{from, reason.New(reason.InTransaction)}})
 		}
 		root, err := e.ws.Open()
@@ -67,8 +75,8 @@ func (e *Engine) Rename(ctx context.Context, from, to id.Path) error {
 		if err := root.Rename(from, to, vfs.NoReplace); err != nil {
 			return fmt.Errorf("rename %q to %q: %w", from, to, err)
 		}
-		e.watch.Recheck(from) // Some filesystems have no events.
-		e.watch.Recheck(to)
+		l.watch.Recheck(from) // Some filesystems have no events.
+		l.watch.Recheck(to)
 		return nil
 	})
 }
@@ -87,17 +95,17 @@ func checkEdits(ctx context.Context, job *pull.Job, ops []reconcile.Op) error {
 	return failedOps(ops, results)
 }
 
-// commitEdits changes the disk. It runs on the loop.
-func (e *Engine) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) error {
+// commitEdits changes the disk.
+func (l *loop) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) error {
 	for _, x := range edits {
-		if e.reserved.Contains(x.Path) {
+		if l.reserved.subtrees.Contains(x.Path) {
 			return nothingChanged(blockedError([]Blocked{{x.Path, reason.New(reason.InTransaction)}}))
 		}
 	}
 	results, err := job.CommitEdit()
-	e.requestErr = err
+	l.requestErr = err
 	for _, x := range edits { // Some filesystems have no events.
-		e.watch.Recheck(x.Path)
+		l.watch.Recheck(x.Path)
 	}
 	if err == nil {
 		err = failedOps(ops, results)
@@ -109,7 +117,7 @@ func (e *Engine) commitEdits(job *pull.Job, ops []reconcile.Op, edits []Edit) er
 }
 
 // planEdits returns the removals, children first, followed by the installs.
-func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
+func (e *Editor) planEdits(edits []Edit) ([]reconcile.Op, error) {
 	var removals, installs []reconcile.Op
 	var blocked []Blocked
 	synced := e.ws.Local.Tree(e.ws.ID)
@@ -119,7 +127,7 @@ func (e *Engine) planEdits(edits []Edit) ([]reconcile.Op, error) {
 		if !row.SameContent(x.Old) || row.OffDisk() { // A later pull would undo the edit.
 			blocked = append(blocked, Blocked{x.Path, reason.New(reason.AwaitingPull)})
 		}
-		if x.New.Exists() && e.withholds(x.Path, x.New.Kind) {
+		if x.New.Exists() && e.scope.withholds(x.Path, x.New.Kind) {
 			blocked = append(blocked, Blocked{x.Path, reason.New(reason.PathWithheld)})
 		}
 		value := x.New.At(entry.Location{Parent: row.Parent, Name: x.Path.Base()})

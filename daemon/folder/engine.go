@@ -8,7 +8,10 @@
 //
 // One goroutine, the loop (loop.go), owns the synced tree, the outbox and both queues, and calls the
 // planner. Workers hash, download and install (jobs.go), and report back to it. Other goroutines read
-// the snapshots that it publishes (status.go), or send it a function to run (wait.go).
+// the snapshots that it publishes (board.go), or send it a function to run (inbox.go).
+//
+// Engine starts and stops the loop, and takes requests. It hands out an Inspector, an Editor and the other
+// parts, which assemble.go connects.
 //
 // Content that is not in history is never overwritten. An operation runs only if its entry has no
 // queued change and the file still matches its record. Without a leader, package tentative lets the
@@ -22,35 +25,30 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
-	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/merge/textmerge"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
-	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
-	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
-	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/recovery"
-	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/restoreguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 	"github.com/lockstep-sync/lockstep/watcher/settle"
@@ -107,7 +105,7 @@ type Options struct {
 
 	Mode Mode
 	// Guest is nil unless the folder is another person's.
-	Guest *GuestPolicy
+	Guest *guestgate.Policy
 	// ReadOnly is true if FS opens a read-only directory; see package rootdir. It requires ModeSend.
 	ReadOnly bool
 	// Only selects the paths that this node syncs.
@@ -150,65 +148,36 @@ func (o Options) workspace() *workspace.Workspace {
 	return ws
 }
 
-func (o Options) policy() reconcile.Policy {
-	p := reconcile.Policy{ReceiveOnly: o.Mode == ModeReceive, Guest: o.Guest != nil}
-	if o.Mode == ModeSend { // It must not send what others ignore.
-		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
-	}
-	if o.ReadOnly { // Only the root's ignore file has a place in the home.
-		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name && v.Parent == entry.Root }
-	}
-	return p
-}
-
 // merges reports whether the node merges text files and Git repositories.
 func (o Options) merges() bool { return o.Mode == ModeBoth && o.Guest == nil }
 
 // Engine syncs one folder. Run it once. Its other methods are safe for concurrent use.
+//
+// It has only what all goroutines may use. The state of syncing is in the loop, which it cannot reach
+// except through the inbox.
 type Engine struct {
-	opts     Options
-	ws       *workspace.Workspace
+	opts  Options
+	ws    *workspace.Workspace
+	scope *scope
+	board *board
+	inbox *inbox
+
 	watch    *watcher.Watcher
 	puller   *pull.Puller
+	packer   *content.Packer
+	checker  *integrity.Checker
 	recovery *recovery.Guard
 	deletes  *deleteguard.Guard
-	board    *board
-	requests chan request
-	// treeChanged has a value while a new generation is due.
-	treeChanged chan struct{}
-	// leaderChanged has a value while the loop has yet to see a change of leader.
-	leaderChanged chan struct{}
-	// rightsChanged does the same for a guest's rights.
-	rightsChanged chan struct{}
+	restore  *restoreguard.Guard
+	census   *census
+	// ingest configures the loop's ingester.
+	ingest ingest.Options
 
-	packer  *content.Packer
-	checker *integrity.Checker
-
+	inspector    *Inspector
+	editor       *Editor
+	forgetter    *Forgetter
+	stranded     *StrandedSearch
 	transactions *Transactions
-	stillSynced  *stillSynced
-	stranded     *strandedSearch
-	// selection is Options.Only without what the local ignore rules match, once start has read them.
-	selection atomic.Pointer[ignore.Only]
-	// isReader is true for a guest that may not save. Only the loop changes it.
-	isReader atomic.Bool
-
-	// These belong to the loop. Use them through do.
-	policy    reconcile.Policy
-	outbox    *outbox.Outbox
-	ingester  *ingest.Ingester
-	pulls     *schedule.Queue
-	reserved  reconcile.Subtrees // replaced, never modified
-	git       *gitrepo.Guard
-	tentative *tentative.Tree
-	// authors has the nodes whose changes arrived last, newest first.
-	authors []id.Node
-	// guestPaths has the rules for what a guest may send.
-	guestPaths meta.GuestPaths
-	// room is what remains of a guest's quota in bytes, and suspects has what its owner has refused.
-	room     int64
-	suspects suspects
-	// requestErr halts the folder, because a request has failed halfway.
-	requestErr error
 }
 
 // New returns an engine. It does no I/O.
@@ -230,51 +199,9 @@ func New(o Options) *Engine {
 	if o.HasLeader == nil {
 		o.HasLeader = func() bool { return true }
 	}
-	ws := o.workspace()
-	e := &Engine{
-		opts: o, ws: ws, board: newBoard(o), requests: make(chan request), treeChanged: make(chan struct{}, 1),
-		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
-		leaderChanged: make(chan struct{}, 1), rightsChanged: make(chan struct{}, 1), suspects: suspects{},
-	}
-	e.tentative = tentative.New(tentative.Options{
-		Workspace: ws, Outbox: e.outbox, Pulls: e.pulls, HasLeader: o.HasLeader, Limit: cmp.Or(o.QueueLimit, tentative.DefaultLimit),
-	})
-	e.policy.Private = e.isPrivate
-	e.selection.Store(o.Only)
-	e.transactions = &Transactions{engine: e, ws: ws, opened: make(chan *transaction)}
-	e.stillSynced = newStillSynced()
-	e.stranded = newStrandedSearch()
-	e.recovery = recovery.NewGuard(ws)
-	e.puller = pull.New(pull.Options{
-		Workspace: ws, Peers: o.Peers, Share: o.Share, Includes: e.includes, ReceiveOnly: e.policy.ReceiveOnly,
-		Prefer:         func() []id.Node { return e.board.get().authors },
-		Propose:        e.proposeLateWrite,
-		Scanned:        func() bool { return !e.watch.Status().LastScan.IsZero() },
-		Damaged:        e.recovery.Damaged,
-		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
-		Rule:           func(p id.Path, isDir bool) ignore.Match { return e.watch.Rule(p, isDir) },
-		Exposed:        func(f vfs.FS, c watcher.Change) (id.Path, error) { return e.watch.Exposed(f, c) },
-		MaySend:        e.maySendLateWrite,
-	})
-	e.packer = content.NewPacker(ws, e.do, o.Thin, e.upload)
-	e.checker = integrity.New(ws, integrity.Options{Peers: o.Peers, Do: e.do, Stopped: e.Stopped, Reinstall: e.reinstall})
-	index := watcherIndex{ws, &e.selection, e.board}
-	e.watch = watcher.New(watcher.Options{
-		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only, DirCTimes: o.SharedAttrs != 0 && o.Mode != ModeReceive,
-		Databases: index, Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
-		RulesChanged: e.stillSynced.noteRules,
-	})
-	e.git = gitrepo.NewGuard(gitrepo.Options{
-		Workspace: ws, Peers: o.Peers, Do: e.do, Flush: e.Flush, Submit: e.Submit, OneWay: !o.merges(),
-	})
-	e.deletes = deleteguard.New(ws, func() { e.board.update(func(*snapshot) {}) })
-	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
-		Corrupt:     e.checker.Committed,
-		Hold:        e.recovery.Hold,
-		HasLeader:   o.HasLeader,
-		Review:      e.deletes.Review,
-		ReceiveOnly: e.policy.ReceiveOnly,
-	})
+	e := &Engine{opts: o, ws: o.workspace(), board: newBoard(o)}
+	e.inbox = newInbox(e.ws, e.board)
+	e.assemble()
 	return e
 }
 
@@ -301,8 +228,9 @@ func (e *Engine) run(ctx context.Context) error {
 		return err
 	}
 	e.ws.SetCapabilities(capabilities)
-	e.readRights()
-	if !e.policy.ReceiveOnly {
+	l := e.newLoop()
+	l.readRights()
+	if e.opts.Mode != ModeReceive {
 		if err := e.deletes.Load(); err != nil {
 			return err
 		}
@@ -311,17 +239,16 @@ func (e *Engine) run(ctx context.Context) error {
 		return err
 	}
 	if e.opts.Paused {
-		return runAll(ctx, e.packer.Run, e.serveWhilePaused)
+		return runAll(ctx, e.packer.Run, l.serveWhilePaused)
 	}
-	return e.runUnpaused(ctx)
+	return e.runUnpaused(ctx, l)
 }
 
-func (e *Engine) runUnpaused(ctx context.Context) error {
-	open, err := e.transactions.load()
+func (e *Engine) runUnpaused(ctx context.Context, l *loop) error {
+	open, err := e.transactions.load(l.reserved)
 	if err != nil {
 		return err
 	}
-	l := newLoop(e)
 	if err := e.start(ctx, l); err != nil {
 		return err
 	}
@@ -329,18 +256,18 @@ func (e *Engine) runUnpaused(ctx context.Context) error {
 	components := []func(context.Context) error{
 		e.packer.Run,
 		func(ctx context.Context) error { return e.transactions.run(ctx, open) },
-		func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) },
-		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.runGenerations, e.runStillSynced,
+		func(ctx context.Context) error { return e.recovery.Run(ctx, e.inbox.exclusively) },
+		l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run, e.restore.Run, e.census.run,
 	}
 	if e.opts.Only != nil {
-		components = append(components, e.runStranded)
+		components = append(components, e.stranded.run)
 	}
 	if e.opts.merges() {
 		merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
-		components = append(components, merger.Run, e.git.Run)
+		components = append(components, merger.Run, l.git.Run)
 	}
 	err = runAll(ctx, components...)
-	e.endGeneration(err)
+	e.restore.Stop(err)
 	return err
 }
 
@@ -358,13 +285,11 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.ws.CheckRoot(); err != nil {
 		return err
 	}
-	if err := e.loadLocalRules(); err != nil {
+	if err := e.scope.loadLocalRules(); err != nil {
 		return err
 	}
-	if e.selection.Load() != nil || e.opts.Guest != nil {
-		e.policy.Includes = e.includes
-	}
-	if err := e.checkRestored(); err != nil {
+	l.policy = e.scope.policy()
+	if err := e.restore.Check(); err != nil {
 		return err
 	}
 	generation, err := e.ws.Local.Generation(e.ws.ID)
@@ -373,25 +298,24 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	}
 	l.notedRevision = generation.Revision
 	e.ws.Probe()
-	if generation.Time == 0 { // Even the earliest backup gets a generation.
-		e.noteChange()
-		if err := e.advanceGeneration(); err != nil {
+	if generation.Time == 0 {
+		if err := e.restore.Begin(); err != nil {
 			return err
 		}
 	}
 	if err := e.puller.Recover(ctx); err != nil {
 		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
 	}
-	if err := e.outbox.Load(); err != nil {
+	if err := l.outbox.Load(); err != nil {
 		return err
 	}
-	if err := e.git.Load(); err != nil {
+	if err := l.git.Load(); err != nil {
 		return err
 	}
 	e.board.update(func(s *snapshot) {
 		s.phase = StateWaitingForLog
-		s.queued = e.outbox.Len()
-		s.tentative = e.tentative.Status(s.pulls)
+		s.queued = l.outbox.Len()
+		s.tentative = l.tentative.Status(s.pulls)
 	})
 	if err := e.opts.Caught(ctx); err != nil {
 		return err
@@ -399,7 +323,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := recovery.AdoptFilesystem(ctx, e.ws); err != nil {
 		return err
 	}
-	if err := e.catchUpMoved(ctx); err != nil {
+	if err := e.restore.CatchUpMoved(ctx, l.outbox); err != nil {
 		return err
 	}
 	if err := recovery.AdoptMovedRoot(ctx, e.ws); err != nil {
@@ -408,10 +332,10 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.recovery.Start(ctx, e.opts.Boot(e.ws.Root)); err != nil {
 		return err
 	}
-	if err := recovery.AdoptHistory(e.ws, e.outbox, e.receiveOnly()); err != nil {
+	if err := recovery.AdoptHistory(e.ws, l.outbox, e.scope.receiveOnly()); err != nil {
 		return err
 	}
-	if err := adopt.Exclude(ctx, e.ws, e.selection.Load()); err != nil {
+	if err := adopt.Exclude(ctx, e.ws, e.Selection()); err != nil {
 		return err
 	}
 	if err := adopt.Reindex(ctx, e.ws, e.opts.Only); err != nil {
@@ -435,17 +359,29 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	return nil
 }
 
-// proposeLateWrite queues what a program wrote to a file after it was replaced.
-func (e *Engine) proposeLateWrite(ctx context.Context, b *local.Batch, c entry.Change) error {
-	err := e.do(ctx, func() error {
-		_, err := e.outbox.Add(b, meta.CommitCmd{Folder: e.ws.ID, Origin: meta.OriginEdit, Changes: []entry.Change{c}})
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return e.ws.Local.Sync()
-}
+// Inspect returns the reports on the folder's state.
+func (e *Engine) Inspect() *Inspector { return e.inspector }
+
+// Editor returns what changes the folder's disk on the user's behalf.
+func (e *Engine) Editor() *Editor { return e.editor }
+
+// Forgetter returns what stops ignored paths from syncing.
+func (e *Engine) Forgetter() *Forgetter { return e.forgetter }
+
+// Stranded returns the search for files in the places that the "only" setting excludes.
+func (e *Engine) Stranded() *StrandedSearch { return e.stranded }
+
+// Transactions returns the folder's transactions.
+func (e *Engine) Transactions() *Transactions { return e.transactions }
+
+// RestoreGuard returns the choices for a directory that was restored from a backup.
+func (e *Engine) RestoreGuard() *restoreguard.Guard { return e.restore }
+
+// LeaderChanged has the folder call Options.HasLeader again. It does not block.
+func (e *Engine) LeaderChanged() { raise(e.inbox.leaderChanged) }
+
+// RightsChanged has the folder call guestgate.Policy.Rights again. It does not block.
+func (e *Engine) RightsChanged() { raise(e.inbox.rightsChanged) }
 
 // Store is workspace.Workspace.Store.
 func (e *Engine) Store(ctx context.Context, r io.ReaderAt, size int64) (chunks.File, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
 )
 
 // NotForgettableError says why a path cannot be forgotten.
@@ -34,42 +35,57 @@ func (e *QueuedError) Error() string { return "the command is still queued: " + 
 // Unwrap returns Err.
 func (e *QueuedError) Unwrap() error { return e.Err }
 
+// Forgetter stops ignored paths from syncing. It is safe for concurrent use.
+type Forgetter struct {
+	ws     *workspace.Workspace
+	watch  *watcher.Watcher
+	scope  *scope
+	inbox  *inbox
+	census *census
+	engine interface {
+		Wait(context.Context) (id.Revision, error)
+		WaitFor(context.Context, id.Revision) error
+	}
+}
+
 // Forget removes the tree at p from the head, while every node keeps its files. A committed rule must
 // ignore p. It syncs the folder first, and returns the last revision and the number of entries. A dry
 // run only counts them. See also NotForgettableError and QueuedError.
-func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
-	if e.opts.Guest != nil {
+func (fg *Forgetter) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
+	if fg.scope.guest != nil {
 		return 0, 0, errOwnerOnly
 	}
-	if _, err := e.Wait(ctx); err != nil {
+	if _, err := fg.engine.Wait(ctx); err != nil {
 		return 0, 0, err
 	}
-	return e.forget(ctx, []id.Path{p}, dryRun)
+	return fg.forget(ctx, []id.Path{p}, dryRun)
 }
 
 // ForgetIgnored is like Forget for all synced paths that a rule ignores on every node. It also returns
 // the topmost ones. If there are none, the revision is 0.
-func (e *Engine) ForgetIgnored(ctx context.Context, dryRun bool) (_ id.Revision, tops []id.Path, entries int, err error) {
-	if e.opts.Guest != nil {
+func (fg *Forgetter) ForgetIgnored(ctx context.Context, dryRun bool) (
+	_ id.Revision, tops []id.Path, entries int, err error,
+) {
+	if fg.scope.guest != nil {
 		return 0, nil, 0, errOwnerOnly
 	}
-	if _, err := e.Wait(ctx); err != nil {
+	if _, err := fg.engine.Wait(ctx); err != nil {
 		return 0, nil, 0, err
 	}
-	tops, _, err = e.findStillSynced(ctx)
+	tops, _, err = fg.census.findStillSynced(ctx)
 	if err != nil || len(tops) == 0 {
 		return 0, nil, 0, err
 	}
-	revision, entries, err := e.forget(ctx, tops, dryRun)
+	revision, entries, err := fg.forget(ctx, tops, dryRun)
 	return revision, tops, entries, err
 }
 
 // forget untracks the trees at paths, which must not overlap.
-func (e *Engine) forget(ctx context.Context, paths []id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
+func (fg *Forgetter) forget(ctx context.Context, paths []id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
 	var changes []entry.Change
 	var tops []entry.ID
 	for _, p := range paths {
-		tree, err := e.planForget(p)
+		tree, err := fg.planForget(p)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -80,9 +96,10 @@ func (e *Engine) forget(ctx context.Context, paths []id.Path, dryRun bool) (_ id
 		return 0, len(changes), nil
 	}
 	queued := false
-	out, err := e.drain(ctx, func() error {
+	out, err := fg.inbox.drain(ctx, func(l *loop) error {
 		for part := range slices.Chunk(changes, meta.MaxChanges) {
-			if _, err := e.outbox.Add(e.ws.Local.NewBatch(), meta.CommitCmd{Folder: e.ws.ID, Origin: meta.OriginForget, Changes: part}); err != nil {
+			commit := meta.CommitCmd{Folder: l.ws.ID, Origin: meta.OriginForget, Changes: part}
+			if _, err := l.outbox.Add(l.ws.Local.NewBatch(), commit); err != nil {
 				return err
 			}
 			queued = true
@@ -95,20 +112,20 @@ func (e *Engine) forget(ctx context.Context, paths []id.Path, dryRun bool) (_ id
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := e.checkForgotten(tops); err != nil {
+	if err := fg.checkForgotten(tops); err != nil {
 		return 0, 0, err
 	}
 	// Until the files are untracked here, editing one would track it again.
-	err = e.WaitFor(ctx, out.Revision)
-	e.countStillSynced(ctx)
+	err = fg.engine.WaitFor(ctx, out.Revision)
+	fg.census.countStillSynced(ctx)
 	return out.Revision, len(changes), err
 }
 
 // checkForgotten returns an error if one of the entries is still in the head.
-func (e *Engine) checkForgotten(entries []entry.ID) error {
-	v := e.ws.Machine.View()
+func (fg *Forgetter) checkForgotten(entries []entry.ID) error {
+	v := fg.ws.Machine.View()
 	defer v.Close()
-	remote := v.Entries(e.ws.ID)
+	remote := v.Entries(fg.ws.ID)
 	for _, top := range entries {
 		if remote.Head(top).IsLive() {
 			return &NotForgettableError{
@@ -121,10 +138,10 @@ func (e *Engine) checkForgotten(entries []entry.ID) error {
 }
 
 // planForget returns the deletions of the tree at p, children first.
-func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
-	v := e.ws.Machine.View()
+func (fg *Forgetter) planForget(p id.Path) (changes []entry.Change, err error) {
+	v := fg.ws.Machine.View()
 	defer v.Close()
-	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
+	synced, remote := fg.ws.Local.Tree(fg.ws.ID), v.Entries(fg.ws.ID)
 	defer func() { // A failed read makes any other answer wrong.
 		if readErr := errors.Join(synced.Err(), remote.Err()); readErr != nil {
 			err = readErr
@@ -132,18 +149,19 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 	}()
 	top := synced.Lookup(p)
 	switch {
-	case !top.Exists() && !e.includes(p, true):
-		return nil, &NotForgettableError{Code: reason.ForgetExcluded, Why: reason.Because(reason.Failed, e.excluded(p, true))}
+	case !top.Exists() && !fg.scope.includes(p, true):
+		why := reason.Because(reason.Failed, fg.scope.excluded(p, true))
+		return nil, &NotForgettableError{Code: reason.ForgetExcluded, Why: why}
 	case !top.Exists():
 		return nil, &NotForgettableError{Code: reason.Failed, Why: errors.New("it is not tracked in the folder's current revision")}
 	}
-	f, err := e.ws.Open()
+	f, err := fg.ws.Open()
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	e.watch.Refresh(f, p)
-	match := e.watch.Rule(p, top.Kind == entry.Dir)
+	fg.watch.Refresh(f, p)
+	match := fg.watch.Rule(p, top.Kind == entry.Dir)
 	if !match.Ignored() || match.Rule.Unusable() {
 		return nil, &NotForgettableError{
 			Code:    reason.ForgetNotIgnored,

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/rootdir"
@@ -90,4 +91,12 @@ func (e *Engine) StillHalted(err error) {
 		e.ws.Log.Warn("folder is still halted", "root", e.ws.Root, "error", err)
 		e.board.update(func(s *snapshot) { s.err = err })
 	}
+}
+
+func restoredReason(root string, restored *workspace.RestoredError) *reason.Reason {
+	r := &reason.Reason{Code: reason.RootRestored, Path: root}
+	if restored.Found.Time != 0 {
+		r.Time = time.Unix(0, restored.Found.Time)
+	}
+	return r
 }

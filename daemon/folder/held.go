@@ -12,15 +12,13 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/revert"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
-
-// ErrNothingHeld means that there is nothing to allow or revert.
-var ErrNothingHeld = errors.New("no changes are held for approval")
 
 // HeldError means that deletions await the user's approval.
 type HeldError struct{ Held local.Held }
@@ -36,14 +34,6 @@ func HeldReason(h local.Held) *reason.Reason {
 	return &reason.Reason{Code: reason.MassDelete, Count: h.Deletes, Total: h.Paths}
 }
 
-// HeldDeletes returns the number of deletions that await approval.
-func (e *Engine) HeldDeletes() int {
-	if h := e.deletes.Held(); h != nil {
-		return h.Deletes
-	}
-	return 0
-}
-
 // Allowed counts the files and symlinks that Allow releases.
 type Allowed struct {
 	Deletes int
@@ -56,28 +46,28 @@ type Allowed struct {
 // Allow queues the held deletions, and the files that are held after a power loss. who appears in
 // the commit message. A dry run only counts them.
 func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowed, err error) {
-	if err := e.running(ctx); err != nil {
+	if err := e.board.running(ctx); err != nil {
 		return out, err
 	}
-	err = e.do(ctx, func() error {
-		if !e.receiveOnly() {
-			out.Sent = len(e.ingester.LocalOnly())
+	err = e.inbox.do(ctx, func(l *loop) error {
+		if !e.scope.receiveOnly() {
+			out.Sent = len(l.ingester.LocalOnly())
 		}
 		if out.Sent == 0 && e.deletes.Held() == nil {
-			return ErrNothingHeld
+			return revert.ErrNothingHeld
 		}
 		if out.Sent > 0 && !dryRun {
 			if err := e.recovery.Release(); err != nil {
 				return err
 			}
 		}
-		e.ingester.Retry()
+		l.ingester.Retry()
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
 			out.Missing = m.Roots
 			if len(m.Files) > meta.MaxChanges && !dryRun {
-				e.ingester.ExpectLargeDeletion()
+				l.ingester.ExpectLargeDeletion()
 			}
-			err := out.count(e.ws, e.outbox.Queued, m)
+			err := out.count(e.ws, l.outbox.Queued, m)
 			return fmt.Sprintf("%d held deletions, allowed by %s", out.Deletes, who), err
 		})
 	})
@@ -108,37 +98,30 @@ func (a *Allowed) count(ws *workspace.Workspace, queued func(entry.ID) reconcile
 	return errors.Join(synced.Err(), remote.Err())
 }
 
-// Reverted is the result of Revert.
-type Reverted struct {
-	Restored int    // paths that come back from history
-	SetAside int    // paths that are moved to Where
-	Where    string // relative to the root
-}
-
 // Revert undoes held deletions and local-only changes. Changed files are moved aside, and the head is
 // then installed in the background. A dry run only counts them.
-func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err error) {
+func (e *Engine) Revert(ctx context.Context, dryRun bool) (out revert.Result, err error) {
 	if err := e.Capture(ctx); err != nil {
 		return out, err
 	}
 	var intact map[id.Path]vfs.Stat
-	if e.receiveOnly() { // Otherwise the files are held because they may be damaged.
-		intact = findIntact(ctx, e.ws, slices.Collect(maps.Keys(e.board.get().local.LocalOnly)))
+	if e.scope.receiveOnly() { // Otherwise the files are held because they may be damaged.
+		intact = revert.FindIntact(ctx, e.ws, slices.Collect(maps.Keys(e.board.get().local.LocalOnly)))
 	}
-	err = e.do(ctx, func() error {
-		paths := e.ingester.LocalOnly()
+	err = e.inbox.do(ctx, func(l *loop) error {
+		paths := l.ingester.LocalOnly()
 		if e.deletes.Held() == nil {
-			paths = append(paths, e.refusedEdits()...)
+			paths = append(paths, l.refusedEdits()...)
 		}
 		if len(paths) == 0 && e.deletes.Held() == nil {
-			return ErrNothingHeld
+			return revert.ErrNothingHeld
 		}
-		e.ingester.Retry()
-		e.pulls.RecheckAll()
-		if err := out.revert(e.ws, paths, intact, dryRun); err != nil {
+		l.ingester.Retry()
+		l.pulls.RecheckAll()
+		if err := out.Apply(e.ws, paths, intact, dryRun); err != nil {
 			return err
 		}
-		if !e.receiveOnly() {
+		if !e.scope.receiveOnly() {
 			out.Restored = len(paths)
 		}
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
@@ -152,10 +135,10 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 	return out, err
 }
 
-// refusedEdits returns the synced paths whose changes must not be sent, in byte order. It runs on the loop.
-func (e *Engine) refusedEdits() []id.Path {
-	synced := e.ws.Local.Tree(e.ws.ID)
-	paths := slices.Sorted(maps.Keys(e.ingester.Status().Refused))
+// refusedEdits returns the synced paths whose changes must not be sent, in byte order.
+func (l *loop) refusedEdits() []id.Path {
+	synced := l.ws.Local.Tree(l.ws.ID)
+	paths := slices.Sorted(maps.Keys(l.ingester.Status().Refused))
 	return slices.DeleteFunc(paths, func(p id.Path) bool { return !synced.Lookup(p).Exists() })
 }
 

@@ -3,7 +3,6 @@ package folder
 import (
 	"io"
 	"math"
-	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -17,7 +16,7 @@ import (
 // watcherIndex presents the synced tree and the head by path. It implements the watcher's interfaces.
 type watcherIndex struct {
 	ws    *workspace.Workspace
-	only  *atomic.Pointer[ignore.Only] // Engine.selection
+	only  func() *ignore.Only // Engine.Selection
 	board *board
 }
 
@@ -28,7 +27,7 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 		return stats, err
 	}
 	tree := x.ws.Local.Tree(x.ws.ID)
-	only := x.only.Load()
+	only := x.only()
 	for r := range tree.ChildrenAfter(parent, after) {
 		p := dir.Join(r.Name)
 		if !only.Includes(p, r.Kind == entry.Dir) {
@@ -44,7 +43,7 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 
 func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 	r, ok, err := x.ws.Local.Get(x.ws.ID, p)
-	if !ok || !x.only.Load().Includes(p, r.Kind == entry.Dir) {
+	if !ok || !x.only().Includes(p, r.Kind == entry.Dir) {
 		return vfs.Stat{}, false, err
 	}
 	return x.stat(p, r), true, nil
@@ -83,7 +82,7 @@ func (x watcherIndex) Live(paths []id.Path) (map[id.Path]vfs.Stat, error) {
 		if err != nil {
 			return nil, err
 		}
-		if head.Entry.Kind == entry.Absent || !x.only.Load().Includes(p, head.Entry.Kind == entry.Dir) {
+		if head.Entry.Kind == entry.Absent || !x.only().Includes(p, head.Entry.Kind == entry.Dir) {
 			continue
 		}
 		st := workspace.StatOf(head.Entry)

@@ -6,15 +6,23 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/merge/gitrepo"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/dirtime"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/outbox"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/integrity"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/restoreguard"
+	"github.com/lockstep-sync/lockstep/daemon/folder/tentative"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -24,54 +32,65 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
-// loop is the goroutine that makes a folder's decisions. It waits for an event, does all that is due,
-// and publishes its state.
+// loop is the state of the goroutine that makes a folder's decisions. It waits for an event, does all that
+// is due, and publishes its state.
 //
-// Jobs (jobs.go) are staged concurrently and installed one at a time. A job that is being installed writes
-// the records of its own entries. Until it is done, the loop only queues local changes that are unrelated.
+// Only Engine.run holds the loop, and no field of another type may refer to it. Other goroutines send a
+// function to the inbox, which gets the loop as its argument. Having a *loop thus means running on it.
+//
+// A job (jobs.go) that is being installed writes the records of its own entries. Until it is done, the
+// loop only queues local changes that are unrelated.
 type loop struct {
-	*Engine
-	newID    func() [16]byte
-	dirTimes *dirtime.Setter
+	// These are shared with other goroutines.
+	ws      *workspace.Workspace
+	scope   *scope
+	board   *board
+	watch   *watcher.Watcher
+	puller  *pull.Puller
+	packer  *content.Packer
+	checker *integrity.Checker
+	restore *restoreguard.Guard
+	census  *census
+	// lane, wake, moved and lacking are described at Options.
+	lane           *propose.Lane
+	wake           <-chan struct{}
+	moved, lacking func()
+	// These are the receiving ends of the inbox.
+	requests                     <-chan request
+	leaderChanged, rightsChanged <-chan struct{}
+
+	// The rest is the loop's alone.
+	policy    reconcile.Policy
+	ingester  *ingest.Ingester
+	outbox    *outbox.Outbox
+	pulls     *schedule.Queue
+	jobs      *jobQueue
+	dirTimes  *dirtime.Setter
+	tentative *tentative.Tree
+	git       *gitrepo.Guard
+	reserved  *reservations
+	gate      *guestgate.Gate // nil unless the folder is another person's
+	newID     func() [16]byte
+	// authors has the nodes whose changes arrived last, newest first.
+	authors []id.Node
 	// notedRevision is the applied revision for which a generation was last due.
 	notedRevision id.Revision
 	// withdrawals counts the times that the owner has refused a guest's save.
 	withdrawals int
 	// untracked counts the entries that have left the synced tree and stayed on disk.
 	untracked int
-
-	// staging has the jobs that are being downloaded, and staged those that wait to be installed.
-	staging map[*job]context.CancelFunc
-	staged  []*job
-	// installing has the paths of the job that is being installed, and is nil if there is none.
-	installing map[id.Path]bool
-	// ingestWaits is true if local changes wait for that job.
+	// ingestWaits is true if local changes wait for the job that is being installed.
 	ingestWaits bool
-
-	// Each worker sends its job to stagingDone or installingDone.
-	workers                     sync.WaitGroup
-	stagingDone, installingDone chan *job
+	// requestErr halts the folder, because a request has failed halfway.
+	requestErr error
 }
-
-func newLoop(e *Engine) *loop {
-	return &loop{
-		Engine:         e,
-		newID:          workspace.NewIDs(),
-		dirTimes:       dirtime.New(e.ws, e.opts.Mode == ModeSend, e.tentative.Pending, e.watch.Recheck),
-		staging:        map[*job]context.CancelFunc{},
-		stagingDone:    make(chan *job),
-		installingDone: make(chan *job),
-	}
-}
-
-func (l *loop) isInstalling() bool { return l.installing != nil }
 
 // run returns nil when ctx is done or the watcher has stopped. An error halts the folder.
 func (l *loop) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.tentative.Close()
 	defer l.ingester.Close()
-	defer l.abandonJobs()
+	defer l.jobs.abandon()
 	defer cancel()
 	committed, unwatch := l.ws.Machine.Watch()
 	defer unwatch()
@@ -89,18 +108,18 @@ func (l *loop) run(ctx context.Context) error {
 			l.addBatch(ctx, batch)
 		case round := <-l.ingester.Rounds():
 			err = l.ingester.Finish(round)
-		case j := <-l.stagingDone:
+		case j := <-l.jobs.stagingDone:
 			err = l.finishStaging(j)
-		case j := <-l.installingDone:
+		case j := <-l.jobs.installingDone:
 			err = l.finishInstalling(j)
-		case <-l.opts.Wake:
+		case <-l.wake:
 			l.pulls.Retry(materialize.Missing)
 			l.checker.Wake()
 		case r := <-l.servableRequests():
 			err = l.outbox.TrackAppended() // A wait must include them.
 			l.serve(r)
 		case <-committed:
-		case <-l.opts.Lane.Grown():
+		case <-l.lane.Grown():
 		case <-l.leaderChanged:
 		case <-l.rightsChanged:
 		case <-timer.C:
@@ -117,6 +136,18 @@ func (l *loop) run(ctx context.Context) error {
 	}
 }
 
+// serveWhilePaused replaces run in a paused folder.
+func (l *loop) serveWhilePaused(ctx context.Context) error {
+	for {
+		select {
+		case r := <-l.requests:
+			r.done <- r.run(l)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
 // addBatch takes the paths that the watcher has reported.
 func (l *loop) addBatch(ctx context.Context, batch watcher.Batch) {
 	for _, d := range batch.Paths {
@@ -128,14 +159,14 @@ func (l *loop) addBatch(ctx context.Context, batch watcher.Batch) {
 
 // servableRequests returns nil while a job is being installed, because a request may change any record.
 func (l *loop) servableRequests() <-chan request {
-	if l.isInstalling() {
+	if l.jobs.isInstalling() {
 		return nil
 	}
 	return l.requests
 }
 
 func (l *loop) serve(r request) {
-	err := r.run(l.board)
+	err := r.run(l)
 	l.publish()
 	r.done <- err
 }
@@ -166,13 +197,13 @@ func (l *loop) withTrees(view *meta.View, fn func(trees) error) error {
 		Limit:        meta.MaxChanges,
 		Capabilities: l.ws.Capabilities(),
 		Originals:    func(e entry.ID) []entry.ID { return l.tentative.Originals(remote, e) },
-		Reserved:     l.reserved,
+		Reserved:     l.reserved.subtrees,
 		Disturbed:    l.dirTimes.Disturbed,
 		Started:      l.dirTimes.Started(),
 		Policy:       l.policy,
 	}
-	t.ReceiveOnly = l.receiveOnly()
-	t.Withholding = l.opts.Guest.Withholding(remote)
+	t.ReceiveOnly = l.scope.receiveOnly()
+	t.Withholding = l.scope.guest.Withholding(remote)
 	if err := fn(t); err != nil {
 		return err
 	}
@@ -197,10 +228,10 @@ func (l *loop) step(ctx context.Context) error {
 		if err := l.stepLocal(ctx, t); err != nil {
 			return err
 		}
-		if l.isInstalling() { // The job writes rows and the committed log index, as stepRemote does.
+		if l.jobs.isInstalling() { // The job writes rows and the committed log index, as stepRemote does.
 			return nil
 		}
-		t.Reserved = l.reserved // A local move may have changed it.
+		t.Reserved = l.reserved.subtrees // A local move may have changed it.
 		return l.stepRemote(ctx, t)
 	})
 	if err != nil {
@@ -215,7 +246,7 @@ func (l *loop) stepLocal(ctx context.Context, t trees) error {
 		if err := l.ingest(t); err != nil {
 			return err
 		}
-		if err := l.transactions.updateReserved(); err != nil {
+		if err := l.reserved.update(); err != nil {
 			return err
 		}
 	}
@@ -234,20 +265,20 @@ func (l *loop) stepRemote(ctx context.Context, t trees) error {
 	if err := l.dirTimes.Flush(t.State, t.err); err != nil {
 		return err
 	}
-	return l.startInstalling(ctx, t)
+	return l.jobs.startInstalling(ctx, t)
 }
 
 // ingest plans and queues local changes.
 func (l *loop) ingest(t trees) error {
-	if l.opts.Guest != nil && !t.ReceiveOnly {
+	if l.gate != nil && !t.ReceiveOnly {
 		f, err := l.ws.Open()
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		t.NewGate = func() reconcile.Gate { return l.newGate(t, f) }
+		t.NewGate = func() reconcile.Gate { return l.gate.ForSave(t.remote, f, l.outbox.Cost()) }
 	}
-	updates, planned, err := l.ingester.Plan(t.State, t.err, l.installing)
+	updates, planned, err := l.ingester.Plan(t.State, t.err, l.jobs.installing)
 	if err != nil {
 		return err
 	}
@@ -264,7 +295,7 @@ func (l *loop) noteUpdates(updates []reconcile.Update) {
 		if l.tentative.Pending(e) {
 			l.pulls.Changed(e)
 			l.git.Changed(u.Path, true)
-			l.noteChange()
+			l.restore.NoteChange()
 		} else {
 			l.pulls.Recheck(e)
 		}
@@ -328,8 +359,8 @@ func (l *loop) follow(t trees) error {
 	if head.Revision != previous {
 		l.noteAuthor(head.Node)
 		l.noteAuthor(head.Proposer()) // Only the carrier can supply what a guest has saved.
-		l.cancelDeleted(t)
-		l.recheckRepositories(t.head, previous)
+		l.jobs.cancelDeleted(t)
+		l.scope.guest.RecheckRepositories(l.pulls, t.head, previous)
 	}
 	arrived := func(p id.Path) {
 		l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now)
@@ -339,7 +370,7 @@ func (l *loop) follow(t trees) error {
 	if isDue(l.pulls.Deadline()) {
 		l.pulls.Retry()
 	}
-	held, err := l.git.Update(t.head, head.Revision, l.pulls.Repositories, l.reserved, l.isIdle)
+	held, err := l.git.Update(t.head, head.Revision, l.pulls.Repositories, l.reserved.subtrees, l.isIdle)
 	l.pulls.HoldRepositories(held)
 	return err
 }
@@ -365,13 +396,13 @@ func (l *loop) isIdle() bool {
 const maxAuthors = 4
 
 // noteAuthor remembers the last few authors, which are the first peers to ask for content.
-func (e *Engine) noteAuthor(n id.Node) {
-	if n == e.ws.Self {
+func (l *loop) noteAuthor(n id.Node) {
+	if n == l.ws.Self {
 		return
 	}
-	others := slices.DeleteFunc(slices.Clone(e.authors), func(a id.Node) bool { return a == n })
+	others := slices.DeleteFunc(slices.Clone(l.authors), func(a id.Node) bool { return a == n })
 	others = others[:min(len(others), maxAuthors-1)]
-	e.authors = append([]id.Node{n}, others...)
+	l.authors = append([]id.Node{n}, others...)
 }
 
 // untilDue returns how long the loop may sleep if there is no event.
@@ -380,7 +411,7 @@ func (l *loop) untilDue() time.Duration {
 	if !l.ingestWaits {
 		deadlines = append(deadlines, l.ingester.Deadline())
 	}
-	if !l.isInstalling() {
+	if !l.jobs.isInstalling() {
 		deadlines = append(deadlines, l.pulls.Deadline(), l.outbox.Deadline())
 	}
 	wait := time.Hour
@@ -415,7 +446,7 @@ func (l *loop) publish() {
 		s.withdrawals = l.withdrawals
 		s.untracked = l.untracked
 		s.authors = l.authors
-		s.reserved = l.reserved
+		s.reserved = l.reserved.subtrees
 	})
 	l.rereadIgnoreFiles(before.pulls, pulls)
 	if pulls.Counts[schedule.InProgress] == 0 {
@@ -423,16 +454,16 @@ func (l *loop) publish() {
 	}
 	if applied != l.notedRevision {
 		l.notedRevision = applied
-		l.noteChange()
+		l.restore.NoteChange()
 	}
 	if applied != before.applied {
-		l.stillSynced.noteTree()
+		l.census.noteTree()
 	}
-	if applied != before.applied && l.opts.Moved != nil {
-		l.opts.Moved()
+	if applied != before.applied && l.moved != nil {
+		l.moved()
 	}
-	if pulls.Counts[schedule.Missing] > before.pulls.Counts[schedule.Missing] && l.opts.Lacking != nil {
-		l.opts.Lacking()
+	if pulls.Counts[schedule.Missing] > before.pulls.Counts[schedule.Missing] && l.lacking != nil {
+		l.lacking()
 	}
 }
 

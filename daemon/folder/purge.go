@@ -2,10 +2,8 @@ package folder
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/zeebo/blake3"
 
@@ -28,13 +26,13 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 	if len(purges) == 0 {
 		return nil
 	}
-	if err := e.awaitPurge(ctx, purges[len(purges)-1].Revision); err != nil {
+	if err := e.board.awaitPurge(ctx, purges[len(purges)-1].Revision); err != nil {
 		return err
 	}
 	remote := v.Entries(e.ws.ID)
 	purged := purgedContent(remote)
 	// Rows come first, because a file is displaced before its row changes.
-	rowsErr := e.checkRowsReplaced(ctx, remote, purged)
+	rowsErr := purged.checkRowsReplaced(ctx, e.ws, remote)
 	f, err := e.ws.Open()
 	if err != nil {
 		return err
@@ -53,29 +51,6 @@ func (e *Engine) DropPurged(ctx context.Context) error {
 		return fmt.Errorf("%q is being checked for late writes", string(p))
 	}))
 	return failure.err
-}
-
-// awaitPurge waits briefly until all entries up to a purge's revision have been tried.
-func (e *Engine) awaitPurge(ctx context.Context, revision id.Revision) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("it is still syncing"))
-	defer cancel()
-	if err := e.running(ctx); err != nil {
-		return err
-	}
-	return e.until(ctx, func(s snapshot) (bool, error) { return s.pulls.Attempted >= int64(revision), nil })
-}
-
-// checkRowsReplaced fails if a synced file has purged content that it does not have in the head.
-func (e *Engine) checkRowsReplaced(ctx context.Context, remote *history.Tree, purged contentSet) error {
-	return e.ws.Local.Below(e.ws.ID, "", func(p id.Path, r local.Row) error {
-		if !purged.hashes[r.Hash] {
-			return ctx.Err()
-		}
-		if head := remote.Head(r.ID); !head.IsLive() || head.Hash != r.Hash {
-			return fmt.Errorf("%q is still on disk", string(p))
-		}
-		return ctx.Err()
-	})
 }
 
 // firstError remembers the first failure among steps that must all run.
@@ -102,6 +77,19 @@ func purgedContent(remote *history.Tree) contentSet {
 		}
 	}
 	return s
+}
+
+// checkRowsReplaced fails if a synced file has content of the set that it does not have in the head.
+func (s contentSet) checkRowsReplaced(ctx context.Context, ws *workspace.Workspace, remote *history.Tree) error {
+	return ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {
+		if !s.hashes[r.Hash] {
+			return ctx.Err()
+		}
+		if head := remote.Head(r.ID); !head.IsLive() || head.Hash != r.Hash {
+			return fmt.Errorf("%q is still on disk", string(p))
+		}
+		return ctx.Err()
+	})
 }
 
 // find calls fn for each file at or below p whose content is in the set. It continues after an error.

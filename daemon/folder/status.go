@@ -9,112 +9,19 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
+	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/trace"
 	"github.com/lockstep-sync/lockstep/daemon/folder/vacate"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
-
-// Phase is the stage of an engine's life.
-type Phase string
-
-// Phases.
-const (
-	StateStarting      Phase = "starting"
-	StateWaitingForLog Phase = "waiting for the log"
-	StateScanning      Phase = "scanning"
-	StateRunning       Phase = "running"
-	StatePaused        Phase = "paused"
-	StateHalted        Phase = "halted"
-)
-
-// snapshot is the engine's state at one moment. What it refers to is never modified.
-type snapshot struct {
-	// phase stays StateScanning while the loop runs. Info asks the watcher whether the scan is over.
-	phase Phase
-	// err is why the folder halted, and ended is the argument of End.
-	err, ended error
-	applied    id.Revision
-	local      ingest.Status
-	pulls      schedule.Status
-	queued     int
-	proposals  int
-	unsent     []id.Path
-	tentative  Tentative
-	rejected   []Blocked
-	authors    []id.Node
-	reserved   []id.Path
-	// undiscarded has the reserved subtrees whose transactions cannot be discarded.
-	undiscarded []Blocked
-	// stillSynced, ignoredHere and stranded are described at Info.
-	stillSynced, ignoredHere int
-	stranded                 vacate.Stranded
-	withheld                 Withheld
-	// withdrawals and untracked are described at loop.
-	withdrawals int
-	untracked   int
-	// changed is closed when there is a newer snapshot.
-	changed chan struct{}
-}
-
-// interruption returns why the folder has halted or was ended, or nil.
-func (s snapshot) interruption() error {
-	if s.err != nil {
-		return s.err
-	}
-	return s.ended
-}
-
-// board holds the newest snapshot. It is safe for concurrent use.
-type board struct {
-	stopped chan struct{} // closed when Run returns
-	mu      sync.Mutex
-	current snapshot
-}
-
-func newBoard(o Options) *board {
-	s := snapshot{phase: StateStarting, changed: make(chan struct{})}
-	if o.Paused {
-		s.phase = StatePaused
-		s.applied = o.OnDisk
-	}
-	return &board{stopped: make(chan struct{}), current: s}
-}
-
-func (b *board) get() snapshot {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.current
-}
-
-func (b *board) update(fn func(*snapshot)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	fn(&b.current)
-	close(b.current.changed)
-	b.current.changed = make(chan struct{})
-}
-
-// stopCause returns why Run has returned. It is never nil.
-func (b *board) stopCause() error {
-	if err := b.get().interruption(); err != nil {
-		return err
-	}
-	return errStopped
-}
-
-// setUndiscarded records why the transaction on p cannot be discarded. A nil cause clears that.
-func (b *board) setUndiscarded(p id.Path, cause *reason.Reason) {
-	b.update(func(s *snapshot) {
-		s.undiscarded = slices.DeleteFunc(slices.Clone(s.undiscarded), func(old Blocked) bool { return old.Path == p })
-		if cause != nil {
-			s.undiscarded = append(s.undiscarded, Blocked{p, cause})
-		}
-	})
-}
 
 // Blocked is a path that is not in sync, with the reason.
 type Blocked struct {
@@ -227,46 +134,62 @@ type Info struct {
 	Left, Skipped int
 	// FirstSkipped is one of the paths that Skipped counts, or "".
 	FirstSkipped id.Path
-	// StillSynced counts the paths that ForgetIgnored would untrack. It lags behind changes.
+	// StillSynced counts the paths that Forgetter.ForgetIgnored would untrack. It lags behind changes.
 	StillSynced int
 	// IgnoredHere counts the paths of the head that this node's own ignore rules leave out. It lags too.
 	IgnoredHere int
 	// Withheld is zero except on a guest. It lags too.
 	Withheld Withheld
-	// Stranded is the result of the last search of the excluded places. See RefreshStranded.
+	// Stranded is the result of the last search of the excluded places. See StrandedSearch.Refresh.
 	Stranded vacate.Stranded
 }
 
+// Inspector reports the state of a folder, and changes nothing. It is safe for concurrent use, and also
+// works before the engine has started and after it has stopped.
+type Inspector struct {
+	ws      *workspace.Workspace
+	scope   *scope
+	board   *board
+	inbox   *inbox
+	index   watcherIndex
+	watch   *watcher.Watcher
+	puller  *pull.Puller
+	packer  *content.Packer
+	deletes *deleteguard.Guard
+	// reading has the files that the ingester is hashing.
+	reading *progress.Files
+}
+
 // Info returns the folder's state without waiting for the engine.
-func (e *Engine) Info() (Info, error) {
+func (in *Inspector) Info() (Info, error) {
 	// A change moves from the watcher to the loop to the head, so they are read in that order.
-	watch := e.watch.Status()
-	s := e.board.get()
-	head, _, err := e.Progress()
+	watch := in.watch.Status()
+	s := in.board.get()
+	head, _, err := in.Progress()
 	counts := s.pulls.Counts
 	unqueued := max(watch.Dirty, watch.Backlog+s.local.Active)
 	info := Info{
-		ID: e.ws.ID, Root: e.ws.Root, Mode: e.mode(), Only: e.opts.Only.String(),
+		ID: in.ws.ID, Root: in.ws.Root, Mode: in.scope.mode(), Only: in.scope.only.String(),
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
 		LocalChanges: unqueued + s.queued + len(s.local.LocalOnly), Unqueued: unqueued,
 		QueuedSaves: s.proposals, Unsent: s.unsent, Tentative: s.tentative,
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
-		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
-		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
+		PendingBytes: max(0, s.pulls.Bytes-in.puller.StagedBytes()), UnprotectedBytes: in.packer.PendingBytes(),
+		Blocked: s.blocked(in.watch), Kept: sorted(s.local.LocalOnly),
 		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped], StillSynced: s.stillSynced, IgnoredHere: s.ignoredHere,
 		FirstSkipped: s.pulls.FirstSkipped, Withheld: s.withheld, Stranded: s.stranded,
 	}
-	if info.Held = e.deletes.Held(); info.Held != nil {
+	if info.Held = in.deletes.Held(); info.Held != nil {
 		info.LocalChanges += info.Held.Deletes
 	}
 	if s.phase == StateScanning && !watch.LastScan.IsZero() {
 		info.Phase = StateRunning
 	}
 	if info.PendingBytes > 0 {
-		info.ReceiveRate = e.puller.Rate()
+		info.ReceiveRate = in.puller.Rate()
 	}
 	for _, p := range s.pulls.Waiting {
-		if work, _ := e.puller.Progress(p.Path); work.Pulled == 0 { // Otherwise a retry is succeeding.
+		if work, _ := in.puller.Progress(p.Path); work.Pulled == 0 { // Otherwise a retry is succeeding.
 			info.Waiting = append(info.Waiting, Blocked{p.Path, p.Reason})
 		}
 	}
@@ -282,11 +205,11 @@ func (e *Engine) Info() (Info, error) {
 func byPath(a, b Blocked) int { return cmp.Compare(a.Path, b.Path) }
 
 // Progress returns the head and the newest revision that is on disk.
-func (e *Engine) Progress() (head meta.Commit, onDisk id.Revision, err error) {
-	onDisk = e.board.get().applied // first, so that it is never ahead of the head
-	v := e.ws.Machine.View()
+func (in *Inspector) Progress() (head meta.Commit, onDisk id.Revision, err error) {
+	onDisk = in.board.get().applied // first, so that it is never ahead of the head
+	v := in.ws.Machine.View()
 	defer v.Close()
-	head, err = v.Head(e.ws.ID)
+	head, err = v.Head(in.ws.ID)
 	return head, onDisk, err
 }
 
@@ -304,15 +227,18 @@ type Problems struct {
 }
 
 // Problems returns the current problems with a sample of at most limit paths. It does no I/O.
-func (e *Engine) Problems(limit int) Problems {
-	s := e.board.get()
-	out := Problems{Err: s.err, Held: e.HeldDeletes(), LocalOnly: len(s.local.LocalOnly), Skipped: s.pulls.Counts[schedule.Skipped]}
+func (in *Inspector) Problems(limit int) Problems {
+	s := in.board.get()
+	out := Problems{
+		Err: s.err, Held: in.HeldDeletes(),
+		LocalOnly: len(s.local.LocalOnly), Skipped: s.pulls.Counts[schedule.Skipped],
+	}
 	sample := func(b Blocked) {
 		if i, found := slices.BinarySearchFunc(out.Sample, b, byPath); !found && i < limit {
 			out.Sample = slices.Insert(out.Sample[:min(len(out.Sample), limit-1)], i, b)
 		}
 	}
-	for _, b := range s.blocked(e.watch) {
+	for _, b := range s.blocked(in.watch) {
 		sample(b)
 		if b.Reason.Code == reason.NeverSynced {
 			out.NeverSynced++
@@ -332,39 +258,100 @@ func (e *Engine) Problems(limit int) Problems {
 
 // Lacking counts the entries of the head that will not arrive by themselves. The applied revision
 // advances despite the blocked ones, but not despite those that need space.
-func (e *Engine) Lacking() (blocked, needSpace int) {
-	if e.opts.Paused {
+func (in *Inspector) Lacking() (blocked, needSpace int) {
+	if in.board.paused {
 		return 0, 1
 	}
-	counts := e.board.get().pulls.Counts
+	counts := in.board.get().pulls.Counts
 	return counts[schedule.Blocked] + counts[schedule.LocalOnly], counts[schedule.NoSpace]
 }
 
 // Part reports whether the disk deliberately holds only part of the applied revision.
-func (e *Engine) Part() bool {
-	s := e.board.get()
-	return e.opts.Only != nil || s.pulls.LeavesOut || s.pulls.Counts[schedule.Skipped] > 0 || len(s.local.LocalOnly) > 0
+func (in *Inspector) Part() bool {
+	s := in.board.get()
+	leavesOut := in.scope.only != nil || s.pulls.LeavesOut
+	return leavesOut || s.pulls.Counts[schedule.Skipped] > 0 || len(s.local.LocalOnly) > 0
 }
 
 // NeverSynced lists the special files and mount points in the folder.
-func (e *Engine) NeverSynced() []Blocked {
-	return slices.DeleteFunc(e.board.get().blocked(e.watch), func(b Blocked) bool { return b.Reason.Code != reason.NeverSynced })
+func (in *Inspector) NeverSynced() []Blocked {
+	blocked := in.board.get().blocked(in.watch)
+	return slices.DeleteFunc(blocked, func(b Blocked) bool { return b.Reason.Code != reason.NeverSynced })
 }
 
 // DamagedDatabases lists the databases that failed their integrity check when this node read them.
-func (e *Engine) DamagedDatabases() (list []*reason.Reason) {
-	problems := e.ws.DamagedDatabases()
+func (in *Inspector) DamagedDatabases() (list []*reason.Reason) {
+	problems := in.ws.DamagedDatabases()
 	for _, p := range slices.Sorted(maps.Keys(problems)) {
-		list = append(list, &reason.Reason{Code: reason.DatabaseDamaged, Path: filepath.Join(e.ws.Root, string(p)), Detail: problems[p]})
+		path := filepath.Join(in.ws.Root, string(p))
+		list = append(list, &reason.Reason{Code: reason.DatabaseDamaged, Path: path, Detail: problems[p]})
 	}
 	return list
 }
 
 // Changed returns a channel that is closed when Info may have changed.
-func (e *Engine) Changed() <-chan struct{} { return e.board.get().changed }
+func (in *Inspector) Changed() <-chan struct{} { return in.board.get().changed }
 
 // Watching returns the state of the watcher.
-func (e *Engine) Watching() watcher.Status { return e.watch.Status() }
+func (in *Inspector) Watching() watcher.Status { return in.watch.Status() }
 
 // Trace returns the steps of a path's most recent sync.
-func (e *Engine) Trace(p id.Path) []trace.Step { return e.ws.Trace.Steps(p) }
+func (in *Inspector) Trace(p id.Path) []trace.Step { return in.ws.Trace.Steps(p) }
+
+// Tentative returns Info.Tentative. It does no I/O.
+func (in *Inspector) Tentative() Tentative { return in.board.get().tentative }
+
+// HeldDeletes returns the number of deletions that await approval.
+func (in *Inspector) HeldDeletes() int {
+	if h := in.deletes.Held(); h != nil {
+		return h.Deletes
+	}
+	return 0
+}
+
+// KeepsBack reports whether a guest's change is not sent for the given reason. It does not block.
+func (in *Inspector) KeepsBack(code reason.Code) bool {
+	for _, cause := range in.board.get().local.Refused {
+		if cause.Is(code) {
+			return true
+		}
+	}
+	return false
+}
+
+// InstallState says whether a folder has installed what other machines have saved. Entries that wait for
+// a commit or for the user do not count.
+type InstallState uint8
+
+// Install states.
+const (
+	Installing InstallState = iota // it is starting, planning, downloading or installing
+	Stalled                        // what remains cannot be installed for now, as when content or space is lacking
+	Installed
+)
+
+// InstallState returns the current state. Changed signals that it may have changed.
+func (in *Inspector) InstallState() InstallState {
+	head, _, err := in.Progress()
+	s := in.board.get()
+	isRunning := err == nil && s.phase == StateScanning
+	if !isRunning || s.pulls.Working || s.pulls.Attempted < int64(head.Revision) {
+		return Installing
+	}
+	if !s.tentative.Installed {
+		return Stalled
+	}
+	return Installed
+}
+
+// AreInstalled reports for each version whether its entry had that content when it was last installed or
+// saved. Revisions are ignored. It is safe for concurrent use.
+func (in *Inspector) AreInstalled(versions []meta.Content) ([]bool, error) {
+	synced := in.ws.Local.Tree(in.ws.ID)
+	installed := make([]bool, len(versions))
+	for i, v := range versions {
+		row := synced.Get(v.ID)
+		installed[i] = row.Exists() && row.Content == v.Content
+	}
+	return installed, synced.Err()
+}

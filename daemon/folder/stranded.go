@@ -12,11 +12,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 const (
-	// strandedPatience is how long RefreshStranded waits for a search.
+	// strandedPatience is how long Refresh waits for a search.
 	strandedPatience = 500 * time.Millisecond
 	// quickStrandedSearch is the duration up to which a search is repeated for every request.
 	quickStrandedSearch = 100 * time.Millisecond
@@ -29,9 +28,13 @@ const (
 	strandedRecheck = 2 * time.Second
 )
 
-// strandedSearch looks for files in excluded places. Those are not watched, so it runs at the start
-// and on request.
-type strandedSearch struct {
+// StrandedSearch looks for files in excluded places. Those are not watched, so it runs at the start
+// and on request. It is safe for concurrent use.
+type StrandedSearch struct {
+	ws    *workspace.Workspace
+	scope *scope
+	board *board
+
 	// requests carries channels to close after a search.
 	requests chan chan struct{}
 	// running keeps an older result from replacing a newer one.
@@ -40,20 +43,23 @@ type strandedSearch struct {
 	resting atomic.Bool
 }
 
-func newStrandedSearch() *strandedSearch {
-	return &strandedSearch{requests: make(chan chan struct{}), running: semaphore.NewWeighted(1)}
+func newStrandedSearch(ws *workspace.Workspace, scope *scope, board *board) *StrandedSearch {
+	return &StrandedSearch{
+		ws: ws, scope: scope, board: board,
+		requests: make(chan chan struct{}), running: semaphore.NewWeighted(1),
+	}
 }
 
-// RefreshStranded brings Info.Stranded up to date, unless the search is slow.
-func (e *Engine) RefreshStranded() {
-	isRunning := e.board.get().phase == StateScanning
-	if e.opts.Only == nil || !isRunning || e.stranded.resting.Load() {
+// Refresh brings Info.Stranded up to date, unless the search is slow.
+func (ss *StrandedSearch) Refresh() {
+	isRunning := ss.board.get().phase == StateScanning
+	if ss.scope.only == nil || !isRunning || ss.resting.Load() {
 		return
 	}
 	done := make(chan struct{})
 	timeout := time.After(strandedPatience)
 	select {
-	case e.stranded.requests <- done:
+	case ss.requests <- done:
 	case <-timeout:
 		return
 	}
@@ -63,15 +69,15 @@ func (e *Engine) RefreshStranded() {
 	}
 }
 
-// CheckStranded searches now, and returns a *StrandedError if there are unsent files in excluded places.
-func (e *Engine) CheckStranded(ctx context.Context) error {
-	if e.opts.Only == nil {
+// Check searches now, and returns a *StrandedError if there are unsent files in excluded places.
+func (ss *StrandedSearch) Check(ctx context.Context) error {
+	if ss.scope.only == nil {
 		return nil
 	}
-	if err := e.searchStranded(ctx); err != nil {
+	if err := ss.search(ctx); err != nil {
 		return err
 	}
-	if found := e.board.get().stranded; found.Unsent {
+	if found := ss.board.get().stranded; found.Unsent {
 		return &StrandedError{found}
 	}
 	return nil
@@ -90,24 +96,24 @@ func strandedReason(s vacate.Stranded) *reason.Reason {
 	return &reason.Reason{Code: reason.FilesStranded, Path: string(s.Path), Count: s.Files}
 }
 
-// runStranded serves RefreshStranded until ctx is done.
-func (e *Engine) runStranded(ctx context.Context) error {
+// run serves Refresh until ctx is done.
+func (ss *StrandedSearch) run(ctx context.Context) error {
 	done := make(chan struct{})
 	for {
 		start := time.Now()
-		if err := e.searchStranded(ctx); err != nil {
-			e.ws.Log.Debug("failed to search the excluded places", "error", err)
+		if err := ss.search(ctx); err != nil {
+			ss.ws.Log.Debug("failed to search the excluded places", "error", err)
 		}
 		close(done)
 		if took := time.Since(start); took > quickStrandedSearch {
-			e.stranded.resting.Store(true)
+			ss.resting.Store(true)
 			if ctxutil.Sleep(ctx, min(strandedRestFactor*took, maxStrandedRest)) != nil {
 				return nil
 			}
-			e.stranded.resting.Store(false)
+			ss.resting.Store(false)
 		}
 		var recheck <-chan time.Time
-		if e.board.get().stranded.Unsent {
+		if ss.board.get().stranded.Unsent {
 			recheck = time.After(strandedRecheck)
 		}
 		select {
@@ -115,41 +121,33 @@ func (e *Engine) runStranded(ctx context.Context) error {
 			return nil
 		case <-recheck:
 			done = make(chan struct{})
-		case done = <-e.stranded.requests:
+		case done = <-ss.requests:
 		}
 	}
 }
 
-func (e *Engine) searchStranded(ctx context.Context) error {
-	if err := e.stranded.running.Acquire(ctx, 1); err != nil {
+func (ss *StrandedSearch) search(ctx context.Context) error {
+	if err := ss.running.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer e.stranded.running.Release(1)
-	found, err := vacate.FindStranded(ctx, e.ws, e.opts.Only, e.Selection().WithoutPatterns())
+	defer ss.running.Release(1)
+	found, err := vacate.FindStranded(ctx, ss.ws, ss.scope.only, ss.scope.selection.Load().WithoutPatterns())
 	if err != nil {
 		return err
 	}
-	if found != e.board.get().stranded {
-		e.board.update(func(s *snapshot) { s.stranded = found })
+	if found != ss.board.get().stranded {
+		ss.board.update(func(s *snapshot) { s.stranded = found })
 	}
 	return nil
 }
 
 // IsStranded reports whether p is on disk, and only the "only" setting keeps it from syncing.
-func (e *Engine) IsStranded(p id.Path) bool {
-	f, err := e.ws.Open()
+func (ss *StrandedSearch) IsStranded(p id.Path) bool {
+	f, err := ss.ws.Open()
 	if err != nil {
 		return false
 	}
 	defer f.Close()
 	st, err := workspace.Lstat(f, p)
-	return err == nil && e.isStranded(f, p, st.Kind)
-}
-
-func (e *Engine) isStranded(f vfs.FS, p id.Path, kind vfs.Kind) bool {
-	isDir := kind == vfs.Dir
-	if kind == vfs.Absent || e.opts.Only.Includes(p, isDir) {
-		return false
-	}
-	return e.Selection().WithoutPatterns().Includes(p, isDir) && !vacate.IsIgnored(f, p, isDir)
+	return err == nil && ss.scope.isStranded(f, p, st.Kind)
 }

@@ -14,7 +14,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/revert"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -23,6 +26,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -35,24 +39,40 @@ import (
 // A transaction is named by a lock file that its processes inherit. It is not discarded while the lock
 // is held, because their later writes would sync as ordinary edits.
 type Transactions struct {
-	engine *Engine
-	ws     *workspace.Workspace
+	ws        *workspace.Workspace
+	watch     *watcher.Watcher
+	scope     *scope
+	board     *board
+	inbox     *inbox
+	inspector *Inspector
+	engine    saver
+	ingest    ingest.Options
+
 	opened chan *transaction
-	byLock sync.Map       // includes those that ended within the last minute
-	open   []*transaction // owned by the loop
+	byLock sync.Map // includes those that ended within the last minute
+}
+
+// saver is the part of Engine that brings changes into history.
+type saver interface {
+	Stopped() error
+	Capture(context.Context) error
+	Flush(context.Context) error
+	Submit(context.Context, meta.Command) (meta.Outcome, error)
+	NewReceipt() *content.Receipt
+	AwaitStored(context.Context, *content.Receipt, id.Revision, id.Path) error
 }
 
 type transaction struct {
 	local.Transaction
 	lock string
-	// current differs from Path once an ancestor has been moved. The loop owns it until done is closed.
-	current id.Path
 	// commit takes the commit message. submitted is closed once only the cluster's answer is missing.
 	commit    chan string
 	submitted chan struct{}
-	// done is closed when result is set.
+	// done is closed when result and lastPath are set.
 	done   chan struct{}
 	result TransactionResult
+	// lastPath is where the subtree was in the end. It differs from Path if an ancestor was moved.
+	lastPath id.Path
 }
 
 // TransactionResult is the outcome of a transaction.
@@ -73,55 +93,31 @@ var (
 	ErrAbandoned = errors.New("the transaction was abandoned")
 )
 
-// Transactions returns the folder's transactions.
-func (e *Engine) Transactions() *Transactions { return e.transactions }
-
 // load reserves the subtrees of an earlier run's transactions. It must precede the first plan.
-func (ts *Transactions) load() (open []*transaction, err error) {
+func (ts *Transactions) load(reserved *reservations) (open []*transaction, err error) {
 	records, err := ts.ws.Local.Transactions(ts.ws.ID)
 	if err != nil {
 		return nil, err
 	}
 	for lock, record := range records {
-		open = append(open, ts.add(lock, record))
+		tx := ts.add(lock, record)
+		reserved.add(tx)
+		open = append(open, tx)
 	}
-	return open, ts.updateReserved()
+	return open, reserved.update()
 }
 
-// add runs on the loop, and must be followed by updateReserved.
 func (ts *Transactions) add(lock string, record local.Transaction) *transaction {
 	tx := &transaction{
-		Transaction: record, lock: lock, current: record.Path,
+		Transaction: record, lock: lock,
 		commit: make(chan string, 1), submitted: make(chan struct{}), done: make(chan struct{}),
 	}
 	ts.byLock.Store(lock, tx)
-	ts.open = append(ts.open, tx)
 	return tx
 }
 
-// roots returns the subtrees that tx reserves. After a move, its command may write to either path.
-func (tx *transaction) roots() []id.Path { return slices.Compact([]id.Path{tx.Path, tx.current}) }
-
-// updateReserved reserves the subtrees of the open transactions, wherever they are now. It runs on the loop.
-func (ts *Transactions) updateReserved() error {
-	e := ts.engine
-	var failure firstError // The subtrees are reserved even after a failed read.
-	var reserved reconcile.Subtrees
-	for _, tx := range ts.open {
-		if tx.Parent != entry.Root {
-			synced := e.ws.Local.Tree(e.ws.ID)
-			if parent := synced.Get(tx.Parent); parent.Exists() {
-				tx.current = reconcile.SyncedPaths(synced).Of(parent.Location).Join(tx.Path.Base())
-			}
-			failure.add(synced.Err())
-		}
-		reserved = append(reserved, tx.roots()...)
-	}
-	if !slices.Equal(reserved, e.reserved) {
-		e.reserved = reserved
-		e.ingester.Reserve(reserved)
-	}
-	return failure.err
+func (ts *Transactions) subtree(root id.Path) ingest.Subtree {
+	return ingest.NewSubtree(ts.ws, ts.watch, ts.ingest, root, ts.scope.policy())
 }
 
 // run supervises the given transactions and all later ones until ctx is done.
@@ -144,12 +140,11 @@ func (ts *Transactions) run(ctx context.Context, open []*transaction) error {
 // transaction, and reserves it. lock must come from lockfile.Create. It returns a *BlockedError if p
 // cannot be brought up to date.
 func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error {
-	e := ts.engine
-	if e.opts.Guest != nil {
+	if ts.scope.guest != nil {
 		return errOwnerOnly
 	}
-	if e.opts.Mode != ModeBoth {
-		return fmt.Errorf("the folder is %s-only on this machine", e.opts.Mode)
+	if ts.scope.configured != ModeBoth {
+		return fmt.Errorf("the folder is %s-only on this machine", ts.scope.configured)
 	}
 	changed, err := ts.tryBegin(ctx, lock, p)
 	for changed != "" && err == nil {
@@ -165,27 +160,26 @@ func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error
 
 // tryBegin is like Begin, but instead of waiting for a local change that is not committed, it returns its path.
 func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (changed id.Path, err error) {
-	e := ts.engine
 	if err := ts.awaitDatabases(ctx, p); err != nil {
 		return "", err
 	}
-	receipt := e.NewReceipt()
+	receipt := ts.engine.NewReceipt()
 	defer receipt.Close()
-	if err := e.Flush(ctx); err != nil {
+	if err := ts.engine.Flush(ctx); err != nil {
 		return "", err
 	}
-	if err := e.Stopped(); err != nil {
+	if err := ts.engine.Stopped(); err != nil {
 		return "", err
 	}
 	// Discarding the transaction restores the files from history.
-	head, _, err := e.Progress()
+	head, _, err := ts.inspector.Progress()
 	if err != nil {
 		return "", err
 	}
-	if err := e.AwaitStored(ctx, receipt, head.Revision, p); err != nil {
+	if err := ts.engine.AwaitStored(ctx, receipt, head.Revision, p); err != nil {
 		return "", err
 	}
-	x, _, _, err := e.Why(p)
+	x, _, _, err := ts.inspector.Why(p)
 	if err != nil {
 		return "", err
 	}
@@ -193,24 +187,22 @@ func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (c
 		return "", fmt.Errorf("it is not synced: %w", reason.Because(reason.Failed, x.Reason))
 	}
 	var tx *transaction
-	err = ts.whenInstalled(ctx, p, func() (err error) {
-		tx, changed, err = ts.reserve(lock, p)
+	err = ts.whenInstalled(ctx, p, func(l *loop) (err error) {
+		tx, changed, err = ts.reserve(l, lock, p)
 		return err
 	})
 	if tx != nil {
 		select {
 		case ts.opened <- tx:
-		case <-e.board.stopped: // The next engine loads it.
+		case <-ts.board.stopped: // The next engine loads it.
 		}
 	}
 	return changed, err
 }
 
 // reserve opens a transaction if p matches the synced tree, and otherwise returns a path that differs.
-// It runs on the loop.
-func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, error) {
-	e := ts.engine
-	synced := e.ws.Local.Tree(e.ws.ID)
+func (ts *Transactions) reserve(l *loop, lock string, p id.Path) (*transaction, id.Path, error) {
+	synced := ts.ws.Local.Tree(ts.ws.ID)
 	parent, ok := synced.Dir(p.Dir())
 	if !ok {
 		return nil, "", errors.New("its parent is not a synced directory")
@@ -221,22 +213,23 @@ func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, 
 	if err := ts.checkSpelling(p); err != nil {
 		return nil, "", err
 	}
-	changed, rules, err := e.ingester.Subtree(p, e.policy).Check()
+	changed, rules, err := ts.subtree(p).Check()
 	if err != nil {
 		return nil, changed, err
 	}
 	if changed != "" {
-		s := e.board.get()
-		blocked := append(s.blocked(e.watch), sorted(s.local.LocalOnly)...)
+		s := ts.board.get()
+		blocked := append(s.blocked(ts.watch), sorted(s.local.LocalOnly)...)
 		blocked = slices.DeleteFunc(blocked, func(b Blocked) bool { return b.Path != changed })
 		return nil, changed, blockedError(blocked)
 	}
 	record := local.Transaction{Path: p, Parent: parent, Rules: rules}
-	if err := e.ws.Local.OpenTransaction(e.ws.ID, lock, record); err != nil {
+	if err := ts.ws.Local.OpenTransaction(ts.ws.ID, lock, record); err != nil {
 		return nil, "", err
 	}
 	tx := ts.add(lock, record)
-	return tx, "", ts.updateReserved()
+	l.reserved.add(tx)
+	return tx, "", l.reserved.update()
 }
 
 // checkSpelling fails if the filesystem takes p for another name, which would not be reserved.
@@ -268,7 +261,7 @@ func (ts *Transactions) awaitDatabases(ctx context.Context, p id.Path) error {
 	defer f.Close()
 	for {
 		open := slices.DeleteFunc(ts.ws.OpenDatabases(f, p), func(db id.Path) bool {
-			x, _, _, _ := ts.engine.Why(db)
+			x, _, _, _ := ts.inspector.Why(db)
 			return x.Step == Ignored
 		})
 		if len(open) == 0 {
@@ -298,15 +291,15 @@ func (ts *Transactions) isInPlace(tx *transaction) bool {
 }
 
 // whenInstalled runs fn on the loop as soon as p is not reserved and has nothing left to pull.
-func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func() error) error {
-	head, _, err := ts.engine.Progress()
+func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func(*loop) error) error {
+	head, _, err := ts.inspector.Progress()
 	for pause := time.Millisecond; err == nil; pause = min(2*pause, time.Second/4) {
 		var awaited *Blocked
-		err = ts.engine.do(ctx, func() (err error) {
-			if awaited, err = ts.awaited(p, head.Revision); awaited != nil || err != nil {
+		err = ts.inbox.do(ctx, func(l *loop) (err error) {
+			if awaited, err = l.awaited(p, head.Revision); awaited != nil || err != nil {
 				return err
 			}
-			return fn()
+			return fn(l)
 		})
 		if awaited == nil {
 			break
@@ -320,17 +313,16 @@ func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func() 
 	return err
 }
 
-// awaited returns a path that whenInstalled has to wait for, or nil. It runs on the loop.
-func (ts *Transactions) awaited(p id.Path, revision id.Revision) (*Blocked, error) {
-	e := ts.engine
-	if e.reserved.Overlaps(p) {
+// awaited returns a path that whenInstalled has to wait for, or nil.
+func (l *loop) awaited(p id.Path, revision id.Revision) (*Blocked, error) {
+	if l.reserved.subtrees.Overlaps(p) {
 		return &Blocked{p, reason.New(reason.InTransaction)}, nil
 	}
-	if !e.pulls.HasCompared(revision) {
+	if !l.pulls.HasCompared(revision) {
 		return &Blocked{p, reason.New(reason.AwaitingPull)}, nil
 	}
-	synced := e.ws.Local.Tree(e.ws.ID)
-	switch pending, ok := e.pulls.Affecting(p, synced, obstacles(e.ingester.Status())); {
+	synced := l.ws.Local.Tree(l.ws.ID)
+	switch pending, ok := l.pulls.Affecting(p, synced, obstacles(l.ingester.Status())); {
 	case !ok:
 		return nil, synced.Err()
 	case pending.Class >= schedule.NoSpace:
@@ -354,7 +346,7 @@ func (ts *Transactions) Commit(ctx context.Context, lock, message string, patien
 	select {
 	case <-tx.submitted:
 	case <-tx.done:
-	case <-ts.engine.board.stopped:
+	case <-ts.board.stopped:
 	case <-ctx.Done():
 	}
 	return ts.Result(ctx, lock, patience)
@@ -370,8 +362,8 @@ func (ts *Transactions) Result(ctx context.Context, lock string, patience time.D
 	}
 	select {
 	case <-tx.done:
-	case <-ts.engine.board.stopped:
-		if halt := ts.engine.board.get().err; halt != nil {
+	case <-ts.board.stopped:
+		if halt := ts.board.get().err; halt != nil {
 			return TransactionResult{}, halt
 		}
 		return TransactionResult{}, errStopped
@@ -379,13 +371,13 @@ func (ts *Transactions) Result(ctx context.Context, lock string, patience time.D
 		return TransactionResult{}, context.Cause(ctx)
 	}
 	if tx.result.Failure != nil {
-		_ = ts.whenInstalled(ctx, tx.current, func() error { return nil }) // The status shows what remains.
+		_ = ts.whenInstalled(ctx, tx.lastPath, func(*loop) error { return nil }) // The status shows what remains.
 	}
 	return tx.result, nil
 }
 
 func (ts *Transactions) find(ctx context.Context, lock string) (*transaction, error) {
-	if err := ts.engine.running(ctx); err != nil {
+	if err := ts.board.running(ctx); err != nil {
 		return nil, err
 	}
 	if tx, ok := ts.byLock.Load(lock); ok {
@@ -408,20 +400,20 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 				tx.result.Failure = ErrAbandoned
 			} else if !reported && lockfile.IsAbandoned(tx.lock) {
 				reported = true
-				ts.engine.board.setUndiscarded(tx.Path, tx.failedReason(tx.lock))
+				ts.board.setUndiscarded(tx.Path, tx.failedReason(tx.lock))
 			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	ts.engine.board.setUndiscarded(tx.Path, nil)
+	ts.board.setUndiscarded(tx.Path, nil)
 	if err == nil && tx.result.Failure != nil {
 		err = ts.discard(ctx, tx)
 	}
 	if err == nil {
 		err = ts.release(ctx, tx)
 	}
-	if err != nil && ts.engine.board.get().ended == nil {
+	if err != nil && ts.board.get().ended == nil {
 		return fmt.Errorf("end the transaction on %q: %w", string(tx.Path), err)
 	}
 	return nil
@@ -438,16 +430,15 @@ func (ts *Transactions) awaitEvents(ctx context.Context, tx *transaction) {
 	if !ts.isInPlace(tx) {
 		_ = ts.engine.Capture(ctx)
 	} else if ts.ws.Capabilities().NoCTime {
-		_ = ts.engine.watch.Flush(ctx)
+		_ = ts.watch.Flush(ctx)
 	}
 }
 
 // propose commits a transaction's changes, or sets its Failure.
 func (ts *Transactions) propose(ctx context.Context, tx *transaction, message string) error {
-	e := ts.engine
-	defer e.ws.Chunks.Lease()()
+	defer ts.ws.Chunks.Lease()()
 	ts.awaitEvents(ctx, tx)
-	plan, err := e.ingester.Subtree(tx.Path, e.policy).Plan(ctx, meta.MaxChanges)
+	plan, err := ts.subtree(tx.Path).Plan(ctx, meta.MaxChanges)
 	if !ts.isInPlace(tx) {
 		err = errors.New("its parent directory was moved or deleted")
 	}
@@ -457,7 +448,9 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 	}
 	if len(plan.Changes) > 0 {
 		close(tx.submitted)
-		out, err := e.Submit(ctx, meta.CommitCmd{Folder: e.ws.ID, Origin: meta.OriginTransaction, Message: message, Changes: plan.Changes})
+		out, err := ts.engine.Submit(ctx, meta.CommitCmd{
+			Folder: ts.ws.ID, Origin: meta.OriginTransaction, Message: message, Changes: plan.Changes,
+		})
 		switch {
 		case err != nil:
 			return err
@@ -474,11 +467,11 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 	if err := failpoint.Hit("folder/transaction-accepted"); err != nil {
 		return err
 	}
-	return e.do(ctx, func() error {
+	return ts.inbox.do(ctx, func(l *loop) error {
 		for _, u := range plan.Updates { // Other nodes may have changed them again already.
-			e.pulls.Recheck(cmp.Or(u.New.ID, u.Old.ID))
+			l.pulls.Recheck(cmp.Or(u.New.ID, u.Old.ID))
 		}
-		return e.outbox.Record(plan.Updates, nil, "")
+		return l.outbox.Record(plan.Updates, nil, "")
 	})
 }
 
@@ -513,7 +506,7 @@ func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
 			displaced = append(displaced, occupant)
 		}
 		for _, x := range displaced {
-			if p := remote.Path(x); !ts.engine.includes(p, remote.Head(x).Kind == entry.Dir) {
+			if p := remote.Path(x); !ts.scope.includes(p, remote.Head(x).Kind == entry.Dir) {
 				return fmt.Errorf("it would delete %q, which this machine's \"only\" setting excludes or its own rules ignore; run it on a machine that syncs that path", string(p))
 			}
 		}
@@ -538,19 +531,19 @@ func countChanges(changes []entry.Change) (n int) {
 // the subtree as blocked.
 func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 	const maxPause = 10 * time.Second
-	e := ts.engine
-	defer e.board.setUndiscarded(tx.Path, nil)
-	var out Reverted
+	defer ts.board.setUndiscarded(tx.Path, nil)
+	var out revert.Result
 	err := ts.revert(ctx, tx, &out)
 	if err != nil && ctx.Err() == nil {
-		e.ws.Log.Warn("a failed transaction cannot be discarded yet", "error", err)
+		ts.ws.Log.Warn("a failed transaction cannot be discarded yet", "error", err)
 	}
 	for pause := closePoll; err != nil; err = ts.revert(ctx, tx, &out) {
 		if errors.Is(err, sqlite.ErrBusy) {
-			e.board.setUndiscarded(tx.Path, tx.failedReason("its databases"))
+			ts.board.setUndiscarded(tx.Path, tx.failedReason("its databases"))
 			_ = ts.awaitDatabases(ctx, tx.Path) // Its errors make revert fail too.
 		} else {
-			e.board.setUndiscarded(tx.Path, workspace.IOReason(reason.WriteFailed, fmt.Errorf("discard a failed transaction: %w", err)))
+			cause := fmt.Errorf("discard a failed transaction: %w", err)
+			ts.board.setUndiscarded(tx.Path, workspace.IOReason(reason.WriteFailed, cause))
 			pause = min(2*pause, maxPause)
 		}
 		select {
@@ -561,16 +554,16 @@ func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 	}
 	tx.result.Where = out.Where
 	if out.Where != "" {
-		e.ws.Log.Warn("discarded a transaction", "path", tx.Path, "reason", tx.result.Failure, "moved_to", out.Where)
+		ts.ws.Log.Warn("discarded a transaction", "path", tx.Path, "reason", tx.result.Failure, "moved_to", out.Where)
 	}
 	return nil
 }
 
 // revert is one attempt to discard.
-func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *Reverted) error {
+func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *revert.Result) error {
 	ts.awaitEvents(ctx, tx)
 	var roots []id.Path
-	if err := ts.engine.tell(ctx, func() { roots = tx.roots() }); err != nil {
+	if err := ts.inbox.tell(ctx, func(l *loop) { roots = l.reserved.of(tx).roots() }); err != nil {
 		return err
 	}
 	var failure firstError
@@ -582,21 +575,20 @@ func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *Revert
 
 // revertTree reverts one of tx's roots. Resetting the mode of an unreadable directory can reveal more
 // changes, so it repeats until it finds no new ones.
-func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id.Path, out *Reverted) error {
-	e := ts.engine
+func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id.Path, out *revert.Result) error {
 	var previous []id.Path
 	for {
-		paths, unreadable, err := e.ingester.Subtree(root, e.policy).Changed(tx.Rules)
+		paths, unreadable, err := ts.subtree(root).Changed(tx.Rules)
 		if err != nil {
 			return err
 		}
-		intact := findIntact(ctx, e.ws, paths)
+		intact := revert.FindIntact(ctx, ts.ws, paths)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err = e.do(ctx, func() error {
-			e.pulls.RecheckAll()
-			return out.revert(e.ws, paths, intact, false)
+		err = ts.inbox.do(ctx, func(l *loop) error {
+			l.pulls.RecheckAll()
+			return out.Apply(ts.ws, paths, intact, false)
 		})
 		if err != nil {
 			return err
@@ -610,27 +602,28 @@ func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id
 
 // release lets a transaction's subtree sync again.
 func (ts *Transactions) release(ctx context.Context, tx *transaction) error {
-	e := ts.engine
-	return e.do(ctx, func() error {
-		f, err := e.ws.Open()
+	return ts.inbox.do(ctx, func(l *loop) error {
+		f, err := ts.ws.Open()
 		if err != nil {
 			return err
 		}
 		defer f.Close()
+		reserved := l.reserved.of(tx)
 		for dir := range tx.Rules { // New files must wait for the ignore files that are installed again.
-			e.watch.Refresh(f, dir.Rebase("", tx.current).Join(ignore.Name))
+			ts.watch.Refresh(f, dir.Rebase("", reserved.current).Join(ignore.Name))
 		}
-		if err := e.ws.Local.CloseTransaction(e.ws.ID, tx.lock); err != nil {
+		if err := ts.ws.Local.CloseTransaction(ts.ws.ID, tx.lock); err != nil {
 			return err
 		}
-		ts.open = slices.DeleteFunc(ts.open, func(other *transaction) bool { return other == tx })
-		if err := ts.updateReserved(); err != nil {
+		l.reserved.remove(reserved)
+		if err := l.reserved.update(); err != nil {
 			return err
 		}
-		e.pulls.ResumeReserved()
-		for _, root := range tx.roots() {
-			e.watch.RecheckTree(root)
+		l.pulls.ResumeReserved()
+		for _, root := range reserved.roots() {
+			ts.watch.RecheckTree(root)
 		}
+		tx.lastPath = reserved.current
 		close(tx.done)
 		time.AfterFunc(time.Minute, func() { ts.byLock.Delete(tx.lock) })
 		return nil

@@ -10,6 +10,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/push/deleteguard"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -34,92 +36,11 @@ func (e *BlockedError) Error() string {
 // Unwrap returns the reason why the first path is blocked.
 func (e *BlockedError) Unwrap() error { return reason.Because(reason.Failed, e.Paths[0].Reason) }
 
-// request is a function for the loop to run.
-type request struct {
-	fn   func() error
-	done chan error
-}
-
-func (r request) run(b *board) error {
-	if err := b.get().ended; err != nil {
-		return err
-	}
-	return r.fn()
-}
-
-// do implements workspace.Do.
-func (e *Engine) do(ctx context.Context, fn func() error) error {
-	r := request{fn, make(chan error, 1)}
-	select {
-	case e.requests <- r:
-		return <-r.done
-	case <-e.board.stopped:
-		return e.board.stopCause()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// tell is like do, for a function that cannot fail.
-func (e *Engine) tell(ctx context.Context, fn func()) error {
-	return e.do(ctx, func() error {
-		fn()
-		return nil
-	})
-}
-
-func (e *Engine) serveWhilePaused(ctx context.Context) error {
-	for {
-		select {
-		case r := <-e.requests:
-			r.done <- r.run(e.board)
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
 // End makes current and later waits and commands fail with why. Call it before replacing the engine.
 func (e *Engine) End(why error) { e.board.update(func(s *snapshot) { s.ended = why }) }
 
-// until waits for a snapshot for which done returns true or fails. It calls done once more when ctx
-// ends, because the loop may have delivered a result and be too busy to publish a snapshot.
-func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) error {
-	for {
-		expired := context.Cause(ctx)
-		s := e.board.get()
-		if err := s.interruption(); err != nil {
-			return err
-		}
-		finished, err := done(s)
-		if err != nil {
-			return err
-		}
-		if finished {
-			return nil
-		}
-		if expired != nil {
-			return expired
-		}
-		select {
-		case <-s.changed:
-		case <-e.board.stopped:
-			return e.board.stopCause()
-		case <-ctx.Done():
-		}
-	}
-}
-
-// running waits for the engine to start.
-func (e *Engine) running(ctx context.Context) error {
-	if e.opts.Paused {
-		return ErrPaused
-	}
-	return e.until(ctx, func(s snapshot) (bool, error) { return s.phase == StateScanning, nil })
-}
-
 // Compared waits until the synced tree reflects the "only" setting. Excluded files can then be deleted.
-func (e *Engine) Compared(ctx context.Context) error { return e.running(ctx) }
+func (e *Engine) Compared(ctx context.Context) error { return e.board.running(ctx) }
 
 // Stopped returns why waiting for the folder is pointless, or nil.
 func (e *Engine) Stopped() error {
@@ -132,11 +53,11 @@ func (e *Engine) Stopped() error {
 	if err := e.deletes.Refresh(); err != nil {
 		return err
 	}
-	return e.heldError()
+	return heldError(e.deletes)
 }
 
-func (e *Engine) heldError() error {
-	if h := e.deletes.Held(); h != nil {
+func heldError(deletes *deleteguard.Guard) error {
+	if h := deletes.Held(); h != nil {
 		return &HeldError{*h}
 	}
 	return nil
@@ -144,40 +65,19 @@ func (e *Engine) heldError() error {
 
 // Submit queues a command, such as a rollback, and returns its outcome on this node.
 func (e *Engine) Submit(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
-	if err := e.running(ctx); err != nil {
+	if err := e.board.running(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
-	return e.drain(ctx, func() error {
-		_, err := e.outbox.Add(e.ws.Local.NewBatch(), cmd)
+	return e.inbox.drain(ctx, func(l *loop) error {
+		_, err := l.outbox.Add(e.ws.Local.NewBatch(), cmd)
 		return err
 	})
-}
-
-// drain runs fn on the loop, waits for all that is queued by then, and returns the last outcome.
-func (e *Engine) drain(ctx context.Context, fn func() error) (outcome meta.Outcome, err error) {
-	var done <-chan meta.Outcome
-	err = e.do(ctx, func() error {
-		defer func() { done = e.outbox.Done() }()
-		return fn()
-	})
-	if err != nil {
-		return outcome, err
-	}
-	err = e.until(ctx, func(s snapshot) (bool, error) {
-		select {
-		case outcome = <-done:
-			return true, nil
-		default:
-			return false, blockedError(s.rejected)
-		}
-	})
-	return outcome, err
 }
 
 // Capture waits until the changes that are on disk now are in the outbox or wait for the user. It
 // needs no quorum, and skips files that are open for writing.
 func (e *Engine) Capture(ctx context.Context) error {
-	if err := e.running(ctx); err != nil {
+	if err := e.board.running(ctx); err != nil {
 		return err
 	}
 	// The contents of a moved directory are compared only after its move is queued.
@@ -186,11 +86,13 @@ func (e *Engine) Capture(ctx context.Context) error {
 		if err := e.watch.Flush(ctx); err != nil {
 			return err
 		}
-		if err := e.tell(ctx, e.ingester.Retry); err != nil {
+		if err := e.inbox.tell(ctx, func(l *loop) { l.ingester.Retry() }); err != nil {
 			return err
 		}
 		batch := e.board.get().local.Received
-		err := e.until(ctx, func(s snapshot) (bool, error) { return s.local.Handled >= batch && !s.local.Rechecking, nil })
+		err := e.board.until(ctx, func(s snapshot) (bool, error) {
+			return s.local.Handled >= batch && !s.local.Rechecking, nil
+		})
 		if err != nil {
 			return err
 		}
@@ -208,10 +110,10 @@ func (e *Engine) Flush(ctx context.Context) error {
 		if err := e.Capture(ctx); err != nil {
 			return err
 		}
-		if _, err := e.drain(ctx, func() error { return nil }); err != nil || e.opts.Guest == nil {
+		if _, err := e.inbox.drain(ctx, func(*loop) error { return nil }); err != nil || e.opts.Guest == nil {
 			return err
 		}
-		if err := e.tell(ctx, func() {}); err != nil { // The loop publishes what it has collected.
+		if err := e.inbox.tell(ctx, func(*loop) {}); err != nil { // The loop publishes what it has collected.
 			return err
 		}
 		// The changes of a withdrawn save are local again, and have yet to be queued or reported.
@@ -223,7 +125,7 @@ func (e *Engine) Flush(ctx context.Context) error {
 
 // Wait lets open transactions end, and calls Flush and then WaitFor with the head, which it returns.
 func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
-	if err := e.running(ctx); err != nil {
+	if err := e.board.running(ctx); err != nil {
 		return 0, err
 	}
 	before := e.board.get()
@@ -240,13 +142,14 @@ func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
 }
 
 func (e *Engine) waitOnce(ctx context.Context) (id.Revision, error) {
-	if err := e.until(ctx, func(s snapshot) (bool, error) { return len(s.reserved) == 0, blockedError(s.undiscarded) }); err != nil {
+	transactionsEnded := func(s snapshot) (bool, error) { return len(s.reserved) == 0, blockedError(s.undiscarded) }
+	if err := e.board.until(ctx, transactionsEnded); err != nil {
 		return 0, err
 	}
 	if err := e.Flush(ctx); err != nil {
 		return 0, err
 	}
-	head, before, err := e.Progress()
+	head, before, err := e.inspector.Progress()
 	if err != nil {
 		return head.Revision, err
 	}
@@ -268,14 +171,14 @@ func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
 	if err := e.Stopped(); err != nil {
 		return err
 	}
-	err := e.tell(ctx, func() {
-		e.pulls.Retry(materialize.Raced, materialize.Busy, materialize.Missing, materialize.Blocked, materialize.NoSpace)
+	err := e.inbox.tell(ctx, func(l *loop) {
+		l.pulls.Retry(materialize.Raced, materialize.Busy, materialize.Missing, materialize.Blocked, materialize.NoSpace)
 	})
 	if err != nil {
 		return err
 	}
-	return e.until(ctx, func(s snapshot) (bool, error) {
-		if err := e.heldError(); err != nil {
+	return e.board.until(ctx, func(s snapshot) (bool, error) {
+		if err := heldError(e.deletes); err != nil {
 			return false, err
 		}
 		if s.pulls.Attempted < int64(revision) {
@@ -291,14 +194,14 @@ func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
 // WaitAttempted waits until every entry of the head is on disk or has been tried. Unlike WaitFor, it
 // does not wait for content that is unavailable.
 func (e *Engine) WaitAttempted(ctx context.Context) error {
-	if err := e.running(ctx); err != nil {
+	if err := e.board.running(ctx); err != nil {
 		return err
 	}
-	head, _, err := e.Progress()
+	head, _, err := e.inspector.Progress()
 	if err != nil {
 		return err
 	}
-	return e.until(ctx, func(s snapshot) (bool, error) {
+	return e.board.until(ctx, func(s snapshot) (bool, error) {
 		if s.pulls.Attempted < int64(head.Revision) {
 			return false, nil
 		}
@@ -317,4 +220,35 @@ func blockedError(paths []Blocked) error {
 		return nil
 	}
 	return &BlockedError{paths}
+}
+
+// Unsent returns an error if the disk has changes that Capture does not queue, because they need the user
+// or belong to an open transaction.
+func (e *Engine) Unsent() error {
+	if err := e.Stopped(); err != nil {
+		return err
+	}
+	s := e.board.get()
+	s.pulls.Blocked = nil // Those are the changes of other machines.
+	unsent := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool { return b.Reason.Code == reason.NeverSynced })
+	unsent = append(unsent, sorted(s.local.LocalOnly)...)
+	for _, p := range s.reserved {
+		unsent = append(unsent, Blocked{p, reason.New(reason.InTransaction)})
+	}
+	return blockedError(unsent)
+}
+
+// NewReceipt starts to follow the local files that are committed before they are stored. Call it
+// before Flush or Wait, pass the result to AwaitStored, and close it.
+func (e *Engine) NewReceipt() *content.Receipt { return e.packer.NewReceipt() }
+
+// AwaitStored waits until what this node has saved at or below dir can be restored from revision rev,
+// even if the files are then overwritten. It returns a *content.UnstoredError if that fails.
+func (e *Engine) AwaitStored(ctx context.Context, r *content.Receipt, rev id.Revision, dir id.Path) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { // The packer stops with the engine.
+		cancel(e.board.until(ctx, func(snapshot) (bool, error) { return false, nil }))
+	}()
+	return r.Await(ctx, rev, dir, e.opts.AskKeepers)
 }

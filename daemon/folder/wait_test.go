@@ -7,11 +7,11 @@ import (
 
 // The loop delivers the outcome of a large rollback long before it publishes its next snapshot.
 func TestResultThatPrecedesTheDeadlineIsReturned(t *testing.T) {
-	e := &Engine{board: newBoard(Options{})}
+	b := newBoard(Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	delivered := false
-	err := e.until(ctx, func(snapshot) (bool, error) {
+	err := b.until(ctx, func(snapshot) (bool, error) {
 		ready := delivered
 		delivered = true
 		cancel()

@@ -60,11 +60,11 @@ const (
 )
 
 // Why explains a path. It also counts the paths below it that are not in sync, and explains the first few.
-func (e *Engine) Why(p id.Path) (x Explanation, below []Explanation, n int, err error) {
-	pending, backlog := e.pendingPaths(p)
-	v := e.ws.Machine.View()
+func (in *Inspector) Why(p id.Path) (x Explanation, below []Explanation, n int, err error) {
+	pending, backlog := in.pendingPaths(p)
+	v := in.ws.Machine.View()
 	defer v.Close()
-	unlisted, remote := 0, v.Entries(e.ws.ID)
+	unlisted, remote := 0, v.Entries(in.ws.ID)
 	for _, waiting := range backlog {
 		switch q := remote.Path(waiting); {
 		case !q.Within(p) || pending[q].Step != "":
@@ -82,7 +82,7 @@ func (e *Engine) Why(p id.Path) (x Explanation, below []Explanation, n int, err 
 	}
 	var all []Explanation
 	for _, q := range append([]id.Path{p}, paths[:min(len(paths), maxBelow)]...) {
-		x, err := e.explainPath(v, q, pending)
+		x, err := in.explainPath(v, q, pending)
 		if err != nil {
 			return x, nil, 0, err
 		}
@@ -93,47 +93,25 @@ func (e *Engine) Why(p id.Path) (x Explanation, below []Explanation, n int, err 
 
 // pendingPaths collects what the components know about the paths within dir, and possibly about
 // others. Later sources take precedence. backlog has further incoming entries, at any path.
-func (e *Engine) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, backlog []entry.ID) {
-	pending, s := map[id.Path]Explanation{}, e.board.get()
+func (in *Inspector) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, backlog []entry.ID) {
+	pending, s := map[id.Path]Explanation{}, in.board.get()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if s.phase == StateStarting || s.phase == StateWaitingForLog {
 		cancel()
 	}
 	// If the loop is not running or has stalled, the disk still explains most paths.
-	_ = e.do(ctx, func() error {
-		for p := range e.pulls.Within(dir, obstacles(s.local)) {
-			x := Explanation{Step: Receiving, Since: p.Since}
-			switch {
-			case p.Class == schedule.Missing:
-				x.Step = Missing
-			case p.Class > schedule.Missing:
-				x.Step = Stuck
-				x.Reason = p.Reason
-			case !p.Reason.Is(reason.AwaitingPull):
-				x.Reason = p.Reason
-			}
-			pending[p.Path] = x
-		}
-		backlog = e.pulls.Backlog()
-		for _, p := range e.ingester.ActivePaths() {
-			pending[p] = Explanation{Step: Settling}
-		}
-		maps.Copy(pending, e.queuedPaths(false))
-		for p, x := range e.queuedPaths(true) {
-			if pending[p].Step == "" { // Otherwise it is still to be installed, or was changed here.
-				pending[p] = x
-			}
-		}
+	_ = in.inbox.do(ctx, func(l *loop) error {
+		backlog = l.explainPending(dir, s.local, pending)
 		return nil
 	})
 	for _, w := range s.tentative.Waiting {
 		pending[w.Path] = Explanation{Step: Stuck, Reason: w.Reason, Since: pending[w.Path].Since}
 	}
-	for _, p := range e.watch.Busy() {
+	for _, p := range in.watch.Busy() {
 		pending[p] = Explanation{Step: Open}
 	}
-	for _, b := range slices.Concat(s.blocked(e.watch), sorted(s.local.LocalOnly), sorted(s.local.Held)) {
+	for _, b := range slices.Concat(s.blocked(in.watch), sorted(s.local.LocalOnly), sorted(s.local.Held)) {
 		if pending[b.Path].Step != Missing { // A missing ignore file is also listed as blocked.
 			pending[b.Path] = Explanation{Step: Stuck, Reason: b.Reason, Since: pending[b.Path].Since}
 		}
@@ -141,17 +119,46 @@ func (e *Engine) pendingPaths(dir id.Path) (pending map[id.Path]Explanation, bac
 	return pending, backlog
 }
 
-// queuedPaths explains the paths of either the carried or the local changes in the outbox. It runs on the loop.
-func (e *Engine) queuedPaths(carried bool) map[id.Path]Explanation {
-	v := e.ws.Machine.View()
+// explainPending adds the paths that the loop is working on to pending. It returns the incoming entries
+// that have yet to be compared.
+func (l *loop) explainPending(dir id.Path, parked ingest.Status, pending map[id.Path]Explanation) (backlog []entry.ID) {
+	for p := range l.pulls.Within(dir, obstacles(parked)) {
+		x := Explanation{Step: Receiving, Since: p.Since}
+		switch {
+		case p.Class == schedule.Missing:
+			x.Step = Missing
+		case p.Class > schedule.Missing:
+			x.Step = Stuck
+			x.Reason = p.Reason
+		case !p.Reason.Is(reason.AwaitingPull):
+			x.Reason = p.Reason
+		}
+		pending[p.Path] = x
+	}
+	backlog = l.pulls.Backlog()
+	for _, p := range l.ingester.ActivePaths() {
+		pending[p] = Explanation{Step: Settling}
+	}
+	maps.Copy(pending, l.queuedPaths(false))
+	for p, x := range l.queuedPaths(true) {
+		if pending[p].Step == "" { // Otherwise it is still to be installed, or was changed here.
+			pending[p] = x
+		}
+	}
+	return backlog
+}
+
+// queuedPaths explains the paths of either the carried or the local changes in the outbox.
+func (l *loop) queuedPaths(carried bool) map[id.Path]Explanation {
+	v := l.ws.Machine.View()
 	defer v.Close()
-	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
-	if fork := e.tentative.Remote(); fork != nil {
+	synced, remote := l.ws.Local.Tree(l.ws.ID), v.Entries(l.ws.ID)
+	if fork := l.tentative.Remote(); fork != nil {
 		remote = fork // It also has the files that only carried saves create.
 	}
-	waiting := e.board.get().tentative.Waiting
+	waiting := l.board.get().tentative.Waiting
 	queued, paths := map[id.Path]Explanation{}, reconcile.SyncedPaths(synced)
-	for c, since := range e.outbox.Changes() {
+	for c, since := range l.outbox.Changes() {
 		if c.Carried != carried {
 			continue
 		}
@@ -161,9 +168,9 @@ func (e *Engine) queuedPaths(carried bool) map[id.Path]Explanation {
 			c.Path = remote.Path(c.ID)
 		}
 		x := Explanation{Step: Queued, Since: since}
-		if carried && e.tentative.Pending(c.ID) {
+		if carried && l.tentative.Pending(c.ID) {
 			if cause := waitingRepository(waiting, c.Path); cause != nil {
-				x = Explanation{Step: Stuck, Reason: cause, Since: since, Author: e.outbox.CarriedBy(c.ID)}
+				x = Explanation{Step: Stuck, Reason: cause, Since: since, Author: l.outbox.CarriedBy(c.ID)}
 			}
 		}
 		queued[c.Path] = x
@@ -185,7 +192,7 @@ func waitingRepository(waiting []tentative.Waiting, p id.Path) *reason.Reason {
 	return nil
 }
 
-func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {
+func (in *Inspector) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {
 	if p == "" {
 		return Explanation{Step: InSync}, nil
 	}
@@ -198,23 +205,23 @@ func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explan
 			x = Explanation{Step: Stuck, Reason: &reason.Reason{Code: reason.ParentBlocked, Path: string(dir), Cause: parent.Reason}}
 		}
 	}
-	x = e.withProgress(p, x)
+	x = in.withProgress(p, x)
 	x.Path = p
-	if x.Head, _, err = v.At(e.ws.ID, p, math.MaxUint64); err != nil {
+	if x.Head, _, err = v.At(in.ws.ID, p, math.MaxUint64); err != nil {
 		return x, err
 	}
 	if x.Step == "" {
-		x.Step, x.Reason, err = e.compareWithDisk(p, x.Head.Entry)
+		x.Step, x.Reason, err = in.compareWithDisk(p, x.Head.Entry)
 	}
 	return x, err
 }
 
 // withProgress replaces x if a worker is hashing, receiving or staging p.
-func (e *Engine) withProgress(p id.Path, x Explanation) Explanation {
-	if work, ok := e.ingester.Progress(p); ok {
+func (in *Inspector) withProgress(p id.Path, x Explanation) Explanation {
+	if work, ok := in.reading.Get(p); ok {
 		return Explanation{Step: Hashing, Since: work.Started, Work: work}
 	}
-	work, ok := e.puller.Progress(p)
+	work, ok := in.puller.Progress(p)
 	// A retry replaces the reason for waiting only once it receives something.
 	advancing := x.Step == Receiving || work.Pulled > 0
 	switch {
@@ -227,8 +234,8 @@ func (e *Engine) withProgress(p id.Path, x Explanation) Explanation {
 }
 
 // compareWithDisk explains a path that no component is working on.
-func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Reason, error) {
-	f, err := e.ws.Open()
+func (in *Inspector) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Reason, error) {
+	f, err := in.ws.Open()
 	if err != nil {
 		return Stuck, reason.New(reason.Inaccessible), nil // The folder halts, and says why.
 	}
@@ -237,26 +244,27 @@ func (e *Engine) compareWithDisk(p id.Path, head entry.Entry) (Step, *reason.Rea
 	if err != nil {
 		return Stuck, workspace.IOReason(reason.ReadFailed, err), nil
 	}
-	row, tracked, err := e.ws.Local.Get(e.ws.ID, p)
+	row, tracked, err := in.ws.Local.Get(in.ws.ID, p)
 	committed := head.Kind != entry.Absent
 	switch {
 	case err != nil:
 		return "", nil, err
-	case !tracked && e.isStranded(f, p, st.Kind):
-		return Ignored, &reason.Reason{Code: reason.PathStranded, Path: string(p), Detail: "only=" + e.opts.Only.String()}, nil
-	case !tracked && committed && !e.includes(p, head.Kind == entry.Dir):
-		return Ignored, e.excluded(p, head.Kind == entry.Dir), nil
-	case !tracked && committed && e.withholds(p, head.Kind):
+	case !tracked && in.scope.isStranded(f, p, st.Kind):
+		setting := "only=" + in.scope.only.String()
+		return Ignored, &reason.Reason{Code: reason.PathStranded, Path: string(p), Detail: setting}, nil
+	case !tracked && committed && !in.scope.includes(p, head.Kind == entry.Dir):
+		return Ignored, in.scope.excluded(p, head.Kind == entry.Dir), nil
+	case !tracked && committed && in.scope.withholds(p, head.Kind):
 		return Ignored, reason.New(reason.PathWithheld), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:
 		return Unknown, nil, nil
 	case !tracked && sqlite.Owner(f, p) != "":
 		return Ignored, &reason.Reason{Code: reason.DatabaseSidecar, Path: string(sqlite.Owner(f, p))}, nil
-	case !tracked && !committed && e.watch.Ignores(f, p, st):
-		return Ignored, e.ruleOf(p, st.Kind), nil
-	case slices.ContainsFunc(e.board.get().reserved, p.Within):
+	case !tracked && !committed && in.watch.Ignores(f, p, st):
+		return Ignored, in.ruleOf(p, st.Kind), nil
+	case slices.ContainsFunc(in.board.get().reserved, p.Within):
 		return Settling, reason.New(reason.InTransaction), nil
-	case !(watcherIndex{ws: e.ws}).stat(p, row).Same(st):
+	case !in.index.stat(p, row).Same(st):
 		return Settling, nil, nil
 	case row.Equivalent(head) && !row.OffDisk():
 		return InSync, nil, nil

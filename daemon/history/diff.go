@@ -246,7 +246,7 @@ func (s *reader) resolveSide(v *meta.View, t api.Target, r api.Rev, info *api.Di
 		return diffSide{}, err
 	}
 	if e != nil && info != nil && len(v.Queued(f.ID)) == 0 {
-		in, err := e.Info()
+		in, err := e.Inspect().Info()
 		if err != nil {
 			return diffSide{}, err
 		}

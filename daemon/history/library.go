@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
@@ -45,7 +45,7 @@ type StoppedOptions struct {
 	Checkpoints *checkpoint.Store
 	Sizes       CheckpointSizes
 	// Guest is described at Options.
-	Guest *folder.GuestPolicy
+	Guest *guestgate.Policy
 }
 
 // NewStopped returns a Library for a node that is not running. It reads only local content.

@@ -11,6 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/daemon/manager"
@@ -31,7 +32,7 @@ type reader struct {
 	// hasCheckpoints reports whether the node has any.
 	hasCheckpoints func() bool
 	// guest is nil unless the history is that of an accepted share.
-	guest *folder.GuestPolicy
+	guest *guestgate.Policy
 }
 
 // source supplies what a reader needs to know besides the history itself.

@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
@@ -39,7 +39,7 @@ type Options struct {
 	Checkpoints *checkpoint.Store
 	Sizes       CheckpointSizes
 	// Guest is set on the node of an accepted share. Trees then lack what its folder would withhold.
-	Guest *folder.GuestPolicy
+	Guest *guestgate.Policy
 }
 
 // Service reads the history of a running node. It is safe for concurrent use.

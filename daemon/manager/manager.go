@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull/fetch"
@@ -49,7 +50,7 @@ type Options struct {
 	// Raft, if set, lets the engines sync tentatively while there is no leader.
 	Raft Raft
 	// Guest is set on the node of an accepted share.
-	Guest *folder.GuestPolicy
+	Guest *guestgate.Policy
 	// ScanInterval is the time between full scans of a folder.
 	ScanInterval time.Duration
 	// Reserve is the free space that incoming files leave on each disk.
@@ -199,7 +200,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			}
 			if err := e.CheckRoot(); err != nil {
 				e.StillHalted(err)
-			} else if !e.AwaitsChoice() && diskguard.CheckSpace(m.opts.Home) == nil {
+			} else if !e.RestoreGuard().AwaitsChoice() && diskguard.CheckSpace(m.opts.Home) == nil {
 				break
 			}
 		}
@@ -378,17 +379,17 @@ func (m *Manager) States() []peers.FolderState {
 	engines := m.Engines()
 	out = slices.DeleteFunc(out, func(st peers.FolderState) bool { return engines[st.Folder] != nil })
 	for f, e := range engines {
-		head, onDisk, err := e.Progress()
+		head, onDisk, err := e.Inspect().Progress()
 		if err != nil {
 			m.opts.Log.Warn("cannot read folder head for heartbeat", "folder", f, "error", err)
 		}
 		st := peers.FolderState{Folder: f, Revision: head.Revision, Hash: head.Hash, Applied: onDisk}
-		st.Blocked, st.NoSpace = e.Lacking()
+		st.Blocked, st.NoSpace = e.Inspect().Lacking()
 		st.Halted = e.Halted()
 		st.Paused = e.Paused()
-		st.Partial = e.Part()
+		st.Partial = e.Inspect().Part()
 		st.Subset = !e.Whole()
-		st.Problems = reportProblems(e.Problems(peers.SampleSize))
+		st.Problems = reportProblems(e.Inspect().Problems(peers.SampleSize))
 		out = append(out, st)
 	}
 	return out
@@ -529,7 +530,7 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere, durable b
 	}
 	m.close(f)
 	if !rescue && durable {
-		info, err := e.Info()
+		info, err := e.Inspect().Info()
 		uncommitted := info.LocalChanges + info.Tentative.CarriedSaves
 		rescue = err != nil || info.Phase != folder.StateRunning || uncommitted > 0 || m.needsRescue(f)
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/mappings"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/folder/repair/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/restoreguard"
+	"github.com/lockstep-sync/lockstep/daemon/folder/repair/revert"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -85,7 +87,7 @@ func (s *Service) Folders(ctx context.Context, req api.FoldersRequest) ([]api.Fo
 		}
 		f := api.Folder{Name: r.Name, ID: r.ID.String(), HeadRevision: uint64(head.Revision), Files: tot.Files, Bytes: tot.Bytes}
 		if e := s.manager.Engine(r.ID); e != nil {
-			in, err := e.Info()
+			in, err := e.Inspect().Info()
 			if err != nil {
 				return nil, err
 			}
@@ -208,7 +210,7 @@ func (s *Service) FolderPause(ctx context.Context, r api.FolderPauseRequest) (ap
 		return res, err
 	}
 	res.ID = rec.ID.String()
-	_, onDisk, err := e.Progress()
+	_, onDisk, err := e.Inspect().Progress()
 	if err != nil {
 		return res, err
 	}
@@ -270,7 +272,7 @@ func (s *Service) FolderAllow(ctx context.Context, r api.FolderAllowRequest) (ap
 		by = "the user"
 	}
 	by += " on " + s.opts.Members.Name(s.opts.Members.Self())
-	if e.AwaitsChoice() {
+	if e.RestoreGuard().AwaitsChoice() {
 		out, err := s.manager.publishRestored(ctx, rec.ID, e, by, r.DryRun)
 		res.FromBackup = true
 		res.Outdated = out.Outdated.Files
@@ -300,14 +302,14 @@ func (s *Service) FolderRevert(ctx context.Context, r api.FolderRevertRequest) (
 		return res, err
 	}
 	res.ID = rec.ID.String()
-	var out folder.Reverted
-	if e.AwaitsChoice() {
-		var restored folder.Restored
-		restored, err = s.manager.resumeRestored(ctx, rec.ID, e, (*folder.Engine).CatchUp, r.DryRun)
+	var out revert.Result
+	if e.RestoreGuard().AwaitsChoice() {
+		var restored restoreguard.Result
+		restored, err = s.manager.resumeRestored(ctx, rec.ID, e, (*restoreguard.Guard).CatchUp, r.DryRun)
 		res.FromBackup = true
 		res.Edited = restored.Edited
 		res.Undone = restored.Sent
-		out = folder.Reverted{Restored: restored.Replaced + restored.Missing.Files, SetAside: restored.Outdated.Files, Where: restored.Where}
+		out = revert.Result{Restored: restored.Replaced + restored.Missing.Files, SetAside: restored.Outdated.Files, Where: restored.Where}
 	} else {
 		out, err = e.Revert(ctx, r.DryRun)
 	}
@@ -324,7 +326,7 @@ func heldError(action, name string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, folder.ErrNothingHeld):
+	case errors.Is(err, revert.ErrNothingHeld):
 		return reason.Errorf(reason.NothingHeld, "%s: nothing is held in folder %q", action, name)
 	case errors.Is(err, folder.ErrPaused):
 		return PausedError(action, name)
@@ -356,7 +358,7 @@ func (s *Service) FolderForget(ctx context.Context, r api.FolderForgetRequest) (
 	res.Folder = f.Name
 	res.Path, res.PathB64 = api.EncodePath(string(p))
 	err = s.forget(ctx, f.ID, e, fmt.Sprint(r.Target), r.DryRun, func(ctx context.Context) error {
-		revision, paths, err := e.Forget(ctx, p, r.DryRun)
+		revision, paths, err := e.Forgetter().Forget(ctx, p, r.DryRun)
 		res.Revision = uint64(revision)
 		res.Paths = paths
 		return err
@@ -373,7 +375,7 @@ func (s *Service) ForgetIgnored(ctx context.Context, r api.ForgetIgnoredRequest)
 	}
 	res.Folder = f.Name
 	err = s.forget(ctx, f.ID, e, "the ignored paths of "+f.Name, r.DryRun, func(ctx context.Context) error {
-		revision, tops, paths, err := e.ForgetIgnored(ctx, r.DryRun)
+		revision, tops, paths, err := e.Forgetter().ForgetIgnored(ctx, r.DryRun)
 		res.Revision = uint64(revision)
 		res.Paths = paths
 		res.Matches = planPaths(adopt.Paths{Count: len(tops), First: tops[:min(len(tops), api.MaxForgetSample)]})
@@ -427,7 +429,7 @@ func (s *Service) Ignored(ctx context.Context, r api.IgnoredRequest, emit func(a
 			continue
 		}
 		found = true
-		err := e.Ignored(ctx, func(p folder.IgnoredPath) error { return emit(ignoredItem(f.Name, p)) })
+		err := e.Inspect().Ignored(ctx, func(p folder.IgnoredPath) error { return emit(ignoredItem(f.Name, p)) })
 		if err != nil {
 			return fmt.Errorf("list ignored paths in folder %q: %w", f.Name, err)
 		}
@@ -456,7 +458,7 @@ func (s *Service) Trace(ctx context.Context, r api.TraceRequest) ([]api.Step, er
 		return nil, fmt.Errorf("folder %q is not on this machine", r.Target.Folder)
 	}
 	var out []api.Step
-	for _, st := range e.Trace(p) {
+	for _, st := range e.Inspect().Trace(p) {
 		out = append(out, api.Step{Name: st.Name, Time: st.Time})
 	}
 	return out, nil

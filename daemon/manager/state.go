@@ -62,16 +62,16 @@ func WaitApplied(ctx context.Context, e *folder.Engine, r id.Revision) bool {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	for {
-		changed := e.Changed()
-		_, onDisk, err := e.Progress()
+		changed := e.Inspect().Changed()
+		_, onDisk, err := e.Inspect().Progress()
 		switch {
 		case err != nil:
 			return false
 		case onDisk >= r:
-			in, err := e.Info()
+			in, err := e.Inspect().Info()
 			return err == nil && in.Skipped == 0 && in.Left == 0 // onDisk also covers changes that the folder's mode skips
 		}
-		in, err := e.Info()
+		in, err := e.Inspect().Info()
 		if err != nil || in.Phase != folder.StateRunning {
 			return false
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -68,7 +68,7 @@ func (n *node) guestRole(share *guest.Share) role {
 			return &transfer.Puller{Machine: n.machine, Chunks: n.chunks, Folder: settings.Folder, Owner: share.Owner, Log: n.log}
 		},
 		confirmOwner: share.ConfirmOwner,
-		policy: &folder.GuestPolicy{
+		policy: &guestgate.Policy{
 			Trusted: settings.Trusted, Rights: share.Rights, AllowsHooks: share.AllowsHooks,
 			OfferFiles: share.OfferFiles,
 		},
@@ -78,12 +78,12 @@ func (n *node) guestRole(share *guest.Share) role {
 
 // stoppedPolicy returns the policy for reading the history in h while its node is not running, or nil if
 // that is a member's. If the share's settings cannot be read, the owner is not trusted.
-func stoppedPolicy(h home.Dir) *folder.GuestPolicy {
+func stoppedPolicy(h home.Dir) *guestgate.Policy {
 	settings, err := guest.LoadSettings(string(h))
 	if errors.Is(err, guest.ErrNoShare) {
 		return nil
 	}
-	return &folder.GuestPolicy{Trusted: err == nil && settings.Trusted}
+	return &guestgate.Policy{Trusted: err == nil && settings.Trusted}
 }
 
 func (n *node) rightsChanged() {
@@ -94,7 +94,7 @@ func (n *node) rightsChanged() {
 
 func (n *node) keepsBack(code reason.Code) bool {
 	for _, e := range n.folders.Engines() {
-		if e.KeepsBack(code) {
+		if e.Inspect().KeepsBack(code) {
 			return true
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/push/propose"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/network/peers"
@@ -38,7 +38,7 @@ type role struct {
 
 	// The remaining fields are nil for a member.
 	confirmOwner func(context.Context) (string, error)
-	policy       *folder.GuestPolicy
+	policy       *guestgate.Policy
 	share        status.Share
 }
 

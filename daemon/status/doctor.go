@@ -121,7 +121,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if !ok {
 		rec.Name = f.String()
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	if err != nil {
 		return doctor.Folder{}, err
 	}
@@ -129,7 +129,7 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	if err != nil {
 		return doctor.Folder{}, err
 	}
-	w := e.Watching()
+	w := e.Inspect().Watching()
 	facts := doctor.Folder{
 		Name: rec.Name, Root: info.Root, Dirs: totals.Dirs, Unwatched: w.Unwatched, WatchError: w.Why, PendingBytes: info.PendingBytes,
 		Waiting: len(info.Tentative.Waiting), QueueFull: info.Tentative.Full,

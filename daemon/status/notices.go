@@ -58,7 +58,7 @@ func (n *Notices) Storage() []*reason.Reason {
 	}
 	byRoot := func(a, b *folder.Engine) int { return strings.Compare(a.Root(), b.Root()) }
 	for _, e := range slices.SortedFunc(maps.Values(n.Folders.Engines()), byRoot) {
-		out = append(out, e.DamagedDatabases()...)
+		out = append(out, e.Inspect().DamagedDatabases()...)
 	}
 	if found, repaired := n.Raft.SnapshotCorruption(); !found.IsZero() {
 		code := reason.SnapshotCorrupt

@@ -155,7 +155,7 @@ func (o *Observer) watchEngines(ctx context.Context) {
 // so that no change is missed.
 func (o *Observer) watchEngine(ctx context.Context, e *folder.Engine) {
 	for {
-		changed := e.Changed()
+		changed := e.Inspect().Changed()
 		o.reporter.Changes.Notify()
 		select {
 		case <-ctx.Done():

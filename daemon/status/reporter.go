@@ -102,7 +102,7 @@ func (r *Reporter) Status(ctx context.Context, req api.StatusRequest) (api.Statu
 	}
 	r.Folders.WaitKnown(ctx)
 	for _, e := range r.Folders.Engines() {
-		e.RefreshStranded()
+		e.Stranded().Refresh()
 	}
 	r.Cluster.Interruptions.refresh()
 	// Read the counter before the state, so that a concurrent change wakes the next request.
@@ -182,7 +182,7 @@ func (r *Reporter) awaitChange(ctx context.Context, after uint64) error {
 		return nil
 	}
 	for _, e := range r.Folders.Engines() {
-		info, err := e.Info()
+		info, err := e.Inspect().Info()
 		if err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if !ok {
 		rec.Name = f.String() // log replay has not reached the folder's creation yet
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	if err != nil {
 		return st, err
 	}
@@ -213,7 +213,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if err != nil {
 		return st, err
 	}
-	watch, traffic := e.Watching(), r.Cluster.Objects.Traffic(f)
+	watch, traffic := e.Inspect().Watching(), r.Cluster.Objects.Traffic(f)
 	st = api.FolderStatus{
 		Name: rec.Name, ID: f.String(), Path: info.Root, Mode: string(info.Mode), Only: info.Only,
 		State: manager.State(info, hasQuorum), Cause: haltCause(info.Err).InFolder(rec.Name),
@@ -297,7 +297,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		return res, notLocalError(rec.Name)
 	}
 	r.Folders.WaitKnown(ctx)
-	e.RefreshStranded()
+	e.Stranded().Refresh()
 	r.Cluster.Peers.RefreshProgress(ctx, rec.ID)
 	v := r.Machine.View()
 	defer v.Close()
@@ -316,7 +316,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		summary.CompleteWhy(&res, time.Now())
 		return res, nil
 	}
-	target, below, waiting, err := e.Why(path)
+	target, below, waiting, err := e.Inspect().Why(path)
 	if err != nil {
 		return res, err
 	}
@@ -340,7 +340,7 @@ func (r *Reporter) Why(ctx context.Context, req api.WhyRequest) (res api.WhyResu
 		}
 		res.WaitingPaths = append(res.WaitingPaths, w)
 	}
-	for _, step := range e.Trace(path) {
+	for _, step := range e.Inspect().Trace(path) {
 		res.Steps = append(res.Steps, api.Step{Name: step.Name, Time: step.Time})
 	}
 	summary.CompleteWhy(&res, time.Now())

@@ -26,13 +26,13 @@ func (r *Reporter) tentative(e *folder.Engine, info folder.Info) *api.Tentative 
 	slices.SortFunc(t.Peers, func(a, b api.TentativePeer) int { return strings.Compare(a.Name, b.Name) })
 
 	// A save moves from the disk to the peers, and from the peers to the disk, so they are read in that order.
-	saves := e.Tentative()
+	saves := e.Inspect().Tentative()
 	if len(t.Peers) == 0 && saves.CarriedSaves == 0 {
 		return nil
 	}
 	t.OwnSaves = saves.OwnSaves
 	t.CarriedSaves = saves.CarriedSaves
-	t.Installing = !saves.Installed || e.InstallState() != folder.Installed
+	t.Installing = !saves.Installed || e.Inspect().InstallState() != folder.Installed
 	t.Full = saves.Full
 	for _, author := range saves.Authors {
 		t.Authors = append(t.Authors, r.Cluster.Members.NameInHistory(author))

@@ -206,7 +206,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	if err != nil {
 		return err
 	}
-	if err := e.CheckStranded(ctx); err != nil {
+	if err := e.Stranded().Check(ctx); err != nil {
 		return err
 	}
 	w.cluster.Peers.AwaitProgress(f)
@@ -221,7 +221,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	if err := e.AwaitStored(ctx, receipt, rev, ""); err != nil {
 		return err
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 		}
 	}
 	res.Folders = append(res.Folders, out)
-	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
+	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.Inspect().NeverSynced())...)
 	return nil
 }
 
@@ -394,7 +394,7 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	if t := st.Tentative; t != nil && t.Saves() > 0 {
 		return waitTimedOut(name, summary.AwaitingHistory(t.Saves(), c)).WithHint("%s", render.Hint(reason.New(reason.NotInHistoryYet)))
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	if err != nil || !c.HasQuorum {
 		return timeout
 	}

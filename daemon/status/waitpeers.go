@@ -87,7 +87,7 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	if err := e.Unsent(); err != nil {
 		return err
 	}
-	if err := e.CheckStranded(ctx); err != nil {
+	if err := e.Stranded().Check(ctx); err != nil {
 		return err
 	}
 	dropped, err := w.waitTaken(ctx, f, nodes)
@@ -97,7 +97,7 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 	if err := w.checkInstalled(ctx, f, nodes, dropped); err != nil {
 		return err
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (w *Waiter) waitExchanged(ctx context.Context, f id.Folder, e *folder.Engin
 		Caveat: &reason.Reason{Code: reason.HeadUnknown, Cause: summary.QuorumCause(w.cluster.connectivity())},
 	})
 	res.Disconnected = append(res.Disconnected, dropped...)
-	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
+	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.Inspect().NeverSynced())...)
 	return nil
 }
 

@@ -243,10 +243,10 @@ func (x *exchanger) announceInstalls() {
 	wasInstalled := false
 	waited := 0
 	for {
-		changed := x.engine.Changed()
-		isInstalled := x.engine.InstallState() == folder.Installed
+		changed := x.engine.Inspect().Changed()
+		isInstalled := x.engine.Inspect().InstallState() == folder.Installed
 		hasFinished := isInstalled && !wasInstalled
-		waiting := len(x.engine.Tentative().Waiting)
+		waiting := len(x.engine.Inspect().Tentative().Waiting)
 		if hasFinished || waiting != waited {
 			x.service.opts.Peers.Kick()
 		}

@@ -123,7 +123,7 @@ type circumstances struct {
 }
 
 func (l *link) circumstances() circumstances {
-	saves := l.engine.Tentative()
+	saves := l.engine.Inspect().Tentative()
 	return circumstances{applied: l.service.opts.Machine.AppliedIndex(), queued: saves.OwnSaves + saves.CarriedSaves}
 }
 
@@ -132,7 +132,7 @@ func (l *link) awaitChange(ctx context.Context, before circumstances) {
 	applied, stop := l.service.opts.Machine.Watch()
 	defer stop()
 	for ctx.Err() == nil {
-		changed := l.engine.Changed()
+		changed := l.engine.Inspect().Changed()
 		if l.circumstances() != before {
 			return
 		}
@@ -286,8 +286,8 @@ func (l *link) describe(st *peers.SaveState) {
 	st.Of = l.run
 	l.describeContent(st, l.stocker.progress())
 	// These come after Taken, so that they cover those saves.
-	st.Installed = l.engine.InstallState() == folder.Installed
-	waiting := l.engine.Tentative().Waiting
+	st.Installed = l.engine.Inspect().InstallState() == folder.Installed
+	waiting := l.engine.Inspect().Tentative().Waiting
 	st.Waiting = len(waiting)
 	for i, w := range waiting[:min(len(waiting), peers.SampleSize)] {
 		st.WaitingSample[i] = peers.PathProblem{Path: string(w.Path), Reason: api.Message(w.Reason)}

@@ -20,7 +20,7 @@ const packRest = 10
 // and the user could save over it.
 type packer struct {
 	stocker *stocker
-	// areInstalled is folder.Engine.AreInstalled.
+	// areInstalled is folder.Inspector.AreInstalled.
 	areInstalled func([]meta.Content) ([]bool, error)
 	grown        chan struct{} // has a value if the queue may have grown
 
@@ -30,7 +30,7 @@ type packer struct {
 }
 
 func newPacker(s *stocker) *packer {
-	return &packer{stocker: s, areInstalled: s.engine.AreInstalled, grown: make(chan struct{}, 1)}
+	return &packer{stocker: s, areInstalled: s.engine.Inspect().AreInstalled, grown: make(chan struct{}, 1)}
 }
 
 func (p *packer) wake() { signal(p.grown) }
@@ -39,7 +39,7 @@ func (p *packer) wake() { signal(p.grown) }
 func (p *packer) run(ctx context.Context) {
 	ctx = peers.WithPriority(ctx, peers.Background, 0)
 	for ctx.Err() == nil {
-		changed := p.stocker.engine.Changed()
+		changed := p.stocker.engine.Inspect().Changed()
 		var searched time.Duration
 		err := p.readQueue()
 		if err == nil {

@@ -275,8 +275,8 @@ func contentsOf(versions []*version) []meta.Content {
 
 func (s *stocker) awaitInstalls(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := s.engine.Changed()
-		if s.engine.InstallState() != folder.Installing {
+		changed := s.engine.Inspect().Changed()
+		if s.engine.Inspect().InstallState() != folder.Installing {
 			return
 		}
 		select {

@@ -29,7 +29,7 @@ func (s *Service) resolvesByEditing(
 	}
 	// Without a copy on disk, the only edit that closes a conflict is to give the file the other content.
 	editCloses := !x.Hidden || keep == meta.KeepLoser
-	return editCloses && e != nil && e.SendsEdits() && s.quorum.Unreachable(ctx)
+	return editCloses && e != nil && e.Editor().SendsEdits() && s.quorum.Unreachable(ctx)
 }
 
 // resolveByEditing carries out cmd as the user would by hand.
@@ -94,14 +94,14 @@ type editPlan struct {
 
 func (p *editPlan) apply(ctx context.Context, e *folder.Engine) error {
 	if len(p.edits) > 0 {
-		if err := e.Edit(ctx, p.edits); err != nil {
+		if err := e.Editor().Edit(ctx, p.edits); err != nil {
 			return err
 		}
 	}
 	if p.moveTo == "" {
 		return nil
 	}
-	return e.Rename(ctx, p.moveFrom, p.moveTo)
+	return e.Editor().Rename(ctx, p.moveFrom, p.moveTo)
 }
 
 // replace plans to put value, which may be absent, in the place of old and all that it contains.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/folder/local"
 	"github.com/lockstep-sync/lockstep/daemon/folder/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -28,7 +28,7 @@ type TreesOptions struct {
 	// number is how clients name that revision.
 	OpenRevision func(f meta.Folder, r api.Rev) (v *meta.View, c meta.Commit, number uint64, err error)
 	// Guest is set on the node of an accepted share. Trees then lack what its folder would withhold.
-	Guest *folder.GuestPolicy
+	Guest *guestgate.Policy
 }
 
 // Trees reads the names and attributes in folders, now and at any revision. It needs no leader, and

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/history/drive"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -46,7 +46,7 @@ type leaderless struct{ history.Quorum }
 
 func (leaderless) Leader() id.Node { return id.Node{} }
 
-func newTreesFixture(t testing.TB, guest *folder.GuestPolicy) *treesFixture {
+func newTreesFixture(t testing.TB, guest *guestgate.Policy) *treesFixture {
 	db, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func TestTreesReadEveryRetainedRevision(t *testing.T) {
 
 func TestTreesHideWhatAGuestWithholds(t *testing.T) {
 	t.Parallel()
-	fx := newTreesFixture(t, &folder.GuestPolicy{})
+	fx := newTreesFixture(t, &guestgate.Policy{})
 	fx.Commit("dir .git", "put .git/config 1", "dir bare", "put bare/HEAD 1", "dir bare/objects", "dir bare/refs", "put plain 1")
 	fx.Edit(func(e *pathedit.Editor) {
 		e.Put("link", entry.Entry{Kind: entry.Symlink, Content: entry.Content{Target: "/etc"}})

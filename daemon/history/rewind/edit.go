@@ -17,7 +17,7 @@ import (
 // Without a quorum, it only queues them and reports that the rollback must be a local edit. That takes an
 // engine, and e may be nil.
 func (s *Service) saveChanges(ctx context.Context, by author.Author, e *folder.Engine) (offline bool, err error) {
-	if e != nil && e.SendsEdits() && s.quorum.Unreachable(ctx) {
+	if e != nil && e.Editor().SendsEdits() && s.quorum.Unreachable(ctx) {
 		return true, e.Capture(ctx)
 	}
 	return false, author.Flush(ctx, by)
@@ -36,7 +36,7 @@ func (s *Service) planningView(f id.Folder, r api.Rev, dryRun, offline bool) (*m
 
 // editLocally changes the files on this node, and returns the public number of the resulting head.
 func (s *Service) editLocally(ctx context.Context, e *folder.Engine, f id.Folder, edits []folder.Edit) (uint64, error) {
-	if err := e.Edit(ctx, edits); err != nil {
+	if err := e.Editor().Edit(ctx, edits); err != nil {
 		return 0, reason.Errorf(reason.EditUnavailable, "%w", err)
 	}
 	if err := e.Capture(ctx); err != nil {

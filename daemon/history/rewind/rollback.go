@@ -85,7 +85,7 @@ func (s *Service) rollback(ctx context.Context, r api.RollbackRequest, emit func
 		res.Notice = revisions.JoinNotices(res.Notice, notice)
 	}
 	// No command copies from another path.
-	copiesLocally := c.Path != p && e != nil && e.SendsEdits() && !r.DryRun
+	copiesLocally := c.Path != p && e != nil && e.Editor().SendsEdits() && !r.DryRun
 	if offline || copiesLocally {
 		err := s.rollBackLocally(ctx, e, f, changes, &res)
 		return res, err
@@ -148,7 +148,7 @@ type editList func(fn func(folder.Edit) error) error
 func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.Folder, changes editList, res *api.RollbackResult) error {
 	var edits []folder.Edit
 	err := changes(func(x folder.Edit) error {
-		if e.Includes(x) {
+		if e.Editor().Includes(x) {
 			edits = append(edits, x)
 			warnIfRulesChange(&res.Warning, x.Path, x.Old, x.New)
 		}
@@ -164,7 +164,7 @@ func (s *Service) rollBackLocally(ctx context.Context, e *folder.Engine, f meta.
 	res.OnDisk = true
 	res.Changes = uint64(len(edits))
 	res.Revision, err = s.editLocally(ctx, e, f.ID, edits)
-	if e.HeldDeletes() > 0 {
+	if e.Inspect().HeldDeletes() > 0 {
 		res.Notice = revisions.JoinNotices(res.Notice, api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name}))
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/history/author"
 	"github.com/lockstep-sync/lockstep/daemon/history/revisions"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -34,7 +35,7 @@ type Options struct {
 	// HasCheckpoints reports whether this node has any. They may hold what history no longer does.
 	HasCheckpoints func() bool
 	// Guest is set on the node of an accepted share, where what only the owner can change is left alone.
-	Guest *folder.GuestPolicy
+	Guest *guestgate.Policy
 }
 
 // Service implements the commands. It is safe for concurrent use.
@@ -46,7 +47,7 @@ type Service struct {
 	quorum         author.Quorum
 	checker        RestoreChecker
 	hasCheckpoints func() bool
-	guest          *folder.GuestPolicy
+	guest          *guestgate.Policy
 }
 
 // New returns a Service.

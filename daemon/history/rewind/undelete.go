@@ -58,7 +58,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 	}
 	if e != nil {
 		plan.root = e.Root()
-		plan.res.Held = uint64(e.HeldDeletes())
+		plan.res.Held = uint64(e.Inspect().HeldDeletes())
 	}
 	v, err := s.planningView(f.ID, api.Rev{}, r.DryRun, offline)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Service) Undelete(ctx context.Context, r api.UndeleteRequest, emit func
 		return plan.res, err
 	}
 	if offline {
-		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Includes(x) })
+		edits := slices.DeleteFunc(plan.edits, func(x folder.Edit) bool { return !e.Editor().Includes(x) })
 		plan.res.Changes = uint64(len(edits))
 		if len(edits) > 0 {
 			plan.res.Local = true

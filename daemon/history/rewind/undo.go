@@ -136,7 +136,7 @@ func (s *Service) undo(ctx context.Context, r api.UndoRequest) (api.UndoResult, 
 
 // prepareUndo checks that this node can change the folder, and calls saveChanges.
 func (s *Service) prepareUndo(ctx context.Context, f meta.Folder, by author.Author, e *folder.Engine) (offline bool, err error) {
-	if e != nil && !e.SendsEdits() { // The last change on its disk need not be the last one in history.
+	if e != nil && !e.Editor().SendsEdits() { // The last change on its disk need not be the last one in history.
 		return false, fmt.Errorf("this machine only receives folder %q; undo the change on a machine that sends changes", f.Name)
 	}
 	offline, err = s.saveChanges(ctx, by, e)
@@ -181,12 +181,12 @@ func checkNoPendingDeletion(u undoSelector, e *folder.Engine, p id.Path) error {
 	}
 	name := u.name(p)
 	isDir := p == "" || now.Entry.Kind == entry.Dir
-	if isDir && e.HeldDeletes() > 0 {
+	if isDir && e.Inspect().HeldDeletes() > 0 {
 		return reason.Errorf(reason.DeletionNotCommitted, "folder %q has held deletions, which are not in its history yet", u.folder.Name).
 			WithPath(name).WithFolder(u.folder.Name)
 	}
 	rel := filepath.FromSlash(string(p))
-	belongsOnDisk := now.Entry.Exists() && filepath.IsLocal(rel) && e.Includes(folder.Edit{Path: p, Old: now.Entry})
+	belongsOnDisk := now.Entry.Exists() && filepath.IsLocal(rel) && e.Editor().Includes(folder.Edit{Path: p, Old: now.Entry})
 	if !belongsOnDisk {
 		return nil
 	}
@@ -242,7 +242,7 @@ func (s *Service) undoLocally(ctx context.Context, e *folder.Engine, f meta.Fold
 		return err
 	}
 	for _, x := range edits {
-		if !e.Includes(x) {
+		if !e.Editor().Includes(x) {
 			return fmt.Errorf("nothing was undone: %s is not synced to this machine; try again when the other machines are reachable", api.DisplayPath(x.Path))
 		}
 	}
@@ -253,7 +253,7 @@ func (s *Service) undoLocally(ctx context.Context, e *folder.Engine, f meta.Fold
 	res.Revision = revision
 	res.Local = true
 	res.OnDisk = true
-	if e.HeldDeletes() > 0 {
+	if e.Inspect().HeldDeletes() > 0 {
 		res.Notice = api.Message(&reason.Reason{Code: reason.RollbackHeld, Folder: f.Name})
 	}
 	return nil

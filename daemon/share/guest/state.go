@@ -222,10 +222,10 @@ func (s *Share) setOwnerFull(full bool) {
 	}
 }
 
-// Rights implements folder.GuestPolicy.Rights.
+// Rights implements guestgate.Policy.Rights.
 func (s *Share) Rights() (write bool, room int64) { return s.get().rights() }
 
-// AllowsHooks implements folder.GuestPolicy.AllowsHooks.
+// AllowsHooks implements guestgate.Policy.AllowsHooks.
 func (s *Share) AllowsHooks() bool { return s.get().Grant.AllowHooks }
 
 // Events holds the functions that Share.Notify calls. They must not block.

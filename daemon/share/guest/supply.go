@@ -65,7 +65,7 @@ func (s supplier) supply(ctx context.Context, wanted protocol.Wanted) error {
 	return fmt.Errorf("%w: lost content was refused: %s", protocol.ErrUnavailable, refusal.Code)
 }
 
-// OfferFiles implements folder.GuestPolicy.OfferFiles. If the owner has wanted content, it waits for a new
+// OfferFiles implements guestgate.Policy.OfferFiles. If the owner has wanted content, it waits for a new
 // feed to catch up, which asks for that again. It fails only if ctx is done.
 func (s *Share) OfferFiles(ctx context.Context) error {
 	if !s.get().ownerWants {

@@ -146,7 +146,7 @@ func (s *Service) flushAll(ctx context.Context) (uncommitted []string) {
 			if haveLeader && e.Flush(ctx) == nil {
 				return
 			}
-			if in, err := e.Info(); err == nil && in.LocalChanges == 0 {
+			if in, err := e.Inspect().Info(); err == nil && in.LocalChanges == 0 {
 				return
 			}
 			mu.Lock()

@@ -197,7 +197,7 @@ func (c *Collector) evict(ctx context.Context, r api.GCRequest) (chunks.CollectS
 			s.behind = s.behind || err != nil || unsent > 0
 			continue
 		}
-		info, err := e.Info()
+		info, err := e.Inspect().Info()
 		s.behind = s.behind || err != nil || info.LocalChanges > 0
 		if err := e.Content().Index(ctx); err != nil && ctx.Err() == nil {
 			c.log.Warn("cannot index a folder's files, so their packed copies stay", "root", e.Root(), "error", err)

@@ -66,7 +66,7 @@ func (f *feeder) feed(ctx context.Context, j *job, head id.Revision) (time.Durat
 
 	limit, busy := head, false
 	if engine != nil && !suspended {
-		live, err := engine.Info()
+		live, err := engine.Inspect().Info()
 		if err != nil {
 			return 0, err
 		}

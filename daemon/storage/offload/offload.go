@@ -73,7 +73,7 @@ func (s *Service) resolve(verb string, t api.Target) (target, error) {
 	if e.Paused() {
 		return target{}, manager.PausedError(action, f.Name)
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	if err != nil {
 		return target{}, err
 	}
@@ -116,7 +116,7 @@ func (s *Service) Keep(ctx context.Context, r api.FolderKeepRequest) (res api.Fo
 	if err != nil {
 		return res, err
 	}
-	if !t.engine.IsStranded(t.path) { // What was created in an excluded place is not in the head.
+	if !t.engine.Stranded().IsStranded(t.path) { // What was created in an excluded place is not in the head.
 		if err := s.checkExists(t); err != nil {
 			return res, err
 		}

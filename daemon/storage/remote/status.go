@@ -95,7 +95,7 @@ func (s *Service) hasQueued(f folder) bool {
 	if e == nil {
 		return false
 	}
-	info, err := e.Info()
+	info, err := e.Inspect().Info()
 	return err == nil && info.QueuedSaves > 0
 }
 

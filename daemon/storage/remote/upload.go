@@ -100,7 +100,7 @@ func (u *uploader) add(ctx context.Context, version meta.Position, o bucket.Obje
 		return nil
 	}
 	if e := u.Folders.Engine(u.folder); e != nil {
-		if info, err := e.Info(); err == nil && manager.State(info, true) == api.StateSyncing {
+		if info, err := e.Inspect().Info(); err == nil && manager.State(info, true) == api.StateSyncing {
 			_ = ctxutil.Sleep(ctx, yieldTime) // flush notices if ctx is done.
 		}
 	}

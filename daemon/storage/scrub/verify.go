@@ -175,7 +175,7 @@ func (v *verification) reportBehind(all []meta.Folder) error {
 		if e == nil {
 			continue
 		}
-		in, err := e.Info()
+		in, err := e.Inspect().Info()
 		if err != nil {
 			return err
 		}

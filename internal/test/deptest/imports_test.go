@@ -58,6 +58,10 @@ var layers = []rule{
 	{prefix: "daemon/history/conflicts", forbid: []string{"daemon/history", "daemon/manager", "daemon/network"},
 		allow:  []string{"daemon/history/author", "daemon/history/revisions"},
 		reason: "conflicts are independent of reading and of rewinding"},
+	{prefix: "daemon/folder/guestgate", forbid: []string{"daemon/folder/local", "daemon/folder/workspace"},
+		reason: "the guest's gate only decides, and records nothing"},
+	{prefix: "daemon/folder/repair/revert", forbid: []string{"daemon/folder/push"},
+		reason: "reverting sends nothing"},
 	{prefix: "daemon/api", forbid: []string{"meta", "chunks", "watcher"},
 		reason: "the control API must not depend on its implementation"},
 }

@@ -261,7 +261,7 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 	case "held":
 		_, err := n.engine.Wait(ctx)
 		require(errors.As(err, new(*folder.HeldError)), "nothing is held; the wait returned %v", err)
-		equalValue("held deletions", n.engine.HeldDeletes(), args)
+		equalValue("held deletions", n.engine.Inspect().HeldDeletes(), args)
 	case "repository":
 		n.checkRepository(ctx, args[0], args[1:])
 	case "saved":
@@ -270,7 +270,7 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 		n.resumeIfRootReturned()
 		require(n.engine.Halted(), "%s has not halted", n.name)
 	case "why":
-		x, _, _, err := n.engine.Why(id.Path(args[0]))
+		x, _, _, err := n.engine.Inspect().Why(id.Path(args[0]))
 		must(err)
 		equalValue("step", x.Step, args[1:2])
 		if len(args) > 2 {
@@ -279,7 +279,7 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 		}
 	case "ignored":
 		var got []string
-		must(n.engine.Ignored(ctx, func(p folder.IgnoredPath) error {
+		must(n.engine.Inspect().Ignored(ctx, func(p folder.IgnoredPath) error {
 			got = append(got, string(p.Path))
 			return nil
 		}))
@@ -314,9 +314,9 @@ func (n *node) dumpStatus(b *strings.Builder) {
 		b.WriteString("  stopped\n")
 		return
 	}
-	info := value(n.engine.Info())
+	info := value(n.engine.Inspect().Info())
 	fmt.Fprintf(b, "  %s, head r%d, disk r%d, %d local changes, %d pending, %d held, error %v\n", info.Phase,
-		info.Head.Revision, info.OnDisk, info.LocalChanges, info.PendingFiles, n.engine.HeldDeletes(), info.Err)
+		info.Head.Revision, info.OnDisk, info.LocalChanges, info.PendingFiles, n.engine.Inspect().HeldDeletes(), info.Err)
 	for label, paths := range map[string][]folder.Blocked{"blocked": info.Blocked, "waiting": info.Waiting, "local": info.Kept} {
 		for _, p := range paths {
 			fmt.Fprintf(b, "  %s %q: %s\n", label, p.Path, render.Text(p.Reason))

@@ -85,7 +85,7 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		n.options.Root = n.path(arg)
 		n.start(func(m *local.Folder) { m.Moved = true })
 	case "pause", "resume":
-		_, onDisk, err := n.engine.Progress()
+		_, onDisk, err := n.engine.Inspect().Progress()
 		must(err)
 		n.stop()
 		n.options.Paused, n.options.OnDisk = name == "pause", onDisk
@@ -117,16 +117,16 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 	case "revert":
 		value(n.engine.Revert(ctx, false))
 	case "catch-up", "publish":
-		require(n.engine.AwaitsChoice(), "%s does not wait for a choice", n.name)
-		choose := n.engine.CatchUp
+		require(n.engine.RestoreGuard().AwaitsChoice(), "%s does not wait for a choice", n.name)
+		choose := n.engine.RestoreGuard().CatchUp
 		if name == "publish" {
-			choose = n.engine.Publish
+			choose = n.engine.RestoreGuard().Publish
 		}
 		value(choose(ctx))
 		_ = try(n.stop) // It returns why the folder halted.
 		n.start()
 	case "forget":
-		_, _, err := n.engine.Forget(ctx, id.Path(arg), false)
+		_, _, err := n.engine.Forgetter().Forget(ctx, id.Path(arg), false)
 		must(err)
 	case "rollback":
 		to, scope := n.cluster.marked(args[0]), id.Path(strings.Join(args[1:], ""))

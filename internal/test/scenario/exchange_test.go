@@ -56,8 +56,8 @@ func (n *node) saves() (commits []meta.CommitCmd) {
 func (n *node) awaitInstalled(ctx context.Context) {
 	must(n.engine.WaitAttempted(ctx))
 	for {
-		changed := n.engine.Changed()
-		if n.engine.Tentative().Installed {
+		changed := n.engine.Inspect().Changed()
+		if n.engine.Inspect().Tentative().Installed {
 			return
 		}
 		select {
@@ -92,17 +92,17 @@ func (n *node) tentativeCommand(name string, args []string) bool {
 	case "limit":
 		n.configure(func(o *folder.Options) { o.QueueLimit = value(strconv.Atoi(args[0])) })
 	case "saves":
-		info := value(n.engine.Info())
+		info := value(n.engine.Inspect().Info())
 		equal(n.name+"'s own and carried saves", strings.Fields(fmt.Sprint(info.Tentative.OwnSaves, info.Tentative.CarriedSaves)), args)
 		require(info.Tentative.OwnSaves > 0 || info.LocalChanges == len(info.Kept), "%s counts %d local changes", n.name, info.LocalChanges)
 	case "waiting":
 		var got []string
-		for _, w := range n.engine.Tentative().Waiting {
+		for _, w := range n.engine.Inspect().Tentative().Waiting {
 			got = append(got, string(w.Path))
 		}
 		equal("paths that wait on "+n.name, got, args)
 	case "full":
-		equalValue(n.name+"'s queue is full", n.engine.Tentative().Full, args)
+		equalValue(n.name+"'s queue is full", n.engine.Inspect().Tentative().Full, args)
 	case "pin":
 		n.pinned = map[string]vfs.Stat{}
 		for _, p := range args {
@@ -208,7 +208,7 @@ func TestInstalledVersionsAreRecognized(t *testing.T) {
 				}
 			}
 		}
-		installed := value(c.node("b").engine.AreInstalled(versions))
+		installed := value(c.node("b").engine.Inspect().AreInstalled(versions))
 		require(slices.Equal(installed, []bool{false, true}), "installed: %v", installed)
 	})
 }

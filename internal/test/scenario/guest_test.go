@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/guestgate"
 	"github.com/lockstep-sync/lockstep/daemon/share/feed"
 	"github.com/lockstep-sync/lockstep/daemon/share/protocol"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -123,7 +123,7 @@ func (n *node) guestCommand(name string, args []string) bool {
 		require(slices.Contains(args, strconv.FormatInt(count, 10)), "the owner has refused %d saves", count)
 	case "withheld":
 		var got []string
-		for _, p := range value(n.engine.Info()).Withheld.Sample {
+		for _, p := range value(n.engine.Inspect().Info()).Withheld.Sample {
 			got = append(got, string(p))
 		}
 		equal("withheld paths", got, args)
@@ -147,7 +147,7 @@ func (n *node) setRights(cmd meta.ShareCmd) {
 func (n *node) becomeGuest() {
 	n.guest = n.cluster.invite(n.options.Self)
 	n.options.Machine = n.guest.home.leader
-	n.options.Guest = &folder.GuestPolicy{Rights: n.guest.rights, AllowsHooks: n.guest.allowsHooks}
+	n.options.Guest = &guestgate.Policy{Rights: n.guest.rights, AllowsHooks: n.guest.allowsHooks}
 	n.options.HasLeader = nil // Its private log always has one.
 }
 

@@ -62,7 +62,7 @@ func (m *machine) await(ctx context.Context, wait func(*folder.Engine, context.C
 			return err
 		}
 		e := m.running().engine
-		in, ierr := e.Info()
+		in, ierr := e.Inspect().Info()
 		if ierr != nil || len(in.Kept) == 0 {
 			return err
 		}
@@ -74,7 +74,7 @@ func (m *machine) await(ctx context.Context, wait func(*folder.Engine, context.C
 
 func (w *world) failStuck(m *machine, what string, err error) {
 	w.t.Helper()
-	in, ierr := m.running().engine.Info()
+	in, ierr := m.running().engine.Inspect().Info()
 	w.failf("%s is stuck %s: %v\n%+v %v\nnode error: %v", m.name, what, err, in, ierr, m.running().failed)
 }
 

@@ -245,7 +245,7 @@ func (l *lineage) noteHeld(m *machine) {
 	if p == nil {
 		return
 	}
-	head, _, err := p.engine.Progress()
+	head, _, err := p.engine.Inspect().Progress()
 	l.w.must(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()

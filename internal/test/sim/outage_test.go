@@ -255,7 +255,7 @@ func (o *outage) salvage() {
 	o.w.eventually("all queues are empty", func() error {
 		head := o.w.head()
 		for _, m := range o.w.machines {
-			in, err := m.running().engine.Info()
+			in, err := m.running().engine.Inspect().Info()
 			o.w.must(err)
 			if in.QueuedSaves > 0 || in.Head != head {
 				return fmt.Errorf("%s has %+v", m.name, in)
@@ -339,9 +339,9 @@ func (o *outage) disagreement(group []*machine) error {
 }
 
 func (o *outage) compare(a, b *machine) error {
-	infoA, err := a.running().engine.Info()
+	infoA, err := a.running().engine.Inspect().Info()
 	o.w.must(err)
-	infoB, err := b.running().engine.Info()
+	infoB, err := b.running().engine.Inspect().Info()
 	o.w.must(err)
 	if infoA.Head != infoB.Head {
 		return fmt.Errorf("%s has head %+v, but %s has %+v", a.name, infoA.Head, b.name, infoB.Head)

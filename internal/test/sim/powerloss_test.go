@@ -161,7 +161,7 @@ func TestTornFileNeedsUserDecision(t *testing.T) {
 				m.start()
 				time.Sleep(time.Minute)
 				if k.resolve != nil {
-					in, err := m.running().engine.Info()
+					in, err := m.running().engine.Inspect().Info()
 					w.must(err)
 					if len(in.Kept) != 1 || w.head().Revision != 1 {
 						w.failf("blocked files %+v at revision %d, want one at revision 1", in.Kept, w.head().Revision)

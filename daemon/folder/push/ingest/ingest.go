@@ -38,6 +38,8 @@ type Options struct {
 	Hold func(id.Path, vfs.Stat) *reason.Reason
 	// HasLeader reports whether this node knows a leader. Without one, checkouts are held (checkout.go).
 	HasLeader func() bool
+	// Progress is told how far the files have been read, so that other goroutines can report it.
+	Progress *progress.Files
 }
 
 // Verdict is the result of Options.Review. The zero Verdict allows the deletions.
@@ -49,7 +51,7 @@ type Verdict struct {
 	Message string
 }
 
-// Ingester holds the local changes that are not queued yet. Only Progress and Subtree are safe for concurrent use.
+// Ingester holds the local changes that are not queued yet. It is not safe for concurrent use.
 type Ingester struct {
 	ws     *workspace.Workspace
 	watch  *watcher.Watcher
@@ -107,8 +109,9 @@ type item struct {
 // New returns an Ingester. The caller must close it.
 func New(ws *workspace.Workspace, watch *watcher.Watcher, out *outbox.Outbox, opts Options) *Ingester {
 	return &Ingester{
-		ws: ws, watch: watch, outbox: out, opts: opts, reader: reader{ws: ws, watch: watch},
-		items: map[id.Path]*item{}, active: map[id.Path]*item{}, unstable: map[id.Path]time.Time{},
+		ws: ws, watch: watch, outbox: out, opts: opts,
+		reader: reader{ws: ws, watch: watch, progress: cmp.Or(opts.Progress, new(progress.Files))},
+		items:  map[id.Path]*item{}, active: map[id.Path]*item{}, unstable: map[id.Path]time.Time{},
 		rounds: make(chan *Round, 2),
 	}
 }
@@ -354,9 +357,6 @@ func (in *Ingester) Retry() {
 
 // ExpectLargeDeletion announces that the next plan has a deletion that is too large for one commit.
 func (in *Ingester) ExpectLargeDeletion() { in.deleting = true }
-
-// Progress returns how far a file has been read, if it is being read.
-func (in *Ingester) Progress(p id.Path) (progress.Work, bool) { return in.reader.progress.Get(p) }
 
 // Close waits for the workers, whose context must be done, and releases what was read.
 func (in *Ingester) Close() {

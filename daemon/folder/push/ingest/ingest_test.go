@@ -282,10 +282,14 @@ func TestReceiveOnlyReportsChangesWithoutCommitting(t *testing.T) {
 	})
 }
 
+func subtreeOf(f *foldertest.Folder, root id.Path) ingest.Subtree {
+	return ingest.NewSubtree(f.Workspace, f.Watcher, ingest.Options{}, root, reconcile.Policy{})
+}
+
 func TestReservedSubtreeIsPlannedOnlyAsAWhole(t *testing.T) {
 	withFolder(t, "in/edited=1 in/deleted=2 in/same=3 out=4", func(t *testing.T, f *foldertest.Folder) {
 		f.Ingester.Reserve(reconcile.Subtrees{"in"})
-		subtree := f.Ingester.Subtree("in", reconcile.Policy{})
+		subtree := subtreeOf(f, "in")
 		if changed, _, err := subtree.Check(); changed != "" || err != nil {
 			t.Fatalf("Check of an unchanged subtree = %q, %v", changed, err)
 		}
@@ -317,7 +321,7 @@ func TestSubtreeWithUnreadablePathHasNoPlan(t *testing.T) {
 				f.Edit("write in/d/f=new")
 				f.Disk.Fail(op, path, 0, syscall.EIO)
 				defer f.Workspace.Chunks.Lease()()
-				if _, err := f.Ingester.Subtree("in", reconcile.Policy{}).Plan(t.Context(), 100); !errors.Is(err, syscall.EIO) {
+				if _, err := subtreeOf(f, "in").Plan(t.Context(), 100); !errors.Is(err, syscall.EIO) {
 					t.Errorf("Plan returned %v, want %v", err, syscall.EIO)
 				}
 			})

@@ -69,7 +69,7 @@ type reading struct {
 type reader struct {
 	ws       *workspace.Workspace
 	watch    *watcher.Watcher
-	progress progress.Files
+	progress *progress.Files
 }
 
 // run reads the files of a round. It fails only for errors that concern the whole folder.

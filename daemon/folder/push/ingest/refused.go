@@ -33,7 +33,7 @@ func parkedCause(wait reconcile.Reason, p id.Path) *reason.Reason {
 	return parkedCauses[wait]
 }
 
-// SetReceiveOnly changes Options.ReceiveOnly. No Subtree may be in use.
+// SetReceiveOnly changes Options.ReceiveOnly.
 func (in *Ingester) SetReceiveOnly(receiveOnly bool) { in.opts.ReceiveOnly = receiveOnly }
 
 // rereadAdmitted has the files read again that were refused and no longer are, and reports whether there

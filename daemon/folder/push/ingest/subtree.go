@@ -55,9 +55,10 @@ type Subtree struct {
 	policy reconcile.Policy
 }
 
-// Subtree returns the subtree at root.
-func (in *Ingester) Subtree(root id.Path, policy reconcile.Policy) Subtree {
-	return Subtree{New(in.ws, in.watch, nil, in.opts), root, policy}
+// NewSubtree returns the subtree at root. opts are those of the folder's Ingester.
+func NewSubtree(ws *workspace.Workspace, w *watcher.Watcher, opts Options, root id.Path, p reconcile.Policy) Subtree {
+	opts.Progress = nil // That is for the readings of the Ingester.
+	return Subtree{New(ws, w, nil, opts), root, p}
 }
 
 // Changed lists the readable paths that may differ from their records, parents first. That includes

@@ -1,4 +1,6 @@
-package folder
+// Package revert undoes local changes that must not be sent. It deletes nothing: changed files are moved to
+// a new directory below vfs.RevertedDir, and the folder then installs the head in their place.
+package revert
 
 import (
 	"cmp"
@@ -21,9 +23,19 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// findIntact returns the stats of the files among paths that still have their synced content. It reads
+// ErrNothingHeld means that there is nothing to allow or revert.
+var ErrNothingHeld = errors.New("no changes are held for approval")
+
+// Result describes what was reverted.
+type Result struct {
+	Restored int    // paths that come back from history
+	SetAside int    // paths that are moved to Where
+	Where    string // relative to the root
+}
+
+// FindIntact returns the stats of the files among paths that still have their synced content. It reads
 // them, so it must not run on the loop. What it cannot read counts as changed.
-func findIntact(ctx context.Context, ws *workspace.Workspace, paths []id.Path) map[id.Path]vfs.Stat {
+func FindIntact(ctx context.Context, ws *workspace.Workspace, paths []id.Path) map[id.Path]vfs.Stat {
 	f, err := ws.Open()
 	if err != nil {
 		return nil
@@ -61,9 +73,9 @@ func hasContent(ctx context.Context, f vfs.FS, p id.Path, c entry.Content) bool 
 	return err == nil && id.Digest(sum.Sum(nil)) == c.Hash
 }
 
-// revert resets the attributes of synced directories and intact files, and moves the other paths aside.
+// Apply resets the attributes of synced directories and intact files, and moves the other paths aside.
 // Their rows change first, so that an interruption deletes nothing. It can be repeated after an error.
-func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[id.Path]vfs.Stat, dryRun bool) error {
+func (r *Result) Apply(ws *workspace.Workspace, paths []id.Path, intact map[id.Path]vfs.Stat, dryRun bool) error {
 	f, err := ws.Open()
 	if err != nil {
 		return err
@@ -156,7 +168,7 @@ func reset(ws *workspace.Workspace, f vfs.FS, p id.Path, st vfs.Stat, row local.
 }
 
 // chooseDir sets r.Where. It keeps the directory of an earlier attempt if the paths are unused there.
-func (r *Reverted) chooseDir(f vfs.FS, paths []id.Path) error {
+func (r *Result) chooseDir(f vfs.FS, paths []id.Path) error {
 	needsNew := slices.ContainsFunc(paths, func(p id.Path) bool {
 		st, err := f.Lstat(p.Rebase("", id.Path(r.Where)))
 		return r.Where == "" || err != nil || st.Kind != vfs.Absent
@@ -227,4 +239,26 @@ func moveAside(f vfs.FS, p, to id.Path) error {
 	// After a chmod, a new time would look as if the user had set it.
 	timeErr := vfs.UnlessUnstorable(f.SetMTime(p.Dir(), parent.MTime))
 	return errors.Join(renameErr, modeErr, timeErr)
+}
+
+// SetAside durably moves paths to a new directory below vfs.RevertedDir, and returns that.
+func SetAside(ws *workspace.Workspace, paths []id.Path) (where string, err error) {
+	f, err := ws.Open()
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	var r Result
+	if err := r.chooseDir(f, paths); err != nil {
+		return "", err
+	}
+	for _, p := range paths {
+		if st, _ := f.Lstat(p); isOpenDatabase(f, p, st) {
+			return r.Where, fmt.Errorf("move %q aside: %w", string(p), sqlite.ErrBusy)
+		}
+		if err := moveAside(f, p, id.Path(r.Where)+"/"+p); err != nil {
+			return r.Where, fmt.Errorf("move %q aside: %w", string(p), err)
+		}
+	}
+	return r.Where, f.SyncAll()
 }
