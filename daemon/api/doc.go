@@ -5,7 +5,7 @@
 // # Operations
 //
 // Each operation is declared once, in operations.go. The client's call, the route on the control
-// socket and the web API's endpoint all follow from that declaration:
+// socket, the web API's endpoint and its use on a shared folder all follow from that declaration:
 //
 //	api.OpPurge.Handle(handlers, purger.Purge)       // in daemon/node
 //	res, err := api.OpPurge.Call(ctx, service, req)  // in a client

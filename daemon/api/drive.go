@@ -14,26 +14,31 @@ var (
 	OpDriveStat = unary[DriveStatRequest, DriveEntry](Operation{
 		Name: "drive/stat", Timeout: quickTimeout,
 		Summary: "Describe one path, without fetching content",
+		Route:   ByFolder, Guest: GuestAllowed,
 	})
 	OpDriveList = unary[DriveListRequest, DrivePage](Operation{
 		Name: "drive/list", Timeout: quickTimeout,
 		Summary: "List a part of a directory, without fetching content",
+		Route:   ByFolder, Guest: GuestAllowed,
 	})
 	// OpDriveIndex is the basis of a history mount.
 	OpDriveIndex = unary[DriveIndexRequest, DriveIndex](Operation{
 		Name: "drive/index", Timeout: quickTimeout,
 		Summary: "List a folder's revisions, or the days on which it has changed",
+		Route:   ByFolder, Guest: GuestAllowed,
 	})
 	// OpDriveWatch first emits an event with All set.
 	OpDriveWatch = list[DriveWatchRequest, DriveEvent](Operation{
 		Name: "drive/watch", Live: true,
 		Summary: "Follow the changes to a folder's paths",
+		Route:   ByFolder, Guest: GuestAllowed,
 	})
 	// OpDriveRead fails within seconds if content is neither cached nor reachable. Of CatInfo, only Size is
 	// set. It is less than Length only at the end of the file.
 	OpDriveRead = download[DriveReadRequest](Operation{
 		Name:    "drive/read",
 		Summary: "Read a range of one version, fetching only what is needed",
+		Route:   ByFolder, Guest: GuestAllowed,
 	})
 	// OpDriveChange returns once the change is durably queued, and the other operations show it. It needs
 	// no quorum. The result is the entry as it was saved, or zero after DriveRemove. If the data ends
@@ -41,6 +46,7 @@ var (
 	OpDriveChange = upload[DriveChange, DriveEntry](Operation{
 		Name:    "drive/change",
 		Summary: "Save, create, rename or remove one entry, as an ordinary versioned change",
+		Route:   ByFolder, Guest: GuestAdapted,
 	})
 )
 

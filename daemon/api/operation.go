@@ -29,8 +29,20 @@ type Operation struct {
 	// Timeout is how long a Client waits for the result. Zero means no limit. A request can extend
 	// it by implementing timeoutAdjuster.
 	Timeout time.Duration
+
+	// The next fields are a security boundary. Their zero values allow nothing.
+
 	// Web is true if the web API offers the operation.
 	Web bool
+	// Route says how the request names its folder. If someone else shares that folder, the call goes to
+	// the node of that share.
+	Route Routing
+	// Guest says what the node of a share does with the call.
+	Guest GuestAccess
+	// OwnerOnly completes the sentence "only the owner can ..." for GuestRefused. It is optional.
+	OwnerOnly string
+	// IsPreview, if set, recognizes the requests that change nothing, for GuestEdits.
+	IsPreview func(request any) bool
 
 	// Live marks a stream whose items are sent without buffering, and that ends normally when
 	// the caller's context is done.

@@ -10,30 +10,36 @@ import (
 var (
 	// OpShareAdd replaces the guest's earlier invitation, if that was never accepted.
 	OpShareAdd = unary[ShareAddRequest, ShareInvitation](Operation{
-		Name: "share/add", Timeout: scanTimeout, Web: true,
+		Name: "share/add", Timeout: scanTimeout,
 		Summary: "Create a single-use invitation to one folder, or a WebDAV login",
+		Web:     true, Route: ByFolder, OwnerOnly: "share it",
 	})
 	// OpShareLink, like a WebDAV login, needs webdav_listen on this machine.
 	OpShareLink = unary[ShareLinkRequest, ShareLink](Operation{
-		Name: "share/link", Timeout: scanTimeout, Web: true,
+		Name: "share/link", Timeout: scanTimeout,
 		Summary: "Create a link to one file or directory",
+		Web:     true, Route: ByFolder, OwnerOnly: "make links to it",
 	})
 	OpShareSet = unary[ShareSetRequest, Guest](Operation{
-		Name: "share/set", Timeout: quickTimeout, Web: true,
+		Name: "share/set", Timeout: quickTimeout,
 		Summary: "Change the rights, quota or expiry of a guest, login or link, or resume it",
+		Web:     true, Route: ByFolder, OwnerOnly: "change who it is shared with",
 	})
 	OpShareRemove = unary[ShareRemoveRequest, Guest](Operation{
-		Name: "share/rm", Timeout: quickTimeout, Web: true,
+		Name: "share/rm", Timeout: quickTimeout,
 		Summary: "Revoke a guest's access or invitation, a login or a link",
+		Web:     true, Route: ByFolder, OwnerOnly: "change who it is shared with",
 	})
 	OpShares = unary[SharesRequest, Shares](Operation{
-		Name: "shares", Timeout: quickTimeout, Web: true,
+		Name: "shares", Timeout: quickTimeout,
 		Summary: "List the guests, logins and links of this cluster's folders, and the shares that this machine has accepted",
+		Web:     true, Route: ByFolder,
 	})
 	// OpShareAccept returns once the folder is listed in the status. It needs a machine that is set up.
 	OpShareAccept = unary[ShareAcceptRequest, ShareAcceptResult](Operation{
-		Name: "share/accept", Timeout: joinTimeout, Web: true,
+		Name: "share/accept", Timeout: joinTimeout,
 		Summary: "Start syncing a folder that someone else shares",
+		Web:     true,
 	})
 )
 

@@ -53,7 +53,7 @@ func (r *router) Do(ctx context.Context, c *api.Call) error {
 	if len(now.shares) == 0 {
 		return r.own.Do(ctx, c)
 	}
-	s, err := r.shareOf(ctx, now, routes[c.Op].targets(c.Request))
+	s, err := r.shareOf(ctx, now, c.Targets())
 	switch {
 	case err != nil:
 		return err

@@ -11,21 +11,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/api/reason"
 )
 
-func TestEveryOperationIsClassified(t *testing.T) {
-	t.Parallel()
-	for _, op := range api.Operations() {
-		route, ok := routes[op]
-		if !ok {
-			t.Errorf("add the operation %q to routes", op.Name)
-			continue
-		}
-		namesFolder := len(route.targets(api.NewCall(op).Request)) > 0
-		if namesFolder != (route != noFolder) {
-			t.Errorf("the route of %q does not match the fields of %v", op.Name, op.Request)
-		}
-	}
-}
-
 func TestCallsGoToTheNodeThatHasTheFolder(t *testing.T) {
 	t.Parallel()
 	w := newGuestWorld(t)

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,40 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// unchanged lists the operations that work for a guest as they do for a member.
-var unchanged = []*api.Operation{
-	api.OpWhy.Operation, api.OpTrace.Operation, api.OpDismiss.Operation, api.OpDoctor.Operation,
-	api.OpFolderFree.Operation, api.OpFolderKeep.Operation, api.OpSelection.Operation, api.OpExcluded.Operation,
-	api.OpFolderPause.Operation, api.OpFolderAllow.Operation, api.OpFolderRevert.Operation,
-	api.OpIgnored.Operation, api.OpIgnoreRules.Operation,
-	api.OpLog.Operation, api.OpActivity.Operation, api.OpCat.Operation, api.OpShow.Operation, api.OpDiff.Operation,
-	api.OpTree.Operation, api.OpList.Operation, api.OpTags.Operation, api.OpCheckpoints.Operation,
-	api.OpPurges.Operation, api.OpRemovedFolders.Operation, api.OpConflicts.Operation, api.OpConflictShow.Operation,
-	api.OpSpace.Operation, api.OpGC.Operation, api.OpVerify.Operation,
-	api.OpDriveStat.Operation, api.OpDriveList.Operation, api.OpDriveIndex.Operation, api.OpDriveWatch.Operation, api.OpDriveRead.Operation,
-}
-
-// editing lists the operations that change files, which a reader may only preview.
-var editing = []*api.Operation{
-	api.OpRollback.Operation, api.OpUndo.Operation, api.OpUndelete.Operation, api.OpConflictResolve.Operation,
-}
-
-// ownersActions names what some of the other operations do. All of those are refused.
-var ownersActions = map[*api.Operation]string{
-	api.OpTag.Operation:              "tag its revisions",
-	api.OpPurge.Operation:            "purge its history",
-	api.OpRetention.Operation:        "prune its history",
-	api.OpFolderForget.Operation:     "forget its paths",
-	api.OpForgetIgnored.Operation:    "forget its paths",
-	api.OpSetIgnoreRules.Operation:   "change its ignore rules",
-	api.OpBeginTransaction.Operation: "run transactions in it",
-	api.OpEndTransaction.Operation:   "run transactions in it",
-	api.OpShareAdd.Operation:         "share it",
-	api.OpShareLink.Operation:        "make links to it",
-	api.OpShareSet.Operation:         "change who it is shared with",
-	api.OpShareRemove.Operation:      "change who it is shared with",
-}
-
 // ownSettings lists the folder settings that a guest has.
 var ownSettings = []string{"mode", "only"}
 
@@ -58,25 +25,28 @@ var clusterEvents = []string{"leader", "quorum", "node_joined", "node_online", "
 // API returns the operations of a share's node, given those that it would have as a member.
 func API(share *Share, member api.Handlers) api.Handlers {
 	s := service{share: share, member: member}
+	adapted := api.Handlers{}
+	api.OpStatus.Handle(adapted, s.status)
+	api.OpWait.Handle(adapted, s.wait)
+	api.OpEvents.Handle(adapted, s.events)
+	api.OpFolders.Handle(adapted, s.folders)
+	api.OpFolderSet.Handle(adapted, s.folderSet)
+	api.OpFolderMove.Handle(adapted, s.folderMove)
+	api.OpFolderRemove.Handle(adapted, s.folderRemove)
+	api.OpDriveChange.Handle(adapted, refuseDriveChange)
+
 	h := api.Handlers{}
 	for _, op := range api.Operations() {
-		h[op] = s.refuse
-	}
-	for _, op := range unchanged {
-		h[op] = member.Do
-	}
-	for _, op := range editing {
-		h[op] = s.edit
-	}
-	api.OpStatus.Handle(h, s.status)
-	api.OpWait.Handle(h, s.wait)
-	api.OpEvents.Handle(h, s.events)
-	api.OpFolders.Handle(h, s.folders)
-	api.OpFolderSet.Handle(h, s.folderSet)
-	api.OpFolderMove.Handle(h, s.folderMove)
-	api.OpFolderRemove.Handle(h, s.folderRemove)
-	api.OpDriveChange.Handle(h, refuseDriveChange)
-	for op, handle := range h {
+		handle := s.refuse
+		switch op.Guest {
+		case api.GuestRefused:
+		case api.GuestAllowed:
+			handle = member.Do
+		case api.GuestEdits:
+			handle = s.edit
+		case api.GuestAdapted:
+			handle = adapted.Do
+		}
 		h[op] = func(ctx context.Context, c *api.Call) error {
 			if _, err := share.until(ctx, func(now state) bool { return now.open }); err != nil {
 				return err
@@ -93,10 +63,7 @@ type service struct {
 }
 
 func (s service) refuse(_ context.Context, c *api.Call) error {
-	if action, ok := ownersActions[c.Op]; ok {
-		return s.onlyOwner(action)
-	}
-	return s.onlyOwner("do that")
+	return s.onlyOwner(cmp.Or(c.Op.OwnerOnly, "do that"))
 }
 
 func refuseDriveChange(_ context.Context, c api.DriveChange, _ io.Reader) (api.DriveEntry, error) {
@@ -111,25 +78,13 @@ func (s service) onlyOwner(action string) error {
 func (s service) edit(ctx context.Context, c *api.Call) error {
 	now := s.share.get()
 	switch {
-	case isPreview(c.Request):
+	case c.Op.IsPreview != nil && c.Op.IsPreview(c.Request):
 	case now.isStopped():
 		return reason.Because(reason.Explained, now.cause())
 	case !now.Grant.Write:
 		return reason.Errorf(reason.GuestReadOnly, "nothing was changed, because %q shares folder %q read-only", now.Grant.Owner, now.Name)
 	}
 	return s.member.Do(ctx, c)
-}
-
-func isPreview(request any) bool {
-	switch r := request.(type) {
-	case *api.RollbackRequest:
-		return r.DryRun
-	case *api.UndoRequest:
-		return r.DryRun
-	case *api.UndeleteRequest:
-		return r.DryRun
-	}
-	return false
 }
 
 func (s service) status(ctx context.Context, r api.StatusRequest) (api.Status, error) {
