@@ -17,17 +17,17 @@ type Code string
 // Error classes.
 const (
 	// CodeFailed is any error that has no more specific class.
-	CodeFailed Code = "failed"
+	CodeFailed = Code(reason.ClassFailed)
 	// CodeUsage means that the request is invalid regardless of the node's state.
-	CodeUsage Code = "usage"
+	CodeUsage = Code(reason.ClassUsage)
 	// CodeNotRunning is returned by the Client if the daemon is not running.
-	CodeNotRunning Code = "not_running"
+	CodeNotRunning = Code(reason.ClassNotRunning)
 	// CodeTimeout means that a deadline expired.
-	CodeTimeout Code = "timeout"
+	CodeTimeout = Code(reason.ClassTimeout)
 	// CodeNoQuorum means that too few voters are online to commit.
-	CodeNoQuorum Code = "no_quorum"
+	CodeNoQuorum = Code(reason.ClassNoQuorum)
 	// CodeProblems means that a check completed and found problems.
-	CodeProblems Code = "problems"
+	CodeProblems = Code(reason.ClassProblems)
 )
 
 // Error is an API error. Message describes the failure, and Hint says what the user can do
@@ -64,7 +64,8 @@ func Errorf(code Code, format string, args ...any) *Error {
 
 // NewError returns an Error whose class, message and hint follow from cause.
 func NewError(cause *reason.Reason) *Error {
-	return &Error{Code: classOf(cause.Code), Cause: cause, Message: render.Message(cause), Hint: render.Hint(cause)}
+	class := Code(cause.Code.Class())
+	return &Error{Code: class, Cause: cause, Message: render.Message(cause), Hint: render.Hint(cause)}
 }
 
 // WithHint returns a copy of e with the given hint.
@@ -179,7 +180,7 @@ func convert(err error) *Error {
 
 // describe adds the class and the advice to a component's failure.
 func describe(failure *reason.Error) *Error {
-	e := &Error{Code: classOf(failure.Reason.Code), Hint: render.Advice(failure), wrapped: failure}
+	e := &Error{Code: Code(failure.Reason.Code.Class()), Hint: render.Advice(failure), wrapped: failure}
 	if inner := failure.Unwrap(); inner != nil {
 		e.Message = ErrorText(inner)
 	} else {

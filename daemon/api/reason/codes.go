@@ -325,7 +325,6 @@ const (
 // Causes of a failed request.
 const (
 	FolderNotLocal Code = "folder_not_local" // Folder
-	WaitTimedOut   Code = "wait_timed_out"   // Folder, Cause
 	WaitFailed     Code = "wait_failed"      // Folder, Cause
 	PeersPending   Code = "peers_pending"    // Revision, Nodes
 	PeerHalted     Code = "peer_halted"      // Nodes, Detail
@@ -393,9 +392,6 @@ const (
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )
 
-// NotSetUp is the answer of a daemon whose machine belongs to no cluster.
-const NotSetUp Code = "not_set_up"
-
 // Copies of a machine. The first two are notices on the other machines, and the rest say why a halted
 // copy cannot rejoin.
 const (
@@ -403,7 +399,6 @@ const (
 	CopyRefusedRelayed  Code = "copy_refused_relayed"  // Nodes, Time
 	CopyOriginalRunning Code = "copy_original_running" // Nodes
 	CopyNotMember       Code = "copy_not_member"
-	CopyNotAdmitted     Code = "copy_not_admitted"
 )
 
 // Notices about damage to this node's data. ChunksMissing may be the cause of

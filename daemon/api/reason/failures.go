@@ -1,241 +1,495 @@
 package reason
 
-// The codes in this file are for an Error. They select advice and an exit status, and are not sent
-// to clients.
+// The codes in this file are for an Error. Outside package render, only this file may name commands and flags.
 
 // Failures that have no advice of their own.
-const (
-	Failed         Code = "failed"
-	InvalidRequest Code = "invalid_request"
-	TimedOut       Code = "timed_out"
-	Explained      Code = "explained" // Cause, whose advice applies
+var (
+	Failed         = failure("failed", ClassFailed, "")
+	InvalidRequest = failure("invalid_request", ClassUsage, "")
+	TimedOut       = failure("timed_out", ClassTimeout, "")
+	// Explained takes the advice of its Cause.
+	Explained = failure("explained", ClassFailed, "{cause:hint}")
 )
 
 // Failures of commands that read or rewind history.
-const (
-	InvalidBucketCount     Code = "invalid_bucket_count" // Count
-	InvalidSampleSize      Code = "invalid_sample_size"  // Count
-	InvalidTimeRange       Code = "invalid_time_range"
-	InvalidCursor          Code = "invalid_cursor"
-	UnknownAlert           Code = "unknown_alert"
-	UnknownConflict        Code = "unknown_conflict"
-	ConflictNotResolvable  Code = "conflict_not_resolvable" // Detail
-	ConflictChanged        Code = "conflict_changed"        // Detail
-	EditUnavailable        Code = "edit_unavailable"
-	NotInHistory           Code = "not_in_history" // Detail
-	ContentPurged          Code = "content_purged" // Folder
-	UnknownSave            Code = "unknown_save"   // Folder
-	UnknownCheckpoint      Code = "unknown_checkpoint"
-	NotInCheckpoint        Code = "not_in_checkpoint"
-	FailedInCheckpoint     Code = "failed_in_checkpoint" // Detail
-	MayBeInCheckpoint      Code = "may_be_in_checkpoint"
-	ContentNotInCheckpoint Code = "content_not_in_checkpoint"
-	ContentNotLocal        Code = "content_not_local"
-	NotAFile               Code = "not_a_file"
-	UnknownRevisionName    Code = "unknown_revision_name" // Folder
-	AmbiguousTime          Code = "ambiguous_time"
-	PathNeverTracked       Code = "path_never_tracked"
-	RollbackNotSent        Code = "rollback_not_sent"
-	RollbackParentChanged  Code = "rollback_parent_changed" // Path
-	RollbackIncomplete     Code = "rollback_incomplete"
-	TagOnPath              Code = "tag_on_path"            // Path
-	TagRefused             Code = "tag_refused"            // Folder
-	TagExists              Code = "tag_exists"             // Detail, Folder
-	DeletionNotCommitted   Code = "deletion_not_committed" // Path, Folder
-	NotDeleted             Code = "not_deleted"            // Path
-	UndeleteObstructed     Code = "undelete_obstructed"
-	UndoTooLarge           Code = "undo_too_large"      // Detail (PATH@REV before the change)
-	PathWasDeleted         Code = "path_was_deleted"    // Detail
-	PathHadOtherName       Code = "path_had_other_name" // Detail
-	RollbackRenamed        Code = "rollback_renamed"    // Detail
-	RollbackPreviewStale   Code = "rollback_preview_stale"
-	ContentOnOfflineKeeper Code = "content_on_offline_keeper" // Detail, Nodes
-	ContentInBucket        Code = "content_in_bucket"         // Detail
-	AuthorRemoved          Code = "author_removed"            // Detail
-	AuthorIsSelf           Code = "author_is_self"
-	AuthorOnline           Code = "author_online"  // Detail
-	AuthorOffline          Code = "author_offline" // Detail
+var (
+	InvalidBucketCount = failure("invalid_bucket_count", ClassUsage,
+		"use a number from 1 to {count:plain}")
+	InvalidSampleSize = failure("invalid_sample_size", ClassUsage,
+		"use a number from 0 to {count:plain}")
+	InvalidTimeRange = failure("invalid_time_range", ClassUsage,
+		"choose a start before the end, and at most 200 years before it")
+	InvalidCursor = failure("invalid_cursor", ClassUsage,
+		"start again without a cursor")
+	UnknownAlert = failure("unknown_alert", ClassFailed,
+		"see `lockstep alerts`")
+	UnknownConflict = failure("unknown_conflict", ClassFailed,
+		"see `lockstep conflicts --all`")
+	ConflictNotResolvable = failure("conflict_not_resolvable", ClassFailed,
+		"see `lockstep conflicts show {detail:plain}`")
+	ConflictChanged = failure("conflict_changed", ClassFailed,
+		"review it again with `lockstep conflicts show {detail:plain}`")
+	EditUnavailable = failure("edit_unavailable", ClassFailed,
+		"try again later, name fewer paths, or use `lockstep restore` to copy what is available")
+	NotInHistory = failure("not_in_history", ClassFailed,
+		"see `lockstep log {detail:plain}`")
+	ContentPurged = failure("content_purged", ClassFailed,
+		"see `lockstep purge --list {folder}`")
+	UnknownSave = failure("unknown_save", ClassFailed,
+		"it may be queued on another machine, or another machine committed the same change first; "+
+			"see `lockstep log {folder}`")
+	UnknownCheckpoint = failure("unknown_checkpoint", ClassFailed,
+		"see `lockstep checkpoints`; each machine has its own")
+	NotInCheckpoint = failure("not_in_checkpoint", ClassFailed,
+		"`lockstep checkpoints` shows the folders of each")
+	FailedInCheckpoint = failure("failed_in_checkpoint", ClassFailed,
+		"see `lockstep log FOLDER --checkpoint {detail:plain}`, or try another from `lockstep checkpoints`")
+	MayBeInCheckpoint = failure("may_be_in_checkpoint", ClassFailed,
+		"if it was erased recently, this machine may still have it: see `lockstep checkpoints`")
+	ContentNotInCheckpoint = failure("content_not_in_checkpoint", ClassFailed,
+		"run `lockstep checkpoints` on your other machines")
+	ContentNotLocal = failure("content_not_local", ClassFailed,
+		"this machine has stopped syncing and cannot fetch it; see `lockstep status`")
+	NotAFile = failure("not_a_file", ClassFailed,
+		"specify a file, or use `lockstep restore` for a directory")
+	UnknownRevisionName = failure("unknown_revision_name", ClassFailed,
+		"see `lockstep tags {folder}`; a revision is a number, head, head~N, a tag, or a time such as \"2h ago\"")
+	AmbiguousTime = failure("ambiguous_time", ClassFailed,
+		"choose one of these revisions by number")
+	PathNeverTracked = failure("path_never_tracked", ClassFailed,
+		"check that path, which is shown relative to the folder's root; `lockstep ls {folder}` lists what is there")
+	RollbackNotSent = failure("rollback_not_sent", ClassFailed,
+		"roll it back on a machine that sends changes to this folder")
+	RollbackParentChanged = failure("rollback_parent_changed", ClassFailed,
+		"roll back {path:plain} instead")
+	RollbackIncomplete = failure("rollback_incomplete", ClassFailed,
+		"roll back the other paths individually, or use `lockstep restore` to recover what is available")
+	TagOnPath = failure("tag_on_path", ClassUsage,
+		"omit the path {path}")
+	TagRefused = failure("tag_refused", ClassFailed,
+		"see `lockstep tags {folder}`")
+	TagExists = failure("tag_exists", ClassFailed,
+		"choose another name, or run `lockstep tag --delete {detail:plain} {folder}` first")
+	DeletionNotCommitted = failure("deletion_not_committed", ClassFailed,
+		"see `lockstep why {path:plain}`; to undo held or local-only deletions, run `lockstep folder revert {folder}`")
+	NotDeleted = failure("not_deleted", ClassFailed,
+		"`lockstep undo {path:plain}` takes back its last change; "+
+			"for an earlier version, see `lockstep log {path:plain}` and use `lockstep restore` or `lockstep rollback`")
+	UndeleteObstructed = failure("undelete_obstructed", ClassFailed,
+		"move that file away, or get a copy with `lockstep restore`")
+	// The Detail of UndoTooLarge is PATH@REV before the change.
+	UndoTooLarge = failure("undo_too_large", ClassFailed,
+		"undo one subdirectory at a time, or run `lockstep rollback {detail:plain}`, "+
+			"which also takes back later changes")
+	PathWasDeleted = failure("path_was_deleted", ClassFailed,
+		"the previous version is {detail:plain}")
+	PathHadOtherName = failure("path_had_other_name", ClassFailed,
+		"use its earlier name, {detail:plain}")
+	RollbackRenamed = failure("rollback_renamed", ClassFailed,
+		"roll back {detail:plain} to restore it under that name")
+	RollbackPreviewStale = failure("rollback_preview_stale", ClassFailed,
+		"nothing was rolled back; preview the rollback again")
+	ContentOnOfflineKeeper = failure("content_on_offline_keeper", ClassFailed,
+		"{detail:plain} committed this version, but it may now be stored only on a keeper; "+
+			"start {nodes:or} and try again")
+	ContentInBucket = failure("content_in_bucket", ClassFailed,
+		"{detail:plain} committed this version, but it may now be stored only in a bucket; see `lockstep remote ls`")
+	AuthorRemoved = failure("author_removed", ClassFailed,
+		"{detail:plain} committed this version but is no longer a member")
+	AuthorIsSelf = failure("author_is_self", ClassFailed,
+		"this machine committed this version; run `lockstep verify` to check for corruption")
+	AuthorOnline = failure("author_online", ClassFailed,
+		"{detail:plain} committed this version and is online; try again shortly, or run the command on that machine")
+	AuthorOffline = failure("author_offline", ClassFailed,
+		"{detail:plain} committed this version; start that machine and try again")
 
-	ContentOnPausedMachine Code = "content_on_paused_machine" // Nodes, Folder
+	ContentOnPausedMachine = failure("content_on_paused_machine", ClassFailed,
+		"run `lockstep folder resume {folder}` on {nodes:or} and try again")
 )
 
 // Failures of commands that prune, purge, verify, back up or use a bucket.
-const (
-	OriginalStillRunning   Code = "original_still_running"
-	ClusterStillExists     Code = "cluster_still_exists"
-	BackupNotMember        Code = "backup_not_member" // Nodes
-	BackupIncomplete       Code = "backup_incomplete"
-	DataUnreadable         Code = "data_unreadable"
-	ChunkListMissing       Code = "chunk_list_missing" // Detail
-	HistoryBeingRead       Code = "history_being_read"
-	HolderUnresponsive     Code = "holder_unresponsive" // Nodes
-	RepairPossible         Code = "repair_possible"
-	StoreQuarantined       Code = "store_quarantined" // Path
-	LogNotCaughtUp         Code = "log_not_caught_up"
-	FolderNotCompared      Code = "folder_not_compared" // Folder
-	PruneNotLocal          Code = "prune_not_local"
-	TrialPolicy            Code = "trial_policy"       // Folder, Detail
-	PurgeWholeFolder       Code = "purge_whole_folder" // Folder
-	PurgeNoHistory         Code = "purge_no_history"   // Folder
-	PurgeStillExists       Code = "purge_still_exists"
-	PurgeCopyExists        Code = "purge_copy_exists"
-	CheckpointsChanged     Code = "checkpoints_changed"
-	PurgePreviewStale      Code = "purge_preview_stale"
-	UnknownRemovedFolder   Code = "unknown_removed_folder"
-	AmbiguousRemovedFolder Code = "ambiguous_removed_folder"
-	RestoredNameTaken      Code = "restored_name_taken"
-	RemotesNotReady        Code = "remotes_not_ready"
-	RemoteExists           Code = "remote_exists" // Detail
-	TooManyRemotes         Code = "too_many_remotes"
-	UnknownRemote          Code = "unknown_remote"
-	RemoteHasOnlyCopy      Code = "remote_has_only_copy" // Folder
-	BackupTooOld           Code = "backup_too_old"
-	BackupCorrupt          Code = "backup_corrupt"
-	RecoverWrongKey        Code = "recover_wrong_key"
-	RecoverUnreachable     Code = "recover_unreachable"
-	RecoverDenied          Code = "recover_denied"
-	RecoverNoBucket        Code = "recover_no_bucket"
-	RecoverBucketChanged   Code = "recover_bucket_changed"
-	RecoverNotFound        Code = "recover_not_found"
-	RecoverTooEarly        Code = "recover_too_early"
-	RecoverNoDirectory     Code = "recover_no_directory"
-	RecoverClusterExists   Code = "recover_cluster_exists"
-	BucketOfOtherCluster   Code = "bucket_of_other_cluster"
-	BucketProfileInvalid   Code = "bucket_profile_invalid"
-	BucketEmpty            Code = "bucket_empty"
-	BucketUnusable         Code = "bucket_unusable"
+var (
+	OriginalStillRunning = failure("original_still_running", ClassFailed,
+		"stop it first, or to run both, create a token there with `lockstep invite` and pass it with --join")
+	ClusterStillExists = failure("cluster_still_exists", ClassFailed,
+		"omit --i-know-the-others-are-gone to rejoin the cluster and receive its newer changes")
+	BackupNotMember = failure("backup_not_member", ClassFailed,
+		"run `lockstep invite` on {nodes:plain} and pass the token with --join")
+	BackupIncomplete = failure("backup_incomplete", ClassProblems,
+		"nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
+	DataUnreadable = failure("data_unreadable", ClassFailed,
+		"try again, or run `lockstep verify` to find the unreadable data")
+	ChunkListMissing = failure("chunk_list_missing", ClassFailed,
+		"it will be repaired automatically from any member that has it ({detail:plain}); "+
+			"if none does, run `lockstep gc --accept-loss`")
+	HistoryBeingRead = failure("history_being_read", ClassFailed,
+		"try again when the restore, cat, bisect or backup on that machine has finished")
+	HolderUnresponsive = failure("holder_unresponsive", ClassFailed,
+		"start that machine or, if it is gone for good, run `lockstep node rm {nodes:plain}` first")
+	RepairPossible = failure("repair_possible", ClassFailed,
+		"it will be repaired automatically; try again in a minute")
+	StoreQuarantined = failure("store_quarantined", ClassFailed,
+		"remove {path:plain} once you no longer need anything from it")
+	LogNotCaughtUp = failure("log_not_caught_up", ClassTimeout,
+		"try again when `lockstep status` shows that it is in sync")
+	FolderNotCompared = failure("folder_not_compared", ClassFailed,
+		"try again when `lockstep status {folder}` shows that it is in sync")
+	PruneNotLocal = failure("prune_not_local", ClassFailed,
+		"apply its retention policy on a machine that syncs it")
+	TrialPolicy = failure("trial_policy", ClassUsage,
+		"set it first with `lockstep folder set {folder} retention={detail:plain}`")
+	PurgeWholeFolder = failure("purge_whole_folder", ClassUsage,
+		"name a path in it, or run `lockstep folder rm {folder} --everywhere` and then `lockstep folder destroy "+
+			"{folder}`")
+	PurgeNoHistory = failure("purge_no_history", ClassFailed,
+		"see `lockstep ls --deleted -R {folder}`")
+	PurgeStillExists = failure("purge_still_exists", ClassFailed,
+		"delete it or move it out of the folder first, or use --keep-current to purge only earlier content")
+	PurgeCopyExists = failure("purge_copy_exists", ClassFailed,
+		"purge that path instead")
+	CheckpointsChanged = failure("checkpoints_changed", ClassFailed,
+		"nothing was dropped; look at `lockstep checkpoints` and try again")
+	PurgePreviewStale = failure("purge_preview_stale", ClassFailed,
+		"nothing was purged; try again")
+	UnknownRemovedFolder = failure("unknown_removed_folder", ClassFailed,
+		"see `lockstep folder ls --removed`")
+	AmbiguousRemovedFolder = failure("ambiguous_removed_folder", ClassFailed,
+		"use an ID from `lockstep folder ls --removed`")
+	RestoredNameTaken = failure("restored_name_taken", ClassFailed,
+		"choose a new name with --as")
+	RemotesNotReady = failure("remotes_not_ready", ClassTimeout,
+		"see `lockstep status`")
+	RemoteExists = failure("remote_exists", ClassFailed,
+		"choose another, or run `lockstep remote rm {detail:plain}` first")
+	TooManyRemotes = failure("too_many_remotes", ClassFailed,
+		"add this one on another machine")
+	UnknownRemote = failure("unknown_remote", ClassFailed,
+		"run the command on the writer that `lockstep remote ls` shows")
+	RemoteHasOnlyCopy = failure("remote_has_only_copy", ClassFailed,
+		"run `lockstep folder set {folder} history=full` and `lockstep wait {folder} --copies 2` on a machine with "+
+			"enough space, or use --force")
+	BackupTooOld = failure("backup_too_old", ClassFailed,
+		"restore this file with the version of Lockstep that wrote it, then run `lockstep migrate` of version 0.2.0")
+	BackupCorrupt   = failure("backup_corrupt", ClassProblems, "")
+	RecoverWrongKey = failure("recover_wrong_key", ClassFailed,
+		"use the key that `lockstep remote add` printed for this bucket and prefix")
+	RecoverUnreachable = failure("recover_unreachable", ClassFailed,
+		"check --endpoint and the network, then run the command again")
+	RecoverDenied = failure("recover_denied", ClassFailed,
+		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; if they only allow reading, add --read-only")
+	RecoverNoBucket = failure("recover_no_bucket", ClassFailed,
+		"check the URL and --endpoint")
+	RecoverBucketChanged = failure("recover_bucket_changed", ClassFailed,
+		"its cluster wrote it during the download; join that cluster, or add --read-only")
+	RecoverNotFound = failure("recover_not_found", ClassFailed,
+		"check the prefix")
+	RecoverTooEarly = failure("recover_too_early", ClassFailed,
+		"give --before a later time; --list shows all snapshots")
+	RecoverNoDirectory = failure("recover_no_directory", ClassFailed,
+		"choose a directory for the folders with --to")
+	RecoverClusterExists = failure("recover_cluster_exists", ClassFailed,
+		"join it with a token from `lockstep invite`, or add --read-only to test the recovery")
+	BucketOfOtherCluster = failure("bucket_of_other_cluster", ClassFailed,
+		"choose another prefix, or recover that cluster with `lockstep remote recover`")
+	BucketProfileInvalid = failure("bucket_profile_invalid", ClassFailed,
+		"check AWS_PROFILE and the ~/.aws files of the daemon's user")
+	BucketEmpty = failure("bucket_empty", ClassFailed,
+		"check the URL, and give a recovery key only for a prefix that is already in use")
+	BucketUnusable = failure("bucket_unusable", ClassFailed,
+		"check the URL, --endpoint and --region")
 )
 
 // Failures of commands that add, configure or change a folder.
-const (
-	UnknownFolder          Code = "unknown_folder"
-	DirectoryMissing       Code = "directory_missing"
-	FolderNameTaken        Code = "folder_name_taken"
-	FilesMayBeOld          Code = "files_may_be_old"
-	FilesDiffer            Code = "files_differ"
-	IgnoreFileChanged      Code = "ignore_file_changed"
-	InvalidIgnoreRules     Code = "invalid_ignore_rules"
-	RootUnavailable        Code = "root_unavailable" // Path
-	StignoreUntranslatable Code = "stignore_untranslatable"
-	IgnoreFileNotRegular   Code = "ignore_file_not_regular"
-	IgnoreFileTooLarge     Code = "ignore_file_too_large"
-	IgnoreFileNotText      Code = "ignore_file_not_text"
-	RemoveNotLocal         Code = "remove_not_local"
-	HistoryNotMoved        Code = "history_not_moved"
-	DirectoryNotMoved      Code = "directory_not_moved"
-	WrongDirectory         Code = "wrong_directory"
-	DirectoryReadOnly      Code = "directory_read_only"
-	FolderReadOnly         Code = "folder_read_only" // Folder
-	NothingHeld            Code = "nothing_held"
-	FolderPaused           Code = "folder_paused"       // Folder
-	ForgetWholeFolder      Code = "forget_whole_folder" // Folder
-	UnknownSetting         Code = "unknown_setting"     // Detail
-	SettingsNotLocal       Code = "settings_not_local"  // Folder
-	NeedsRoot              Code = "needs_root"
-	ExcludedNotStored      Code = "excluded_not_stored" // Folder
-	NotHeldElsewhere       Code = "not_held_elsewhere"  // Folder
-	HolderUnavailable      Code = "holder_unavailable"  // Folder
-	HolderBehind           Code = "holder_behind"       // Folder
-	FewerCopies            Code = "fewer_copies"
-	SendOnlySelection      Code = "send_only_selection" // Folder
-	FreeUnfinished         Code = "free_unfinished"
-	InvalidSetting         Code = "invalid_setting"     // Detail
-	FolderOrFileName       Code = "folder_or_file_name" // Folder, Path
-	PendingFilesDiffer     Code = "pending_files_differ"
-	PendingAlready         Code = "pending_already"      // Folder
-	PendingNameTaken       Code = "pending_name_taken"   // Folder
-	PendingReceiveOnly     Code = "pending_receive_only" // Folder
-	ForgetChanged          Code = "forget_changed"
-	ForgetExcluded         Code = "forget_excluded"
-	ForgetPartlyExcluded   Code = "forget_partly_excluded"
-	ForgetNotIgnored       Code = "forget_not_ignored" // Detail
-	ForgetRuleNotCommitted Code = "forget_rule_not_committed"
-	TransactionNotBegun    Code = "transaction_not_begun"
-	TransactionTimedOut    Code = "transaction_timed_out"
+var (
+	UnknownFolder = failure("unknown_folder", ClassFailed,
+		"see `lockstep folder ls`")
+	DirectoryMissing = failure("directory_missing", ClassFailed,
+		"create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
+	FolderNameTaken = failure("folder_name_taken", ClassFailed,
+		"see `lockstep folder ls`; choose another name with --name")
+	FilesMayBeOld = failure("files_may_be_old", ClassFailed,
+		"move outdated files away, then choose --prefer cluster (your versions go to history), "+
+			"mine (yours win) or both (create conflict copies); files that exist only here are synced in each case")
+	FilesDiffer = failure("files_differ", ClassFailed,
+		"if this is the right directory, choose --prefer cluster (your versions go to history), "+
+			"mine (the cluster's stay in history) or both (create conflict copies)")
+	IgnoreFileChanged = failure("ignore_file_changed", ClassFailed,
+		"load it again and repeat your edit")
+	InvalidIgnoreRules = failure("invalid_ignore_rules", ClassUsage,
+		"correct the rules and save them again")
+	RootUnavailable = failure("root_unavailable", ClassFailed,
+		"check that {path:plain} is available")
+	StignoreUntranslatable = failure("stignore_untranslatable", ClassFailed,
+		"nothing was synced; correct or remove that rule, and add the folder again")
+	IgnoreFileNotRegular = failure("ignore_file_not_regular", ClassFailed,
+		"remove it, or replace it with a regular file")
+	IgnoreFileTooLarge = failure("ignore_file_too_large", ClassFailed,
+		"shorten it in a text editor")
+	IgnoreFileNotText = failure("ignore_file_not_text", ClassFailed,
+		"change it in a text editor")
+	RemoveNotLocal = failure("remove_not_local", ClassFailed,
+		"use --everywhere to remove it from all machines")
+	HistoryNotMoved = failure("history_not_moved", ClassFailed,
+		"free space there, wait until another machine or a bucket has the history, "+
+			"or use --everywhere if no machine needs the folder")
+	DirectoryNotMoved = failure("directory_not_moved", ClassFailed,
+		"move the directory first; this command only records its new location")
+	WrongDirectory = failure("wrong_directory", ClassFailed,
+		"move the hidden .lockstep directory too; "+
+			"to sync a different directory, use `lockstep folder rm` and `lockstep folder add`")
+	DirectoryReadOnly = failure("directory_read_only", ClassFailed,
+		"repeat the command with --mode send to add it as send-only, or make it writable")
+	FolderReadOnly = failure("folder_read_only", ClassFailed,
+		"if it is writable now, run `lockstep folder rm {folder}` and add it again")
+	NothingHeld = failure("nothing_held", ClassFailed,
+		"see `lockstep status`")
+	FolderPaused = failure("folder_paused", ClassFailed,
+		"resume it with `lockstep folder resume {folder}`")
+	ForgetWholeFolder = failure("forget_whole_folder", ClassFailed,
+		"`lockstep folder rm {folder}` stops syncing it here")
+	UnknownSetting = failure("unknown_setting", ClassUsage,
+		"valid settings are {detail:plain}")
+	SettingsNotLocal = failure("settings_not_local", ClassFailed,
+		"add it with `lockstep folder add PATH --name {folder}`")
+	NeedsRoot = failure("needs_root", ClassFailed,
+		"run this machine as root, or leave the setting off to sync everything except owners and privileged attributes")
+	ExcludedNotStored = failure("excluded_not_stored", ClassFailed,
+		"do not delete excluded files until `lockstep status` shows that folder {folder:quoted} is syncing again")
+	NotHeldElsewhere = failure("not_held_elsewhere", ClassFailed,
+		"sync the whole folder on another machine first, or run `lockstep folder set {folder} history=full` there")
+	HolderUnavailable = failure("holder_unavailable", ClassFailed,
+		"try again when `lockstep status` shows that {folder} is syncing there")
+	HolderBehind = failure("holder_behind", ClassFailed,
+		"try again when `lockstep status` shows that the history of {folder} is stored there")
+	FewerCopies = failure("fewer_copies", ClassFailed,
+		"add a machine or a bucket first, or accept that with --yes")
+	SendOnlySelection = failure("send_only_selection", ClassFailed,
+		"run `lockstep folder set {folder} mode=both` first")
+	FreeUnfinished = failure("free_unfinished", ClassFailed,
+		"nothing was lost; run `lockstep folder free` again to finish")
+	InvalidSetting = failure("invalid_setting", ClassUsage,
+		"{detail:plain}")
+	FolderOrFileName = failure("folder_or_file_name", ClassFailed,
+		"see `lockstep folder ls`; for a file of that name, write ./{folder}:{path:plain}")
+	PendingFilesDiffer = failure("pending_files_differ", ClassFailed,
+		"if this is the right directory, run `lockstep folder add` on it with --prefer both, mine or cluster; "+
+			"otherwise give it another --name")
+	PendingAlready = failure("pending_already", ClassFailed,
+		"to add it differently, run `lockstep folder rm {folder}` first")
+	PendingNameTaken = failure("pending_name_taken", ClassFailed,
+		"adding the directory again merges the two; to keep them apart, give it another --name")
+	PendingReceiveOnly = failure("pending_receive_only", ClassFailed,
+		"to send its files, run `lockstep folder rm {folder}` and add it again")
+	ForgetChanged = failure("forget_changed", ClassFailed,
+		"try again with that path")
+	ForgetExcluded = failure("forget_excluded", ClassFailed,
+		"run the command on a machine that syncs it")
+	ForgetPartlyExcluded = failure("forget_partly_excluded", ClassFailed,
+		"run the command on a machine that syncs all of it")
+	ForgetNotIgnored = failure("forget_not_ignored", ClassFailed,
+		"add the line {detail:plain} to .lockstepignore at the folder's root first")
+	ForgetRuleNotCommitted = failure("forget_rule_not_committed", ClassFailed,
+		"wait for that file to sync, then try again")
+	TransactionNotBegun = failure("transaction_not_begun", ClassFailed,
+		"the command was not run")
+	TransactionTimedOut = failure("transaction_timed_out", ClassTimeout,
+		"the command was not run; try a longer --timeout")
+	WaitTimedOut = declare(Failure{
+		Code: "wait_timed_out", Class: ClassTimeout,
+		Message: "timed out waiting for folder \"{folder}\": {cause:it}",
+	})
 )
 
 // Failures of commands that join a cluster or change its members.
-const (
-	InvalidAddress     Code = "invalid_address"
-	JoinUnconfirmed    Code = "join_unconfirmed"
-	JoinUnavailable    Code = "join_unavailable"
-	JoinUndecided      Code = "join_undecided" // Path
-	JoinIncompatible   Code = "join_incompatible"
-	JoinUnreachable    Code = "join_unreachable"
-	TokenNotValid      Code = "token_not_valid"
-	InviterRemoved     Code = "inviter_removed"
-	JoinTimedOut       Code = "join_timed_out" // Path
-	AlreadyJoining     Code = "already_joining"
-	InAnotherCluster   Code = "in_another_cluster"
-	JoinFolderExists   Code = "join_folder_exists" // Folder
-	CommitPaused       Code = "commit_paused"
-	UnknownMember      Code = "unknown_member" // Detail
-	NodeChangeRefused  Code = "node_change_refused"
-	AmbiguousNode      Code = "ambiguous_node"
-	NotLeader          Code = "not_leader" // Nodes
-	LeadNotTransferred Code = "lead_not_transferred"
-	RecoveryNotNeeded  Code = "recovery_not_needed"
-	NothingToRecover   Code = "nothing_to_recover"
-	UnknownInvite      Code = "unknown_invite"
-	InviteAlreadyUsed  Code = "invite_already_used" // Nodes
-	NothingToRejoin    Code = "nothing_to_rejoin"
-	RejoinUnreachable  Code = "rejoin_unreachable"  // Nodes
-	RejoinNoQuorum     Code = "rejoin_no_quorum"    // Nodes
-	RejoinNeedsInvite  Code = "rejoin_needs_invite" // Nodes
-	RemoveSelf         Code = "remove_self"
-	LeaveCutOff        Code = "leave_cut_off"
-	LeaveUnsent        Code = "leave_unsent"
-	NodeHasOnlyCopy    Code = "node_has_only_copy"
-	LeaveLastMachine   Code = "leave_last_machine"
-	NodeHasOnlyHistory Code = "node_has_only_history" // Nodes
-	StillVoter         Code = "still_voter"
-	StillCommitting    Code = "still_committing"
-	NoReplacementVoter Code = "no_replacement_voter"
-	TokenMalformed     Code = "token_malformed"
-	TokenIsForShare    Code = "token_is_for_share"
-	NoLongerMember     Code = "no_longer_member"
-	CommitNotProposed  Code = "commit_not_proposed"
-	CommitUnconfirmed  Code = "commit_unconfirmed" // Detail
-	NodeRepairing      Code = "node_repairing"
-	NodeStopped        Code = "node_stopped"
+var (
+	InvalidAddress = failure("invalid_address", ClassUsage,
+		"for example, nas.example.com:7417 or [2001:db8::1]:7417")
+	JoinUnconfirmed = failure("join_unconfirmed", ClassFailed,
+		"to finish, run the same command or `lockstep daemon` before the token expires")
+	JoinUnavailable = declare(Failure{
+		Code: "join_unavailable", Class: ClassNoQuorum, Retry: true,
+		Advice: "nothing was changed and the token is still valid",
+	})
+	JoinUndecided = failure("join_undecided", ClassNoQuorum,
+		"this machine will be admitted when enough machines are online, unless the token expires first; "+
+			"to finish, run the same command again with the same home directory ({path:plain})")
+	CopyNotAdmitted = declare(Failure{
+		Code: "copy_not_admitted", Class: ClassNoQuorum,
+		Message: "the other machines cannot be reached, or too few of them are online to admit this one",
+		Advice:  "your files are untouched; run the command again when they are on",
+	})
+	JoinIncompatible = failure("join_incompatible", ClassFailed,
+		"install the same version of Lockstep on every machine")
+	JoinUnreachable = failure("join_unreachable", ClassFailed,
+		"this machine must be able to connect to one member; "+
+			"check that it is running and that its firewall allows the port; "+
+			"if it is a cloud server or behind port forwarding, "+
+			"run `lockstep node set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; "+
+			"if only this machine accepts connections, "+
+			"run `lockstep up` here and its join command on the other machine")
+	TokenNotValid = failure("token_not_valid", ClassFailed,
+		"a token works once and then expires; run `lockstep invite` on the other machine to get a new one")
+	InviterRemoved = failure("inviter_removed", ClassFailed,
+		"run `lockstep invite` on a machine that is still in the cluster (`lockstep node ls`)")
+	JoinTimedOut = failure("join_timed_out", ClassTimeout,
+		"the machine may have been admitted; "+
+			"to finish, run the same command again with the same home directory ({path:plain})")
+	AlreadyJoining = failure("already_joining", ClassFailed,
+		"see `lockstep status`")
+	InAnotherCluster = failure("in_another_cluster", ClassFailed,
+		"to add the other machine to this cluster, run `lockstep invite` here and join there; "+
+			"to move this machine, first remove the other members with `lockstep node rm`, "+
+			"or with `lockstep recover` if they are gone; to be in both clusters, use a different --home")
+	JoinFolderExists = failure("join_folder_exists", ClassFailed,
+		"to merge it, run the command again with that path; otherwise run `lockstep folder rm {folder}` first")
+	CommitPaused = failure("commit_paused", ClassFailed,
+		"resume it with `lockstep folder resume {folder}`")
+	UnknownMember = failure("unknown_member", ClassFailed,
+		"the other members are {detail:plain}")
+	NodeChangeRefused = failure("node_change_refused", ClassFailed,
+		"see `lockstep node ls`")
+	AmbiguousNode = failure("ambiguous_node", ClassUsage,
+		"choose one by its ID, or by a longer prefix of it")
+	NotLeader = failure("not_leader", ClassFailed,
+		"run this command on the leader, {nodes:plain}")
+	LeadNotTransferred = failure("lead_not_transferred", ClassFailed,
+		"see `lockstep node ls`, and try again")
+	RecoveryNotNeeded = failure("recovery_not_needed", ClassFailed,
+		"to remove a lost machine, run `lockstep node rm NAME`; if a stolen machine prevents that, add --remove-others")
+	NothingToRecover = failure("nothing_to_recover", ClassFailed,
+		"run it on another machine")
+	UnknownInvite = failure("unknown_invite", ClassFailed,
+		"`lockstep invite ls` lists the unused ones")
+	InviteAlreadyUsed = failure("invite_already_used", ClassFailed,
+		"to shut that machine out, run `lockstep node rm {nodes:plain}`")
+	NothingToRejoin = failure("nothing_to_rejoin", ClassFailed,
+		"see `lockstep status`; if it was removed or has removed the others, "+
+			"run `lockstep join TOKEN` with a new invite")
+	RejoinUnreachable = failure("rejoin_unreachable", ClassFailed,
+		"try again when this machine can connect to {nodes:or}")
+	RejoinNoQuorum = failure("rejoin_no_quorum", ClassNoQuorum,
+		"switch more of them on; or, to continue with this machine's history, run `lockstep rejoin` on {nodes:all}")
+	RejoinNeedsInvite = failure("rejoin_needs_invite", ClassFailed,
+		"run `lockstep invite` on {nodes:or} and `lockstep join TOKEN` here, which keeps your files and edits")
+	RemoveSelf = failure("remove_self", ClassUsage,
+		"run this command on another machine, or `lockstep leave` here")
+	LeaveCutOff = failure("leave_cut_off", ClassFailed,
+		"try again when `lockstep status` shows it in sync with them, or use --force to leave without telling them")
+	LeaveUnsent = failure("leave_unsent", ClassFailed,
+		"see `lockstep status`, or use --force to leave anyway; the changes then stay only in the files here")
+	NodeHasOnlyCopy = failure("node_has_only_copy", ClassFailed,
+		"another machine must be online and have the whole folder, which `lockstep status` shows; "+
+			"there, run `lockstep folder keep PATH` if it has freed a directory, "+
+			"or `lockstep folder set FOLDER mode=both` if it is send-only; "+
+			"or use --force, which deletes no files and leaves the history on the machines that store it")
+	LeaveLastMachine = failure("leave_last_machine", ClassFailed,
+		"add another machine with `lockstep invite` first, or use --force to end the cluster; "+
+			"your files stay where they are")
+	NodeHasOnlyHistory = failure("node_has_only_history", ClassFailed,
+		"try again while {nodes:plain} and the other keepers are online (a keeper needs history=full, "+
+			"or history=auto without only=), or use --force to remove it anyway and lose those versions")
+	StillVoter = failure("still_voter", ClassTimeout,
+		"try again in a few seconds; `lockstep node ls` shows the voters")
+	StillCommitting = failure("still_committing", ClassFailed,
+		"run `lockstep folder pause` on it and try again, or use --force to remove it anyway")
+	NoReplacementVoter = failure("no_replacement_voter", ClassFailed,
+		"start another machine, or let one vote with `lockstep node set NAME vote=auto`; see `lockstep node ls`")
+	TokenMalformed = failure("token_malformed", ClassFailed,
+		"copy the whole token that `lockstep invite` printed")
+	TokenIsForShare = failure("token_is_for_share", ClassFailed,
+		"accept it with `lockstep share accept TOKEN PATH`")
+	NoLongerMember = failure("no_longer_member", ClassFailed,
+		"your files are untouched, but changes made here are no longer synced")
+	CommitNotProposed = declare(Failure{
+		Code: "commit_not_proposed", Class: ClassNoQuorum, Retry: true,
+		Advice: "nothing was changed",
+	})
+	CommitUnconfirmed = failure("commit_unconfirmed", ClassNoQuorum,
+		"{detail:plain}; see `lockstep node ls`")
+	NodeRepairing = failure("node_repairing", ClassNoQuorum,
+		"see `lockstep status` for progress")
+	NodeStopped = failure("node_stopped", ClassFailed,
+		"see `lockstep status` for progress")
 )
 
 // Failures of commands for a folder that someone else shares.
-const (
-	AcceptRefused     Code = "accept_refused"
-	AcceptUnreachable Code = "accept_unreachable"
-	AcceptUndecided   Code = "accept_undecided"
-	OnlyOwner         Code = "only_owner"
-	GuestReadOnly     Code = "guest_read_only"
-	ContentAtOwner    Code = "content_at_owner" // Folder
+var (
+	AcceptRefused = failure("accept_refused", ClassFailed,
+		"ask the owner for a new invitation")
+	AcceptUnreachable = failure("accept_unreachable", ClassFailed,
+		"one of the owner's machines must be running, and reachable from this network; the invitation is still valid")
+	AcceptUndecided = failure("accept_undecided", ClassFailed,
+		"run the same command again")
+	OnlyOwner     = failure("only_owner", ClassFailed, "")
+	GuestReadOnly = failure("guest_read_only", ClassFailed,
+		"ask the owner for write access, or get a copy with `lockstep restore`")
+	ContentAtOwner = failure("content_at_owner", ClassFailed,
+		"only the owner's machines have this version; see `lockstep status {folder}`")
 )
 
 // Failures to set up a home directory, or to reach its daemon.
-const (
-	HomeHasNoNode       Code = "home_has_no_node"
-	HomeTooOld          Code = "home_too_old"
-	HomeNotCreated      Code = "home_not_created"
-	HomeHasNode         Code = "home_has_node"
-	HomePartlyRestored  Code = "home_partly_restored"
-	HomeNotEmpty        Code = "home_not_empty"
-	HomeLocked          Code = "home_locked"
-	LocationsUnreadable Code = "locations_unreadable"
-	ListenFailed        Code = "listen_failed"
-	HomeMissing         Code = "home_missing"
-	DaemonNotRunning    Code = "daemon_not_running"
-	DaemonUnresponsive  Code = "daemon_unresponsive"
-	UIOff               Code = "ui_off"
+var (
+	HomeHasNoNode = failure("home_has_no_node", ClassFailed,
+		"run `lockstep init` to create a cluster or `lockstep join TOKEN` to join one")
+	HomeTooOld = failure("home_too_old", ClassFailed,
+		"convert it with `lockstep migrate` of version 0.2.0, or move it away to start anew")
+	HomeNotCreated = failure("home_not_created", ClassFailed,
+		"choose another one with --home")
+	HomeHasNode = failure("home_has_node", ClassFailed,
+		"run `lockstep daemon`, or choose another directory with --home")
+	HomePartlyRestored = failure("home_partly_restored", ClassFailed,
+		"run `lockstep restore-backup` or `lockstep remote recover` again, or remove the directory")
+	HomeNotEmpty = failure("home_not_empty", ClassFailed,
+		"choose an empty or new directory with --home")
+	HomeLocked = failure("home_locked", ClassFailed,
+		"stop it first, or choose another directory with --home")
+	LocationsUnreadable = failure("locations_unreadable", ClassFailed,
+		"if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)")
+	ListenFailed = failure("listen_failed", ClassFailed,
+		"choose another address with --listen")
+	HomeMissing = failure("home_missing", ClassFailed,
+		"set it up with `lockstep up PATH` or `lockstep init`")
+	DaemonNotRunning = failure("daemon_not_running", ClassFailed,
+		"start it with `lockstep up --detach`, or as a service with `lockstep service install`")
+	DaemonUnresponsive = failure("daemon_unresponsive", ClassTimeout,
+		"run `lockstep status` to check that enough machines are online")
+	// NotSetUp is the answer of a daemon whose machine belongs to no cluster.
+	NotSetUp = declare(Failure{
+		Code: "not_set_up", Class: ClassNotRunning,
+		Message: "this machine is not set up yet",
+		Advice:  "run `lockstep ui` or `lockstep up PATH`",
+	})
+	UIOff = failure("ui_off", ClassFailed,
+		"check ui_listen with `lockstep config`, and restart the daemon")
 )
 
 // Failures of commands that create, change or accept shares.
-const (
-	ShareHasFiles   Code = "share_has_files"
-	ShareInPlace    Code = "share_in_place" // Folder
-	ShareUnsent     Code = "share_unsent"
-	AcceptJoinToken Code = "accept_join_token"
-	NoSuchGuest     Code = "no_such_guest"
-	GuestNameTaken  Code = "guest_name_taken"
-	GuestExists     Code = "guest_exists"      // Folder, Detail (the guest's name)
-	ShareNameInUse  Code = "share_name_in_use" // Folder, Detail (the name)
-	GatewayOff      Code = "gateway_off"
+var (
+	ShareHasFiles = failure("share_has_files", ClassFailed,
+		"choose a new directory, or use --yes to allow that; the invitation is still valid")
+	ShareInPlace = declare(Failure{
+		Code: "share_in_place", Class: ClassFailed,
+		Message: "that directory is already the shared folder {folder}",
+		Advice: "choose another directory, or run `lockstep folder rm {folder}` and accept again; " +
+			"your files stay, and if the invitation is for the same folder, only your own changes are sent",
+	})
+	ShareUnsent = failure("share_unsent", ClassFailed,
+		"see `lockstep status`, or use --force to stop anyway; your files stay either way")
+	AcceptJoinToken = failure("accept_join_token", ClassUsage,
+		"ask the owner for an invitation from `lockstep share add`, or if the machines are all yours, "+
+			"use `lockstep up --join`")
+	NoSuchGuest = failure("no_such_guest", ClassFailed,
+		"see `lockstep share ls`")
+	GuestNameTaken = failure("guest_name_taken", ClassFailed,
+		"choose another name for the guest")
+	// The Detail of GuestExists and ShareNameInUse is the name.
+	GuestExists = failure("guest_exists", ClassFailed,
+		"each machine needs its own name; "+
+			"to change this guest's rights, run `lockstep share set {folder} {detail:plain}`, or to invite it again, "+
+			"run `lockstep share rm {folder} {detail:plain}` first")
+	ShareNameInUse = failure("share_name_in_use", ClassFailed,
+		"choose another name, or first run `lockstep share rm {folder} {detail:plain}`")
+	GatewayOff = failure("gateway_off", ClassFailed,
+		"set `webdav_listen = \"127.0.0.1:7420\"` in the file that `lockstep config` names, and restart the daemon; "+
+			"if it is set, see `lockstep doctor`")
 )

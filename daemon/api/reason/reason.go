@@ -6,7 +6,7 @@
 // give it a message there.
 //
 // A component reports a failed request as an [Error], whose code selects the
-// advice in package render and the exit status in package api.
+// advice and the exit status. Each such [Failure] is declared in failures.go.
 package reason
 
 import (

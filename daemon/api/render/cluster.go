@@ -195,14 +195,9 @@ var clusterMessages = table{
 		text: "this machine cannot carry on under its name, because the other {nodes} is still running",
 		hint: "switch that machine off first, or keep both with `lockstep rejoin --name NAME`",
 	},
-	reason.NotSetUp: {text: "this machine is not set up yet", hint: "run `lockstep ui` or `lockstep up PATH`"},
 	reason.CopyNotMember: {
 		text: "this machine's key is no longer a member of the cluster",
 		hint: "run `lockstep invite` on another machine, and `lockstep join TOKEN` here; your files are kept",
-	},
-	reason.CopyNotAdmitted: {
-		text: "the other machines cannot be reached, or too few of them are online to admit this one",
-		hint: "your files are untouched; run the command again when they are on",
 	},
 
 	reason.CommitNoQuorum: {text: "{detail:plain}: too few machines are online"},

@@ -176,8 +176,7 @@ var folderMessages = table{
 		text: "folder \"{folder}\" is not on this machine",
 		hint: "add it with `lockstep folder add PATH --name {folder}`",
 	},
-	reason.WaitTimedOut: {text: "timed out waiting for folder \"{folder}\": {cause:it}"},
-	reason.WaitFailed:   {text: "folder \"{folder}\" cannot finish syncing: {cause:it}"},
+	reason.WaitFailed: {text: "folder \"{folder}\" cannot finish syncing: {cause:it}"},
 	reason.PeersPending: {
 		text: "revision {revision} has not reached {nodes} yet",
 		hint: "run `lockstep status` there for details",

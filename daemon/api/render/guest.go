@@ -103,11 +103,4 @@ var guestMessages = table{
 		text: "{nodes} sent changes that are not valid, so they were not applied",
 		hint: "the files stay on this machine; tell the owner, or run `lockstep folder rm {folder}`",
 	},
-
-	reason.AcceptRefused:     {hint: "ask the owner for a new invitation"},
-	reason.AcceptUnreachable: {hint: "one of the owner's machines must be running, and reachable from this network; the invitation is still valid"},
-	reason.AcceptUndecided:   {hint: "run the same command again"},
-	reason.OnlyOwner:         {},
-	reason.GuestReadOnly:     {hint: "ask the owner for write access, or get a copy with `lockstep restore`"},
-	reason.ContentAtOwner:    {hint: "only the owner's machines have this version; see `lockstep status {folder}`"},
 }

@@ -32,11 +32,20 @@ var tables = []table{
 	mountMessages,
 	ownerMessages,
 	acceptedMessages,
-	generalFailures, historyFailures, storageFailures, folderFailures, clusterFailures, homeFailures,
+	failureMessages(),
 }
 
 // messages holds the wording of every code.
 var messages = merge(tables)
+
+// failureMessages returns the wording that package reason declares with each failure.
+func failureMessages() table {
+	all := table{}
+	for _, f := range reason.Failures() {
+		all[f.Code] = message{text: f.Message, hint: f.Advice, retry: f.Retry}
+	}
+	return all
+}
 
 func merge(tables []table) table {
 	all := table{}

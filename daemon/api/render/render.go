@@ -1,9 +1,9 @@
 // Package render turns reason codes into English for clients of the control API.
 //
-// Each code has one entry in a table, and no other package of the daemon names a
-// command or a flag. The functions do no I/O and return plain text, which the
-// caller escapes for a terminal or for HTML. Like Go errors, messages start in
-// lower case and have no final period.
+// Each code has one entry in a table, or is a [reason.Failure] that brings its own
+// wording. Nothing else in the daemon names a command or a flag. The functions do
+// no I/O and return plain text, which the caller escapes for a terminal or for
+// HTML. Like Go errors, messages start in lower case and have no final period.
 package render
 
 import (

@@ -28,7 +28,7 @@ func codesIn(t *testing.T, name string) []reason.Code {
 }
 
 func TestEveryCodeRenders(t *testing.T) {
-	codes, failures := append(codesIn(t, "codes.go"), codesIn(t, "drive.go")...), codesIn(t, "failures.go")
+	codes, failures := append(codesIn(t, "codes.go"), codesIn(t, "drive.go")...), reason.Failures()
 	codes = append(codes, codesIn(t, "mount.go")...)
 	for _, code := range codes {
 		for _, count := range []int{1, 2} {
@@ -38,10 +38,12 @@ func TestEveryCodeRenders(t *testing.T) {
 			}
 		}
 	}
-	for _, code := range failures {
-		_, listed := messages[code]
-		if got := Advice(reason.Errorf(code, "failed")); !listed || strings.ContainsAny(got, "{}\n") {
-			t.Errorf("code %s: listed: %t, advice: %q", code, listed, got)
+	for _, f := range failures {
+		if got := Advice(reason.Errorf(f.Code, "failed")); strings.ContainsAny(got, "{}\n") {
+			t.Errorf("code %s has the advice %q", f.Code, got)
+		}
+		if got := Text(reason.New(f.Code)); strings.ContainsAny(got, "{}\n") {
+			t.Errorf("code %s renders as %q", f.Code, got)
 		}
 	}
 	if n := len(codes) + len(failures); n != len(messages) {

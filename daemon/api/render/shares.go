@@ -19,14 +19,4 @@ var ownerMessages = table{
 		text: "the guest cannot connect from another machine, because the invitation has only loopback addresses",
 		hint: "change `listen` or `advertise` in the file that `lockstep config` names, restart the daemon, and invite the guest again",
 	},
-
-	reason.AcceptJoinToken: {hint: "ask the owner for an invitation from `lockstep share add`, or if the machines are all yours, use `lockstep up --join`"},
-	reason.NoSuchGuest:     {hint: "see `lockstep share ls`"},
-	reason.GuestNameTaken:  {hint: "choose another name for the guest"},
-	reason.ShareNameInUse:  {hint: "choose another name, or first run `lockstep share rm {folder} {detail:plain}`"},
-	reason.GatewayOff:      {hint: "set `webdav_listen = \"127.0.0.1:7420\"` in the file that `lockstep config` names, and restart the daemon; if it is set, see `lockstep doctor`"},
-	reason.GuestExists: {
-		hint: "each machine needs its own name; to change this guest's rights, run `lockstep share set {folder} {detail:plain}`, " +
-			"or to invite it again, run `lockstep share rm {folder} {detail:plain}` first",
-	},
 }

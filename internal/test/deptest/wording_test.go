@@ -10,9 +10,13 @@ import (
 	"testing"
 )
 
-const renderPackage = "daemon/api/render"
+const (
+	renderPackage = "daemon/api/render"
+	// failuresFile declares each failure with its advice.
+	failuresFile = "daemon/api/reason/failures.go"
+)
 
-// components report failures with package reason, and leave the advice to package render.
+// components report failures with a code of package reason, which selects the advice.
 var components = []string{
 	"daemon/storage", "daemon/history", "daemon/manager", "daemon/folder", "daemon/cluster", "daemon/network",
 	"daemon/home", "daemon/node/admin", "daemon/share/admin",
@@ -54,7 +58,8 @@ func TestNamesCommand(t *testing.T) {
 func TestOnlyRenderNamesCommands(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
-		if s.test || !within(s.pkg, "daemon") || s.pkg == renderPackage {
+		hasWording := s.pkg == renderPackage || s.path == failuresFile
+		if s.test || !within(s.pkg, "daemon") || hasWording {
 			continue
 		}
 		for node := range ast.Preorder(s.file) {
@@ -67,8 +72,8 @@ func TestOnlyRenderNamesCommands(t *testing.T) {
 				t.Fatal(err)
 			}
 			if namesCommand(text) {
-				t.Errorf("%v: %s names a command or a flag: return a reason code, and put the words in %s",
-					s.fset.Position(lit.Pos()), lit.Value, renderPackage)
+				t.Errorf("%v: %s names a command or a flag: return a reason code, and put the words in %s or %s",
+					s.fset.Position(lit.Pos()), lit.Value, renderPackage, failuresFile)
 			}
 		}
 	}
