@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -69,6 +70,11 @@ func goldenCommands() []Command {
 		GuestCommitCmd{Share: ShareID{5}, Guest: nodeC, Changes: fresh(put("f", Base{}, big)), CheckNames: true},
 		NodeCmd{Op: NodeAdmitCopy, Record: rec, Old: nodeC},
 		NodeCmd{Op: NodeAdmit, Record: rec, Invite: h, Old: nodeC},
+		NodeCmd{Op: NodeRemove, Record: rec, Limit: 3},
+		RollbackCmd{Folder: f, Undelete: []id.Path{"a", "b/c"}},
+		ResolveCmd{Folder: f, Keep: KeepWith, Entry: big},
+		ResolveCmd{Folder: f, Keep: KeepWith, Entry: link("../x")},
+		ShareCmd{Op: ShareSalt, ID: ShareID{5}, Salt: h},
 	}
 }
 
@@ -96,6 +102,19 @@ func TestGoldenCommands(t *testing.T) {
 			t.Errorf("decoded\n%+v\nwant\n%+v", c, goldenCommands()[i])
 		}
 	}
+}
+
+// Nodes store the IDs of commits for good, and verify each other's signatures.
+func TestGoldenSignature(t *testing.T) {
+	t.Parallel()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	c := CommitCmd{Folder: id.Folder{1}, Origin: OriginEdit, Message: "why", Portable: true, AuthorName: "a"}
+	c.Changes = fresh(put("f", Base{}, file("one")))
+	var lines []string
+	for _, c.KeepLastEdit = range []bool{false, true} {
+		lines = append(lines, fmt.Sprintf("%x %x", c.ID(), c.Signed(key).Signature))
+	}
+	golden.Lines(t, "signatures.txt", lines)
 }
 
 // The golden body is only decoded, because zstd's output may change between releases.
