@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // ActionKind says what an Action does. Observers store the values, so they must not change.
@@ -52,9 +53,9 @@ type Action struct {
 	Versions int     `json:"versions,omitempty"`
 	Tag      string  `json:"tag,omitempty"`
 	// Share is the kind of a new share.
-	Share ShareKind `json:"share,omitempty"`
+	Share command.ShareKind `json:"share,omitempty"`
 	// Pruned lists what a prune drops, in ascending order. It is empty if it only finishes an earlier prune.
-	Pruned []RevisionRange `json:"-"`
+	Pruned []command.RevisionRange `json:"-"`
 	// Old and New are the values of a folder option. They are empty if it is not set.
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`
@@ -137,15 +138,15 @@ func (t *txn) announce(e logEntry, a Action) error {
 }
 
 // folderActions returns the actions in a change of a folder's record.
-func folderActions(op FolderOp, old, next Folder) []Action {
+func folderActions(op command.FolderOp, old, next Folder) []Action {
 	switch op {
-	case FolderCreate:
+	case command.FolderCreate:
 		return nil
-	case FolderDestroy:
+	case command.FolderDestroy:
 		return []Action{{Kind: ActionFolderDestroy, Folder: old.ID}}
 	}
 	var actions []Action
-	if op == FolderRemove {
+	if op == command.FolderRemove {
 		actions = append(actions, Action{Kind: ActionFolderRemove, Folder: old.ID})
 	}
 	compare := func(kind ActionKind, option string) {
@@ -159,7 +160,7 @@ func folderActions(op FolderOp, old, next Folder) []Action {
 }
 
 // announceKeeperEnd announces the end of k's role, if it has one.
-func (t *txn) announceKeeperEnd(e logEntry, kind ActionKind, f id.Folder, k Keeper) error {
+func (t *txn) announceKeeperEnd(e logEntry, kind ActionKind, f id.Folder, k command.Keeper) error {
 	if !k.Active {
 		return nil
 	}

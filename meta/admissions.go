@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // Admission says who invited a machine. Both are identified by the last ID that they had, however
@@ -55,7 +56,7 @@ func (v *View) Uninvited() (out []Uninvited, err error) {
 		}
 	}
 	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
-		n, err := getFixed[id.Node](key[1:])
+		n, err := wire.GetFixed[id.Node](key[1:])
 		if err != nil {
 			return err
 		}
@@ -130,7 +131,7 @@ func (v *View) latestIDs(invites []Invite) (map[id.Node]id.Node, error) {
 		return nil, err
 	}
 	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
-		n, err := getFixed[id.Node](key[1:])
+		n, err := wire.GetFixed[id.Node](key[1:])
 		if err != nil {
 			return err
 		}

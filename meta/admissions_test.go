@@ -5,14 +5,15 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // invite has node by create an invite, which node a uses to admit n.
 func (w *world) invite(by, n id.Node, hash id.Digest) {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
-	w.must(w.do(by, InviteCmd{Op: InviteAdd, Hash: hash}))
-	w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: hash, Record: NodeRecord{ID: n, Name: "n" + n.Short(), AdmittedBy: nodeA}}))
+	w.must(w.do(by, command.InviteCmd{Op: command.InviteAdd, Hash: hash}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: hash, Record: command.NodeRecord{ID: n, Name: "n" + n.Short(), AdmittedBy: nodeA}}))
 	w.start(n, n[0])
 }
 
@@ -26,8 +27,8 @@ func TestAdmittedThrough(t *testing.T) {
 	w.invite(nodeA, clone, inviteOnBehalf(nodeB, id.Digest{31: 1}))
 	w.must(w.replace(nodeA, nodeB, b2))
 	w.must(w.replace(nodeA, last, last2))
-	w.must(w.do(b2, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: middle}}))
-	w.must(w.do(nodeC, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: b2}}))
+	w.must(w.do(b2, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: middle}}))
+	w.must(w.do(nodeC, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: b2}}))
 
 	v := w.m.View()
 	defer v.Close()
@@ -50,22 +51,22 @@ func TestAdmittedThrough(t *testing.T) {
 func TestRemoveOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
-	w.must(w.do(nodeB, InviteCmd{Op: InviteAdd, Hash: id.Digest{0x21}}))
-	w.must(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB]}, RecoverCmd{Recoveries: 1})) // c is lost
-	w.must(w.do(nodeB, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeA}}))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
+	w.must(w.do(nodeB, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{0x21}}))
+	w.must(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB]}, command.RecoverCmd{Recoveries: 1})) // c is lost
+	w.must(w.do(nodeB, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeA}}))
 
 	for range 2 {
-		w.ok(w.m.RemoveOthers(NodeRecord{ID: nodeA, Name: "a"}))
+		w.ok(w.m.RemoveOthers(command.NodeRecord{ID: nodeA, Name: "a"}))
 	}
-	w.must(w.propose(Envelope{Node: nodeA, Session: id.Session{9}}, RecoverCmd{Recoveries: 2}))
+	w.must(w.propose(Envelope{Node: nodeA, Session: id.Session{9}}, command.RecoverCmd{Recoveries: 2}))
 	w.start(nodeA, 10)
-	w.commit(nodeA, put("g", Base{}, file("two")))
+	w.commit(nodeA, put("g", command.Base{}, file("two")))
 	w.wantTree("f: one", "g: two")
 	for _, old := range []id.Node{nodeB, nodeC} {
 		w.equal("replacing a key", w.replace(nodeA, old, id.Node{7}).Reason, ReasonSignerGone)
 	}
-	admit := NodeCmd{Op: NodeAdmit, Invite: id.Digest{0x21}, Record: NodeRecord{ID: id.Node{7}, Name: "x"}}
+	admit := command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{0x21}, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}}
 	w.equal("using an invite", w.do(nodeA, admit).Reason, ReasonUnknownInvite)
 }
 
@@ -74,9 +75,11 @@ func TestAdmitCopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	admit := func(n, original id.Node) Outcome {
-		return w.do(nodeA, NodeCmd{Op: NodeAdmitCopy, Old: original, Record: NodeRecord{ID: n, Name: "clone"}})
+		return w.do(nodeA, command.NodeCmd{Op: command.NodeAdmitCopy, Old: original, Record: command.NodeRecord{ID: n, Name: "clone"}})
 	}
-	remove := func(n id.Node) { w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: n}})) }
+	remove := func(n id.Node) {
+		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: n}}))
+	}
 	clone := id.Node{0xd}
 	w.equal("a copy", admit(clone, nodeB).Kind, Accepted)
 	w.equal("a repeat", admit(clone, nodeB).Kind, Unchanged)

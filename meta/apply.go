@@ -5,9 +5,15 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-// ErrBadEntry is wrapped, along with ErrNewer or ErrCorrupt, by the error for a log entry that this
+// ErrCorrupt is returned for data that is invalid in every version of the format.
+var ErrCorrupt = history.ErrCorrupt
+
+// ErrBadEntry is wrapped, along with wire.ErrNewer or ErrCorrupt, by the error for a log entry that this
 // version cannot decode. A hostile leader can commit one. Errors about this node's own rows do not wrap it.
 var ErrBadEntry = errors.New("unreadable entry")
 
@@ -143,7 +149,7 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	if err != nil || !complete {
 		return o, false, err
 	}
-	c, err := e.command(body)
+	c, err := e.decode(body)
 	if err != nil {
 		return o, false, err
 	}
@@ -160,12 +166,12 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	return out, true, nil
 }
 
-// command decodes the complete body of e. Its errors wrap ErrBadEntry.
-func (e logEntry) command(body []byte) (Command, error) {
+// decode decodes the complete body of e. Its errors wrap ErrBadEntry.
+func (e logEntry) decode(body []byte) (command.Command, error) {
 	if id.Sum(body) != e.hash {
 		return nil, badEntry(fmt.Errorf("%w: proposal hash mismatch", ErrCorrupt))
 	}
-	c, err := decodeBody(body)
+	c, err := command.Decode(body)
 	if err != nil {
 		return nil, badEntry(fmt.Errorf("this version of lockstep cannot read a committed command; if other nodes run a newer one, upgrade this node: %w", err))
 	}
@@ -232,9 +238,9 @@ func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, complete bool, e
 	case e.part == 0 && !same:
 		t.dropParts(e, lane)
 		lane.PartSeq = uint64(e.env.Sequence)
-		lane.PartHash = putFixed(e.hash)
+		lane.PartHash = wire.PutFixed(e.hash)
 		lane.PartCount = e.parts
-		lane.PartSession = putFixed(e.env.Session)
+		lane.PartSession = wire.PutFixed(e.env.Session)
 	case !same || e.part != lane.PartNext:
 		return nil, false, nil // a duplicate, or part of a proposal that will be resent
 	}

@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestLane(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	body := func(p id.Path) Body {
-		b, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put(p, Base{}, file("one")))})
+	body := func(p id.Path) command.Body {
+		b, err := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put(p, command.Base{}, file("one")))})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +71,7 @@ func TestOutcomesAreTrimmed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i := range 5 {
-		w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: id.Sequence(max(i-1, 0)), Changes: fresh(put(id.Path(fmt.Sprint(i)), Base{}, dir()))}))
+		w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Acked: id.Sequence(max(i-1, 0)), Changes: fresh(put(id.Path(fmt.Sprint(i)), command.Base{}, dir()))}))
 	}
 	v := w.m.View()
 	defer v.Close()
@@ -80,19 +81,19 @@ func TestOutcomesAreTrimmed(t *testing.T) {
 			t.Errorf("sequence %s: stored %v, %v", s, ok, err)
 		}
 	}
-	b, _ := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("0", Base{}, dir()))})
+	b, _ := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("0", command.Base{}, dir()))})
 	if r := w.reason(w.proposeBody(Envelope{nodeA, w.session[nodeA], w.folder, 1}, b)); r != ReasonForgotten {
 		t.Errorf("got %q, want ReasonForgotten", r)
 	}
 }
 
 // bigCommit returns a commit of n files that compresses poorly, so that it needs several parts.
-func bigCommit(f id.Folder, n int) CommitCmd {
-	c := CommitCmd{Folder: f, Origin: OriginEdit}
+func bigCommit(f id.Folder, n int) command.CommitCmd {
+	c := command.CommitCmd{Folder: f, Origin: command.OriginEdit}
 	for i := range n {
 		e := file("x")
 		e.Hash, e.Manifest = sha256.Sum256(fmt.Append(nil, i)), sha256.Sum256(fmt.Append(nil, "m", i))
-		c.Changes = append(c.Changes, fresh(put(id.Path(fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, "p", i)))), Base{}, e))...)
+		c.Changes = append(c.Changes, fresh(put(id.Path(fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, "p", i)))), command.Base{}, e))...)
 	}
 	return c
 }
@@ -100,7 +101,7 @@ func bigCommit(f id.Folder, n int) CommitCmd {
 func TestMultipartProposal(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	b, err := EncodeCommand(bigCommit(w.folder, 8000))
+	b, err := command.Encode(bigCommit(w.folder, 8000))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +157,7 @@ func TestMultipartProposal(t *testing.T) {
 func TestPartsAbandoned(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	b, err := EncodeCommand(bigCommit(w.folder, 8000))
+	b, err := command.Encode(bigCommit(w.folder, 8000))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +172,7 @@ func TestPartsAbandoned(t *testing.T) {
 		}
 	}
 	w.start(nodeA, 50)
-	o := w.commit(nodeA, put("f", Base{}, file("one")))
+	o := w.commit(nodeA, put("f", command.Base{}, file("one")))
 	if o.Kind != Accepted {
 		t.Fatalf("got %+v, want Accepted", o)
 	}
@@ -183,7 +184,7 @@ func TestPartsAbandoned(t *testing.T) {
 func TestPartsOfAnEndedSession(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	b, err := EncodeCommand(bigCommit(w.folder, 8000))
+	b, err := command.Encode(bigCommit(w.folder, 8000))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,20 +221,20 @@ func TestRefusedChanges(t *testing.T) {
 	long := file("x")
 	long.Size = -1
 	for name, c := range map[string]op{
-		"reserved": put(".Lockstep/x", Base{}, file("one")),
-		"dots":     put("a/../b", Base{}, file("one")),
-		"empty":    put("", Base{}, file("one")),
-		"kind":     put("a", Base{}, entry.Entry{Kind: 9}),
-		"size":     put("a", Base{}, long),
-		"link":     put("a", Base{}, link("")),
+		"reserved": put(".Lockstep/x", command.Base{}, file("one")),
+		"dots":     put("a/../b", command.Base{}, file("one")),
+		"empty":    put("", command.Base{}, file("one")),
+		"kind":     put("a", command.Base{}, entry.Entry{Kind: 9}),
+		"size":     put("a", command.Base{}, long),
+		"link":     put("a", command.Base{}, link("")),
 	} {
 		w := newWorld(t)
-		o := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("ok", Base{}, dir()), c)})
+		o := w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("ok", command.Base{}, dir()), c)})
 		if o.Kind != Refused || w.head().Revision != 0 {
 			t.Errorf("%s: %+v", name, o)
 		}
 		// A refusal does not block the lane.
-		if o := w.commit(nodeA, put("ok", Base{}, dir())); o.Kind != Accepted {
+		if o := w.commit(nodeA, put("ok", command.Base{}, dir())); o.Kind != Accepted {
 			t.Errorf("%s: %+v", name, o)
 		}
 	}
@@ -247,12 +248,12 @@ func TestDelayedSession(t *testing.T) {
 		w.start(nodeB, 100+s)
 	}
 	for s := range byte(2) {
-		if out := w.propose(Envelope{Node: nodeB, Session: id.Session{100 + s}}, Session{}); w.reason(out) != ReasonFenced {
+		if out := w.propose(Envelope{Node: nodeB, Session: id.Session{100 + s}}, command.Session{}); w.reason(out) != ReasonFenced {
 			t.Errorf("old session %d: got %+v, want ReasonFenced", s, out)
 		}
 	}
-	w.must(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB]}, Session{})) // retrying the current session is allowed
-	w.commit(nodeB, put("a", Base{}, file("one")))
+	w.must(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB]}, command.Session{})) // retrying the current session is allowed
+	w.commit(nodeB, put("a", command.Base{}, file("one")))
 	w.wantTree("a: one")
 	w.checkInvariants()
 }
@@ -261,20 +262,20 @@ func TestDelayedSession(t *testing.T) {
 // records the origin. Unknown origins are refused.
 func TestForgetIsADeletion(t *testing.T) {
 	w := newWorld(t)
-	w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("1")), put("d/g", Base{}, file("1")))
+	w.commit(nodeA, put("d", command.Base{}, dir()), put("d/f", command.Base{}, file("1")), put("d/g", command.Base{}, file("1")))
 	seen := w.head()
 	w.commit(nodeB, put("d/g", seen, file("2")))
-	out := w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginForget, Changes: w.changes(del("d", seen))}))
+	out := w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginForget, Changes: w.changes(del("d", seen))}))
 	if got := w.tree(); strings.Contains(got, "d/f") || !strings.Contains(got, "d/g") {
 		t.Errorf("want only the concurrently edited d/g to remain:\n%s", got)
 	}
 	v := w.m.View()
 	defer v.Close()
 	c, ok, err := v.Commit(w.folder, out.Revision)
-	if err != nil || !ok || c.Origin != OriginForget || c.Origin.String() != "forget" {
+	if err != nil || !ok || c.Origin != command.OriginForget || c.Origin.String() != "forget" {
 		t.Errorf("Commit() = %+v, %v, %v; want OriginForget", c, ok, err)
 	}
-	if out := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginTransaction + 1}); out.Kind != Refused {
+	if out := w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginTransaction + 1}); out.Kind != Refused {
 		t.Errorf("unknown origin: got %+v, want Refused", out)
 	}
 }

@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // BenchmarkApply1 applies commits of one new file each.
 func BenchmarkApply1(b *testing.B) {
 	w := newWorld(b)
-	w.commit(nodeA, put("d", Base{}, dir()))
+	w.commit(nodeA, put("d", command.Base{}, dir()))
 	entries := make([]IndexedEntry, b.N)
 	for i := range entries {
-		c := CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: id.Sequence(i), Changes: w.changes(put(id.Path(fmt.Sprint("d/f", i)), Base{}, file(fmt.Sprint(i))))}
+		c := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Acked: id.Sequence(i), Changes: w.changes(put(id.Path(fmt.Sprint("d/f", i)), command.Base{}, file(fmt.Sprint(i))))}
 		entries[i] = w.encode(w.next(nodeA, w.folder), c)
 	}
 	b.ReportAllocs()
@@ -35,7 +36,7 @@ func BenchmarkEdit10000(b *testing.B) { benchMany(b, true) }
 
 func benchMany(b *testing.B, edits bool) {
 	w := newWorld(b)
-	batch := func(i int, base Base) []IndexedEntry {
+	batch := func(i int, base command.Base) []IndexedEntry {
 		ch := []op{put(id.Path(fmt.Sprintf("d%d", i)), base, dir())}
 		for k := range 10000 {
 			if k%100 == 0 {
@@ -43,9 +44,9 @@ func benchMany(b *testing.B, edits bool) {
 			}
 			ch = append(ch, put(id.Path(fmt.Sprintf("d%d/e%d/file-%d", i, k/100, k)), base, file(fmt.Sprint(i, k, base.Revision))))
 		}
-		c := CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: w.changes(ch...)}
+		c := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: w.changes(ch...)}
 		if i == 0 && !edits {
-			body, err := EncodeCommand(c)
+			body, err := command.Encode(c)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -57,7 +58,7 @@ func benchMany(b *testing.B, edits bool) {
 	for i := 0; b.Loop(); i++ {
 		b.StopTimer()
 		if edits {
-			if err := w.m.ApplyBatch(batch(i, Base{})); err != nil {
+			if err := w.m.ApplyBatch(batch(i, command.Base{})); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -74,7 +75,7 @@ func BenchmarkEncode1000(b *testing.B) {
 	c := benchCommit()
 	b.ReportAllocs()
 	for b.Loop() {
-		body, err := EncodeCommand(c)
+		body, err := command.Encode(c)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -83,7 +84,7 @@ func BenchmarkEncode1000(b *testing.B) {
 }
 
 func BenchmarkLogEntries1000(b *testing.B) {
-	body, err := EncodeCommand(benchCommit())
+	body, err := command.Encode(benchCommit())
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -96,12 +97,12 @@ func BenchmarkLogEntries1000(b *testing.B) {
 	}
 }
 
-func benchCommit() CommitCmd {
+func benchCommit() command.CommitCmd {
 	var ops []op
 	for k := range 1000 {
-		ops = append(ops, put(id.Path(fmt.Sprintf("dir/file-%d", k)), Base{}, file(fmt.Sprint(k))))
+		ops = append(ops, put(id.Path(fmt.Sprintf("dir/file-%d", k)), command.Base{}, file(fmt.Sprint(k))))
 	}
-	return CommitCmd{Folder: id.Folder{1}, Origin: OriginEdit, Changes: fresh(ops...)}
+	return command.CommitCmd{Folder: id.Folder{1}, Origin: command.OriginEdit, Changes: fresh(ops...)}
 }
 
 // BenchmarkRollback10000 applies rollbacks that each change 10,000 files.
@@ -109,7 +110,7 @@ func BenchmarkRollback10000(b *testing.B) {
 	w := newWorld(b)
 	var ch []op
 	for k := range 10000 {
-		ch = append(ch, put(id.Path(fmt.Sprintf("file-%d", k)), Base{}, file("x")))
+		ch = append(ch, put(id.Path(fmt.Sprintf("file-%d", k)), command.Base{}, file("x")))
 	}
 	first := w.commit(nodeA, ch...)
 	for k := range ch {
@@ -119,7 +120,7 @@ func BenchmarkRollback10000(b *testing.B) {
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		target := w.at(id.Revision(1 + i%2))
-		e := w.encode(w.next(nodeA, w.folder), RollbackCmd{Folder: w.folder, Target: target.Revision, TargetHash: target.Hash})
+		e := w.encode(w.next(nodeA, w.folder), command.RollbackCmd{Folder: w.folder, Target: target.Revision, TargetHash: target.Hash})
 		if err := w.m.Apply(e.Index, e.Data); err != nil {
 			b.Fatal(err)
 		}
@@ -131,9 +132,9 @@ func BenchmarkRollback10(b *testing.B) {
 	w := newWorld(b)
 	var all []op
 	for i := range 100_000 {
-		all = append(all, put(id.Path(fmt.Sprintf("file-%d", i)), Base{}, file("x")))
+		all = append(all, put(id.Path(fmt.Sprintf("file-%d", i)), command.Base{}, file("x")))
 	}
-	for ops := range slices.Chunk(all, MaxChanges) {
+	for ops := range slices.Chunk(all, command.MaxChanges) {
 		w.commit(nodeA, ops...)
 	}
 	var edits []op
@@ -145,7 +146,7 @@ func BenchmarkRollback10(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		target := w.at(w.head().Revision - 1)
-		e := w.encode(w.next(nodeA, w.folder), RollbackCmd{Folder: w.folder, Target: target.Revision, TargetHash: target.Hash})
+		e := w.encode(w.next(nodeA, w.folder), command.RollbackCmd{Folder: w.folder, Target: target.Revision, TargetHash: target.Hash})
 		b.StartTimer()
 		if err := w.m.Apply(e.Index, e.Data); err != nil {
 			b.Fatal(err)
@@ -154,7 +155,7 @@ func BenchmarkRollback10(b *testing.B) {
 }
 
 // encode returns the log entry of a command that fits in one.
-func (w *world) encode(env Envelope, c Command) IndexedEntry {
+func (w *world) encode(env Envelope, c command.Command) IndexedEntry {
 	w.t.Helper()
 	out := w.encodeAll(env, c)
 	if len(out) != 1 {
@@ -164,9 +165,9 @@ func (w *world) encode(env Envelope, c Command) IndexedEntry {
 }
 
 // encodeAll returns the log entries of a command without applying them.
-func (w *world) encodeAll(env Envelope, c Command) (out []IndexedEntry) {
+func (w *world) encodeAll(env Envelope, c command.Command) (out []IndexedEntry) {
 	w.t.Helper()
-	body, err := EncodeCommand(c)
+	body, err := command.Encode(c)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -183,21 +184,21 @@ func (w *world) encodeAll(env Envelope, c Command) (out []IndexedEntry) {
 
 // BenchmarkPrune prunes one of 100 revisions, each of which changed 1,000 of 100,000 files.
 // BenchmarkPruneMost prunes most of them.
-func BenchmarkPrune(b *testing.B) { benchPrune(b, RevisionRange{51, 51}) }
+func BenchmarkPrune(b *testing.B) { benchPrune(b, command.RevisionRange{First: 51, Last: 51}) }
 
-func BenchmarkPruneMost(b *testing.B) { benchPrune(b, RevisionRange{3, 100}) }
+func BenchmarkPruneMost(b *testing.B) { benchPrune(b, command.RevisionRange{First: 3, Last: 100}) }
 
-func benchPrune(b *testing.B, drop RevisionRange) {
+func benchPrune(b *testing.B, drop command.RevisionRange) {
 	w := newWorld(b)
 	name := func(i int) id.Path { return id.Path(fmt.Sprintf("d%02d/file-%d", i%100, i)) }
 	var first []op
 	for i := range 100 {
-		first = append(first, put(id.Path(fmt.Sprintf("d%02d", i)), Base{}, dir()))
+		first = append(first, put(id.Path(fmt.Sprintf("d%02d", i)), command.Base{}, dir()))
 	}
 	for i := range 100_000 {
-		first = append(first, put(name(i), Base{}, file(fmt.Sprint(i))))
+		first = append(first, put(name(i), command.Base{}, file(fmt.Sprint(i))))
 	}
-	for ops := range slices.Chunk(first, MaxChanges) {
+	for ops := range slices.Chunk(first, command.MaxChanges) {
 		w.commit(nodeA, ops...)
 	}
 	for r := range 99 {
@@ -210,7 +211,7 @@ func benchPrune(b *testing.B, drop RevisionRange) {
 	for b.Loop() {
 		b.StopTimer()
 		m, _ := restored(b, w.db)
-		body, err := EncodeCommand(PruneCmd{Folder: w.folder, Drop: []RevisionRange{drop}})
+		body, err := command.Encode(command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{drop}})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // Domain separators for the hash chain. Nodes compare these hashes to verify that their
@@ -56,7 +57,7 @@ func chainHash(previous id.Digest, c Commit) id.Digest {
 	b := append([]byte(commitDomain), previous[:]...)
 	b = append(b, c.Folder[:]...)
 	b = appendUint64(b, uint64(c.Revision))
-	b = appendUint64(b, uint64(nanos(c.Time)))
+	b = appendUint64(b, uint64(wire.Nanos(c.Time)))
 	b = append(b, c.Node[:]...)
 	b = appendUint64(b, uint64(c.Sequence))
 	b = append(b, byte(c.Origin))
@@ -83,7 +84,7 @@ func recordsHash(previous id.Digest, x Conflict) id.Digest {
 	for _, n := range []id.Node{x.WinnerNode, x.LoserNode, x.ResolvedBy} {
 		b = append(b, n[:]...)
 	}
-	b = appendUint64(b, uint64(nanos(x.Time)))
+	b = appendUint64(b, uint64(wire.Nanos(x.Time)))
 	b = appendText(b, x.Resolution)
 	if x.Hidden {
 		b = append(b, 1)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // CheckChain must report a modified or missing version or header at the right revision.
@@ -12,7 +13,7 @@ func TestCheckChain(t *testing.T) {
 	t.Parallel()
 	setup := func(t *testing.T) *world {
 		w := newWorld(t)
-		w.commit(nodeA, put("f", Base{}, file("one")), put("g", Base{}, file("two")))
+		w.commit(nodeA, put("f", command.Base{}, file("one")), put("g", command.Base{}, file("two")))
 		w.commit(nodeA, put("f", w.head(), file("three")))
 		w.commit(nodeB, put("g", w.head(), file("four")))
 		return w
@@ -78,11 +79,11 @@ func TestCheckChain(t *testing.T) {
 func TestChainCoversConflicts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, put("f", b, file("two")))
 	w.commit(nodeB, del("f", b)) // creates a conflict record but no revision
-	w.commit(nodeA, put("g", Base{}, dir()))
+	w.commit(nodeA, put("g", command.Base{}, dir()))
 	records := func() id.Digest {
 		v := w.m.View()
 		defer v.Close()

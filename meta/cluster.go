@@ -7,6 +7,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // MaxAddress is the maximum length of NodeRecord.Address in bytes.
@@ -49,17 +51,17 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	if e.parts != 1 {
 		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, e.part == e.parts-1, nil
 	}
-	c, err := e.command(e.data)
+	c, err := e.decode(e.data)
 	if err != nil {
 		return o, false, err
 	}
 	var out Outcome
 	switch c := c.(type) {
-	case ClusterCmd:
+	case command.ClusterCmd:
 		out, err = t.clusterCmd(e, c)
-	case Session:
+	case command.Session:
 		out, err = t.sessionCmd(e)
-	case RecoverCmd:
+	case command.RecoverCmd:
 		out, err = t.recoverCmd(e, c)
 	default:
 		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, true, nil
@@ -80,7 +82,7 @@ func (t *txn) sessionCmd(e logEntry) (Outcome, error) {
 	if e.env.Session.IsZero() {
 		return refused("session ID is missing"), nil
 	}
-	prev, session := new(rowSession), putFixed(e.env.Session)
+	prev, session := new(rowSession), wire.PutFixed(e.env.Session)
 	if _, err := (reader{t}).row(nodeKey(keySession, e.env.Node), prev); err != nil {
 		return Outcome{}, err
 	}
@@ -95,11 +97,11 @@ func (t *txn) sessionCmd(e logEntry) (Outcome, error) {
 		t.set(nodeKey(keySession, e.env.Node), packRow(next))
 	}
 	out := acceptedOutcome
-	out.Detail = putFixed(e.env.Session)
+	out.Detail = wire.PutFixed(e.env.Session)
 	return out, nil
 }
 
-func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
+func (t *txn) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, error) {
 	prev := new(rowCluster)
 	if _, err := (reader{t}).row([]byte{keyCluster}, prev); err != nil {
 		return Outcome{}, err
@@ -109,26 +111,25 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
 	if c.ID.IsZero() || c.First.ID.IsZero() || c.First.ID != e.env.Node {
 		return refused("a new cluster requires an ID and must be proposed by its first node"), nil
 	}
-	if reason := c.First.check(); reason != "" {
+	if reason := checkNode(c.First); reason != "" {
 		return refused("%s", reason), nil
 	}
 	first := c.First
 	first.Added = e.timestamp()
 	first.AdmittedBy = first.ID
-	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries}))
+	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: wire.PutFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries}))
 	t.putNode(first)
 	out := acceptedOutcome
 	out.Detail = []byte(first.Name)
 	return out, nil
 }
 
-func (t *txn) putNode(r NodeRecord) {
-	w := toWireNode(r)
-	t.set(nodeKey(keyNode, r.ID), packRow(&w))
+func (t *txn) putNode(r command.NodeRecord) {
+	t.set(nodeKey(keyNode, r.ID), packNode(r))
 }
 
-// check returns the reason why r is invalid, or "".
-func (r NodeRecord) check() string {
+// checkNode returns the reason why r is invalid, or "".
+func checkNode(r command.NodeRecord) string {
 	switch {
 	case id.CheckName(r.Name) != nil:
 		return id.CheckName(r.Name).Error()
@@ -136,13 +137,13 @@ func (r NodeRecord) check() string {
 		return fmt.Sprintf("address exceeds %d bytes", MaxAddress)
 	case len(r.Signature) > maxSignature:
 		return fmt.Sprintf("signature exceeds %d bytes", maxSignature)
-	case r.Role > RoleLearner:
+	case r.Role > command.RoleLearner:
 		return fmt.Sprintf("unknown role %d", r.Role)
 	}
 	return ""
 }
 
-func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
+func (t *txn) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 	r := c.Record
 	if r.ID.IsZero() {
 		return refused("node ID is missing"), nil
@@ -155,23 +156,23 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 		return refused(ReasonKeyTaken), err
 	}
 	switch c.Op {
-	case NodeAdmit:
+	case command.NodeAdmit:
 		return t.admit(e, c, old, member)
-	case NodeAdmitCopy:
+	case command.NodeAdmitCopy:
 		return t.admitCopy(e, c, old, member)
-	case NodeUpdate:
+	case command.NodeUpdate:
 		return t.updateNode(r, old, member)
-	case NodeSetRole:
+	case command.NodeSetRole:
 		old.Role = r.Role
-		return t.updateNode(NodeRecord{}, old, member)
-	case NodeRemove:
+		return t.updateNode(command.NodeRecord{}, old, member)
+	case command.NodeRemove:
 		if c.Limit != 0 {
 			if n, err := (reader{t}).proposals(r.ID); err != nil || n >= c.Limit {
 				return refused(ReasonProposedSince), err
 			}
 		}
 		return t.removeNode(e, r.ID, member)
-	case NodeReplace:
+	case command.NodeReplace:
 		return t.replaceNode(e, c, member)
 	}
 	return refused("unknown node operation %d", c.Op), nil
@@ -248,14 +249,14 @@ func (t *txn) otherNames(n id.Node) (map[string]bool, error) {
 }
 
 // nodes returns all members, including those added earlier in the batch.
-func (t *txn) nodes() ([]NodeRecord, error) {
+func (t *txn) nodes() ([]command.NodeRecord, error) {
 	if err := t.flush(); err != nil {
 		return nil, err
 	}
 	return reader{t.db}.nodes()
 }
 
-func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome, error) {
+func (t *txn) admit(e logEntry, c command.NodeCmd, old command.NodeRecord, member bool) (Outcome, error) {
 	inv, ok, err := reader{t}.invite(c.Invite)
 	if err != nil {
 		return Outcome{}, err
@@ -281,7 +282,7 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome
 
 // readmit admits the new key of a removed machine, which continues the lanes of its key c.Old. That key is
 // not a member even for a moment, because a thief may have it too.
-func (t *txn) readmit(e logEntry, c NodeCmd, inv Invite) (Outcome, error) {
+func (t *txn) readmit(e logEntry, c command.NodeCmd, inv Invite) (Outcome, error) {
 	names, err := (&View{d: reader{t}}).MemberNames()
 	if err != nil {
 		return Outcome{}, err
@@ -297,7 +298,7 @@ func (t *txn) readmit(e logEntry, c NodeCmd, inv Invite) (Outcome, error) {
 }
 
 // admitCopy admits a new key on the word of the member c.Old.
-func (t *txn) admitCopy(e logEntry, c NodeCmd, current NodeRecord, member bool) (Outcome, error) {
+func (t *txn) admitCopy(e logEntry, c command.NodeCmd, current command.NodeRecord, member bool) (Outcome, error) {
 	if member {
 		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, nil
 	}
@@ -314,10 +315,10 @@ func (t *txn) admitCopy(e logEntry, c NodeCmd, current NodeRecord, member bool) 
 }
 
 // addMember admits r, and stores inv as used by it.
-func (t *txn) addMember(e logEntry, r NodeRecord, inv Invite) (out Outcome, err error) {
+func (t *txn) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outcome, err error) {
 	r.Role = inv.Role
 	r.Added = e.timestamp()
-	if reason := r.check(); reason != "" {
+	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
 	}
 	if all, err := t.nodes(); err != nil || len(all) >= maxMembers {
@@ -358,7 +359,7 @@ func (t *txn) freeName(n id.Node, name string) (string, error) {
 	return out, nil
 }
 
-func (t *txn) updateNode(r, old NodeRecord, member bool) (Outcome, error) {
+func (t *txn) updateNode(r, old command.NodeRecord, member bool) (Outcome, error) {
 	if !member {
 		return refused("no such node"), nil
 	}
@@ -369,10 +370,10 @@ func (t *txn) updateNode(r, old NodeRecord, member bool) (Outcome, error) {
 	if r.Address != "" {
 		n.Address = r.Address
 	}
-	if r.Role != RoleAuto {
+	if r.Role != command.RoleAuto {
 		n.Role = r.Role
 	}
-	if reason := n.check(); reason != "" {
+	if reason := checkNode(n); reason != "" {
 		return refused("%s", reason), nil
 	}
 	if n.Name != old.Name {
@@ -387,20 +388,20 @@ func (t *txn) updateNode(r, old NodeRecord, member bool) (Outcome, error) {
 	return out, nil
 }
 
-func (t *txn) inviteCmd(e logEntry, c InviteCmd) (Outcome, error) {
+func (t *txn) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
 	old, ok, err := reader{t}.invite(c.Hash)
 	if err != nil {
 		return Outcome{}, err
 	}
 	switch c.Op {
-	case InviteAdd:
-		if ok || c.Hash.IsZero() || c.Role > RoleLearner {
+	case command.InviteAdd:
+		if ok || c.Hash.IsZero() || c.Role > command.RoleLearner {
 			return refused("the invite is invalid or already exists"), nil
 		}
 		n := Invite{Hash: c.Hash, Role: c.Role, Expires: c.Expires, Added: e.timestamp(), AddedBy: e.env.Node}
 		t.set(inviteKey(c.Hash), packRow(n.row()))
 		return acceptedOutcome, nil
-	case InviteRevoke:
+	case command.InviteRevoke:
 		if !ok {
 			return refused(ReasonUnknownInvite), nil
 		}
@@ -413,7 +414,7 @@ func (t *txn) inviteCmd(e logEntry, c InviteCmd) (Outcome, error) {
 
 // replaceNode gives a member a new ID. The old ID is removed and the new one added in the same
 // entry, so the machine always has exactly one identity.
-func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
+func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, error) {
 	former, err := reader{t}.formerIDs(c.Record.ID)
 	if err != nil {
 		return Outcome{}, err
@@ -445,7 +446,7 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
 	if r.Address == "" {
 		r.Address = old.Address
 	}
-	if reason := r.check(); reason != "" {
+	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
 	}
 	if err := t.announce(e, Action{Kind: ActionNodeReplace, Node: c.Old}); err != nil {
@@ -468,17 +469,17 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
 }
 
 // lostNode returns the record of a member that was removed by a recovery.
-func (t *txn) lostNode(n id.Node) (NodeRecord, bool, error) {
+func (t *txn) lostNode(n id.Node) (command.NodeRecord, bool, error) {
 	b, ok, err := t.Get(nodeKey(keyLost, n))
 	if err != nil || !ok {
-		return NodeRecord{}, false, err
+		return command.NodeRecord{}, false, err
 	}
 	r, err := decodeNode(b)
 	return r, err == nil, err
 }
 
 // replacementName returns a unique name for r, treating the name of the replaced node as free.
-func (t *txn) replacementName(old id.Node, r NodeRecord) (string, error) {
+func (t *txn) replacementName(old id.Node, r command.NodeRecord) (string, error) {
 	taken, err := t.otherNames(old)
 	if err != nil || !taken[r.Name] {
 		return r.Name, err
@@ -495,7 +496,7 @@ func (t *txn) transferIdentity(old, newID id.Node) error {
 	former = append([]id.Node{old}, former[:min(len(former), maxFormerIDs-1)]...)
 	row := new(rowFormerIDs)
 	for _, n := range former {
-		row.Nodes = append(row.Nodes, putFixed(n))
+		row.Nodes = append(row.Nodes, wire.PutFixed(n))
 	}
 	t.set(nodeKey(keyFormerIDs, newID), packRow(row))
 	t.delete(nodeKey(keyFormerIDs, old))
@@ -545,17 +546,17 @@ func (t *txn) allowsGap(n id.Node, l rowLane) (bool, error) {
 
 // AddSuccessor adds a member to a copy of the state whose members have all lost their keys. It
 // bypasses the log, so db must not be in use, and the next entry must be that member's RecoverCmd.
-func AddSuccessor(db *kv.DB, r NodeRecord) error {
-	if reason := r.check(); reason != "" {
+func AddSuccessor(db *kv.DB, r command.NodeRecord) error {
+	if reason := checkNode(r); reason != "" {
 		return fmt.Errorf("add member: %s", reason)
 	}
-	w, b := toWireNode(r), db.NewBatch()
-	b.Set(nodeKey(keyNode, r.ID), packRow(&w))
+	b := db.NewBatch()
+	b.Set(nodeKey(keyNode, r.ID), packNode(r))
 	return b.Commit(true)
 }
 
 // recoverCmd removes every member except the author and records them as lost. It suspends all shares.
-func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
+func (t *txn) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, error) {
 	w := new(rowCluster)
 	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
 		return Outcome{}, err
@@ -577,8 +578,7 @@ func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
 		if err := t.deleteMember(r.ID); err != nil {
 			return Outcome{}, err
 		}
-		lost := toWireNode(r)
-		t.set(nodeKey(keyLost, r.ID), packRow(&lost))
+		t.set(nodeKey(keyLost, r.ID), packNode(r))
 	}
 	if err := t.suspendAllShares(); err != nil {
 		return Outcome{}, err

@@ -8,9 +8,11 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // RulesVersion identifies the rules by which this program applies the log. Increment it with every
@@ -61,9 +63,9 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 		return refused("a folder command must be proposed in that folder's lane"), nil
 	case !ok || f.Removed:
 		return refused("unknown or removed folder"), nil
-	case len(header.Message) > MaxMessage:
-		return refused("commit message exceeds %d bytes", MaxMessage), nil
-	case header.Origin < OriginEdit || header.Origin > OriginTransaction:
+	case len(header.Message) > command.MaxMessage:
+		return refused("commit message exceeds %d bytes", command.MaxMessage), nil
+	case header.Origin < command.OriginEdit || header.Origin > command.OriginTransaction:
 		return refused("unknown origin %d", header.Origin), nil
 	}
 	s, err := reader{t}.state(f.ID)
@@ -106,20 +108,20 @@ func isRefusal(err error) bool {
 // ReasonStale refuses a transaction that does not fit the head.
 const ReasonStale = "an entry of the transaction has changed"
 
-func (cmd CommitCmd) apply(c *commit) error {
+func (c *commit) applyChanges(cmd command.CommitCmd) error {
 	if saved := cmd.Saved(); saved.After(c.folder.Created) { // Otherwise the author's clock is wrong.
 		c.header.Saved = saved
 	}
 	if cmd.Undoes != 0 {
-		return cmd.applyUndo(c)
+		return c.applyUndo(cmd)
 	}
-	if cmd.Origin == OriginTransaction {
-		return cmd.applyTransaction(c)
+	if cmd.Origin == command.OriginTransaction {
+		return c.applyTransaction(cmd)
 	}
 	return c.merge(cmd)
 }
 
-func (cmd CommitCmd) applyTransaction(c *commit) error {
+func (c *commit) applyTransaction(cmd command.CommitCmd) error {
 	err := c.transact(cmd.Changes)
 	if errors.Is(err, rules.ErrStale) {
 		return refusalError(ReasonStale)
@@ -127,24 +129,24 @@ func (cmd CommitCmd) applyTransaction(c *commit) error {
 	return err
 }
 
-func (cmd CommitCmd) applyUndo(c *commit) error {
-	if cmd.Origin != OriginTransaction {
+func (c *commit) applyUndo(cmd command.CommitCmd) error {
+	if cmd.Origin != command.OriginTransaction {
 		return refusef("an undo must be a transaction")
 	}
 	if cmd.Undoes > c.head {
 		return refusef("revision %s does not exist", cmd.Undoes)
 	}
-	if err := cmd.applyTransaction(c); err != nil {
+	if err := c.applyTransaction(cmd); err != nil {
 		return err
 	}
-	c.header.Origin = OriginUndo
+	c.header.Origin = command.OriginUndo
 	c.header.Target = cmd.Undoes // Only now, because transact takes a target for that of a rollback.
 	c.conflicts.reopens = true
 	return nil
 }
 
 // merge applies a node's changes under the conflict rules.
-func (c *commit) merge(cmd CommitCmd) error {
+func (c *commit) merge(cmd command.CommitCmd) error {
 	if c.authorName == "" {
 		author, _, err := reader{c.t}.node(c.header.Node)
 		if err != nil {
@@ -154,7 +156,7 @@ func (c *commit) merge(cmd CommitCmd) error {
 	}
 	result, err := rules.Apply(c.tree, rules.Commit{
 		Changes: cmd.Changes, Author: c.authorName, Revision: c.header.Revision, KeepLastEdit: cmd.KeepLastEdit,
-		Forget: c.header.Origin == OriginForget, HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
+		Forget: c.header.Origin == command.OriginForget, HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
 	})
 	if err != nil {
 		return err
@@ -271,18 +273,18 @@ func (c *commit) finish() (Outcome, error) {
 	if h.Changes > 0 {
 		c.state.Revision++
 	}
-	previous, err := getFixed[id.Digest](c.state.Hash)
+	previous, err := wire.GetFixed[id.Digest](c.state.Hash)
 	if err != nil {
 		return Outcome{}, err
 	}
-	h.Records, err = getFixed[id.Digest](c.state.Records)
+	h.Records, err = wire.GetFixed[id.Digest](c.state.Records)
 	if err != nil {
 		return Outcome{}, err
 	}
 	if err := c.conflicts.finish(); err != nil {
 		return Outcome{}, err
 	}
-	c.state.Records = putFixed(h.Records)
+	c.state.Records = wire.PutFixed(h.Records)
 	out := Outcome{Kind: Unchanged}
 	if h.Changes > 0 {
 		h.Hash = chainHash(previous, *h)
@@ -290,7 +292,7 @@ func (c *commit) finish() (Outcome, error) {
 		if err := c.t.indexTime(h.Folder, h.Revision); err != nil {
 			return Outcome{}, err
 		}
-		c.state.Hash = putFixed(h.Hash)
+		c.state.Hash = wire.PutFixed(h.Hash)
 		out = Outcome{Kind: Accepted, Revision: h.Revision, Hash: h.Hash.Prefix()}
 	}
 	c.t.set(folderKey(keyState, h.Folder), packRow(&c.state))
@@ -298,7 +300,7 @@ func (c *commit) finish() (Outcome, error) {
 }
 
 // checkBase refuses the command unless b is a revision of this folder.
-func (c *commit) checkBase(b Base) error {
+func (c *commit) checkBase(b command.Base) error {
 	h, ok, err := reader{c.t}.commit(c.folder.ID, b.Revision)
 	if err != nil {
 		return err
@@ -337,7 +339,7 @@ func dropUnfinished(db kv.Store, f id.Folder) error {
 
 // dropAfter deletes the versions that follow a head. A MirrorCmd spills those of several revisions.
 func dropAfter(db kv.Store, f id.Folder, head id.Revision) error {
-	last := head + MaxMirrorPages
+	last := head + command.MaxMirrorPages
 	t, b := history.Open(db, f, last), db.NewBatch()
 	for p := range t.Between(head+1, last) {
 		t.Discard(b, p)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -40,32 +41,32 @@ func TestDiff(t *testing.T) {
 		want    []string
 	}{
 		"nothing":           {},
-		"edit and back":     {commits: [][]op{{put("f", Base{}, file("x"))}, {put("f", Base{}, file("two"))}}},
-		"create and delete": {commits: [][]op{{put("n", Base{}, file("x")), del("f", Base{})}}, want: []string{"f: two => absent", "n: absent => x"}},
-		"rename":            {commits: [][]op{{mv("f", "n", Base{})}}, want: []string{"f -> n: two => two"}},
-		"rename and edit": {commits: [][]op{{mv("f", "n", Base{})}, {put("n", Base{}, file("x"))}, {mv("n", "m", Base{})}},
+		"edit and back":     {commits: [][]op{{put("f", command.Base{}, file("x"))}, {put("f", command.Base{}, file("two"))}}},
+		"create and delete": {commits: [][]op{{put("n", command.Base{}, file("x")), del("f", command.Base{})}}, want: []string{"f: two => absent", "n: absent => x"}},
+		"rename":            {commits: [][]op{{mv("f", "n", command.Base{})}}, want: []string{"f -> n: two => two"}},
+		"rename and edit": {commits: [][]op{{mv("f", "n", command.Base{})}, {put("n", command.Base{}, file("x"))}, {mv("n", "m", command.Base{})}},
 			want: []string{"f -> m: two => x"}},
-		"rename and back":     {commits: [][]op{{mv("f", "n", Base{})}, {mv("n", "f", Base{})}}},
-		"equal content":       {commits: [][]op{{del("f", Base{})}, {put("n", Base{}, file("two"))}}, want: []string{"f: two => absent", "n: absent => two"}},
-		"directory":           {commits: [][]op{{mv("d", "e", Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
-		"replaced":            {commits: [][]op{{del("g", Base{})}, {mv("f", "g", Base{})}}, want: []string{"f -> g: two => two"}},
-		"new at the old path": {commits: [][]op{{mv("f", "n", Base{})}, {put("f", Base{}, file("x"))}}, want: []string{"f: two => x", "n: absent => two"}},
-		"chain":               {commits: [][]op{{mv("g", "n", Base{})}, {mv("f", "g", Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
-		"exchanged": {commits: [][]op{{mv("f", "n", Base{})}, {mv("g", "f", Base{})}, {mv("n", "g", Base{})}},
+		"rename and back":     {commits: [][]op{{mv("f", "n", command.Base{})}, {mv("n", "f", command.Base{})}}},
+		"equal content":       {commits: [][]op{{del("f", command.Base{})}, {put("n", command.Base{}, file("two"))}}, want: []string{"f: two => absent", "n: absent => two"}},
+		"directory":           {commits: [][]op{{mv("d", "e", command.Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
+		"replaced":            {commits: [][]op{{del("g", command.Base{})}, {mv("f", "g", command.Base{})}}, want: []string{"f -> g: two => two"}},
+		"new at the old path": {commits: [][]op{{mv("f", "n", command.Base{})}, {put("f", command.Base{}, file("x"))}}, want: []string{"f: two => x", "n: absent => two"}},
+		"chain":               {commits: [][]op{{mv("g", "n", command.Base{})}, {mv("f", "g", command.Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
+		"exchanged": {commits: [][]op{{mv("f", "n", command.Base{})}, {mv("g", "f", command.Base{})}, {mv("n", "g", command.Base{})}},
 			want: []string{"g -> f: three => three", "f -> g: two => two"}},
-		"exchanged in one commit": {commits: [][]op{{mv("f", "n", Base{}), mv("g", "f", Base{}), mv("n", "g", Base{})}},
+		"exchanged in one commit": {commits: [][]op{{mv("f", "n", command.Base{}), mv("g", "f", command.Base{}), mv("n", "g", command.Base{})}},
 			want: []string{"g -> f: three => three", "f -> g: two => two"}},
-		"chain in one commit":   {commits: [][]op{{mv("g", "n", Base{}), mv("f", "g", Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
-		"into the scope":        {under: "d", commits: [][]op{{mv("f", "d/f", Base{})}}, want: []string{"f -> d/f: two => two"}},
-		"out of the scope":      {under: "d", commits: [][]op{{mv("d/a", "a", Base{})}}, want: []string{"d/a -> a: one => one"}},
-		"sibling of the scope":  {under: "d", commits: [][]op{{put("d-x", Base{}, file("x")), put("d/b", Base{}, file("x"))}}, want: []string{"d/b: absent => x"}},
-		"scope moved":           {under: "e", commits: [][]op{{mv("d", "e", Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
-		"deleted and recreated": {commits: [][]op{{del("f", Base{})}, {put("f", Base{}, file("x"))}}, want: []string{"f: two => x"}},
+		"chain in one commit":   {commits: [][]op{{mv("g", "n", command.Base{}), mv("f", "g", command.Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
+		"into the scope":        {under: "d", commits: [][]op{{mv("f", "d/f", command.Base{})}}, want: []string{"f -> d/f: two => two"}},
+		"out of the scope":      {under: "d", commits: [][]op{{mv("d/a", "a", command.Base{})}}, want: []string{"d/a -> a: one => one"}},
+		"sibling of the scope":  {under: "d", commits: [][]op{{put("d-x", command.Base{}, file("x")), put("d/b", command.Base{}, file("x"))}}, want: []string{"d/b: absent => x"}},
+		"scope moved":           {under: "e", commits: [][]op{{mv("d", "e", command.Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
+		"deleted and recreated": {commits: [][]op{{del("f", command.Base{})}, {put("f", command.Base{}, file("x"))}}, want: []string{"f: two => x"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
-			w.commit(nodeA, put("d", Base{}, dir()), put("d/a", Base{}, file("one")), put("f", Base{}, file("two")), put("g", Base{}, file("three")))
+			w.commit(nodeA, put("d", command.Base{}, dir()), put("d/a", command.Base{}, file("one")), put("f", command.Base{}, file("two")), put("g", command.Base{}, file("three")))
 			for _, changes := range c.commits {
 				for i := range changes {
 					if changes[i].Base.IsNone() {
@@ -85,7 +86,7 @@ func TestDiff(t *testing.T) {
 func TestDiffOfAConflictCopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	base := w.head()
 	w.commit(nodeA, put("f", base, file("two")))
 	w.commit(nodeB, put("f", base, file("three")))
@@ -110,13 +111,13 @@ func (w *world) entries(r id.Revision) map[id.Path]entry.Entry {
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("d", Base{}, dir()), put("d-x", Base{}, file("x")), put("d/a", Base{}, file("one")), put("f", Base{}, file("x")))
+	w.commit(nodeA, put("d", command.Base{}, dir()), put("d-x", command.Base{}, file("x")), put("d/a", command.Base{}, file("one")), put("f", command.Base{}, file("x")))
 	w.commit(nodeA, put("f", w.head(), file("y")))
 	w.commit(nodeA, del("d", w.head()))
 	v := w.m.View()
 	defer v.Close()
 	list := func(root id.Path, newest, oldest id.Revision) (got []string) {
-		if err := v.Log(w.folder, root, newest, oldest, MaxChanges, func(_, x Version) error {
+		if err := v.Log(w.folder, root, newest, oldest, command.MaxChanges, func(_, x Version) error {
 			got = append(got, fmt.Sprintf("%d %s %s", x.Revision, x.Path, show(x.Entry)))
 			return nil
 		}); err != nil {
@@ -136,7 +137,7 @@ func TestVersions(t *testing.T) {
 // selected by changes. It returns the selected revisions, newest first.
 func sparseHistory(tb testing.TB, revisions int, changes func(int) bool) (w *world, want []id.Revision) {
 	w = newWorld(tb)
-	w.commit(nodeA, put("d", Base{}, dir()), put("e", Base{}, dir()))
+	w.commit(nodeA, put("d", command.Base{}, dir()), put("e", command.Base{}, dir()))
 	for i := 2; i <= revisions; i++ {
 		ch := []op{put("e/f", w.head(), file(fmt.Sprint(i)))}
 		if changes(i) {

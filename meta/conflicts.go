@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
@@ -107,7 +108,7 @@ type conflictTracker struct {
 	reported []rules.Conflict
 	changes  []entry.Change
 	// affected holds the open records whose entries changed, with the user's choice if there is one.
-	affected map[uint64]Keep
+	affected map[uint64]command.Keep
 	// reopens is true if restoring a conflict copy reopens its conflict.
 	reopens bool
 }
@@ -117,7 +118,7 @@ func (k *conflictTracker) findAffected(records []history.Record) error {
 		return nil
 	}
 	if k.affected == nil {
-		k.affected = map[uint64]Keep{}
+		k.affected = map[uint64]command.Keep{}
 	}
 	all := folderKey(keyOpen, k.c.folder.ID)
 	it, err := k.c.t.db.Iter(all, kv.PrefixEnd(all))
@@ -157,7 +158,7 @@ func (k *conflictTracker) finish() error {
 		x.ResolvedBy = c.header.Node
 		x.ResolvedAt = id.Revision(c.state.Revision)
 		x.frozenAt = c.head
-		if x.Hidden && keep == KeepBoth {
+		if x.Hidden && keep == command.KeepBoth {
 			x.Hidden = false
 			x.frozenAt = x.ResolvedAt
 		}
@@ -192,23 +193,23 @@ func (k *conflictTracker) finish() error {
 }
 
 // impliedChoice returns how the commit resolves x by ordinary file operations, or 0 if it does not.
-func (k *conflictTracker) impliedChoice(x Conflict) Keep {
+func (k *conflictTracker) impliedChoice(x Conflict) command.Keep {
 	oldWinner, oldLoser := x.current(k.c.base, k.c.head), k.c.base.Head(x.CopyID)
 	winner, loser := k.c.after(oldWinner.ID), k.c.after(x.CopyID)
 	inPlace := loser.Parent == oldLoser.Parent || loser.Parent == winner.Parent
 	switch {
 	case !loser.IsLive() && winner.IsLive() && winner.Kind != entry.Dir && winner.Content == loser.Content:
-		return KeepLoser
+		return command.KeepLoser
 	case loser.State == entry.Hidden:
 		return 0
 	case !loser.IsLive():
-		return KeepWinner
+		return command.KeepWinner
 	case loser.Location == oldWinner.Location:
-		return KeepLoser
+		return command.KeepLoser
 	case !x.Hidden && loser.Name == oldLoser.Name && inPlace:
 		return 0 // The copy was edited, or moved along with the original.
 	}
-	return KeepBoth
+	return command.KeepBoth
 }
 
 func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
@@ -216,7 +217,7 @@ func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
 	c.state.Conflicts++
 	x := Conflict{
 		Folder: c.folder.ID, Number: c.state.Conflicts, ID: found.ID, CopyID: found.Copy, Time: c.header.Time,
-		Kind: ConflictEditEdit, State: ConflictOpen, LoserNode: c.header.Node,
+		Kind: command.ConflictEditEdit, State: ConflictOpen, LoserNode: c.header.Node,
 	}
 	if c.header.Changes > 0 {
 		x.Loser = c.header.Revision
@@ -232,14 +233,14 @@ func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
 	}
 	switch found.Kind {
 	case rules.NameConflict:
-		x.Kind = ConflictCreateCreate
+		x.Kind = command.ConflictCreateCreate
 		if loser.Kind != c.after(found.ID).Kind {
-			x.Kind = ConflictKinds
+			x.Kind = command.ConflictKinds
 		}
 	case rules.MoveConflict:
-		x.Kind = ConflictRenameRename
+		x.Kind = command.ConflictRenameRename
 	case rules.DeleteConflict:
-		x.Kind = ConflictEditDelete
+		x.Kind = command.ConflictEditDelete
 		if !before.IsLive() {
 			x.Winner, x.Loser = x.Loser, x.Winner
 			x.WinnerNode, x.LoserNode = x.LoserNode, x.WinnerNode

@@ -6,26 +6,27 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestResolve(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		keep Keep
+		keep command.Keep
 		tree []string
 	}{
-		{KeepWinner, []string{"f: two"}},
-		{KeepLoser, []string{"f: three"}},
-		{KeepBoth, []string{"f: two", "f (conflict b r3): three"}},
-		{KeepWith, []string{"f: x"}},
+		{command.KeepWinner, []string{"f: two"}},
+		{command.KeepLoser, []string{"f: three"}},
+		{command.KeepBoth, []string{"f: two", "f (conflict b r3): three"}},
+		{command.KeepWith, []string{"f: x"}},
 	} {
 		w := newWorld(t)
-		w.commit(nodeA, put("f", Base{}, file("one")))
+		w.commit(nodeA, put("f", command.Base{}, file("one")))
 		b := w.head()
 		w.commit(nodeA, put("f", b, file("two")))
 		w.commit(nodeB, put("f", b, file("three")))
-		cmd := ResolveCmd{Folder: w.folder, Conflict: 1, Keep: tc.keep, Seen: b, Entry: file("x")}
+		cmd := command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: tc.keep, Seen: b, Entry: file("x")}
 		if o := w.do(nodeC, cmd); o.Kind != Refused {
 			t.Errorf("keep %s with a stale Seen: got %+v, want Refused", tc.keep, o)
 		}
@@ -43,14 +44,14 @@ func TestResolve(t *testing.T) {
 func TestCopyOfACopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f.txt", Base{}, file("one")))
+	w.commit(nodeA, put("f.txt", command.Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, put("f.txt", b, file("two")))
 	w.commit(nodeB, put("f.txt", b, file("three")))
 	b = w.head()
 	p := id.Path("f (conflict b r3).txt")
 	w.commit(nodeA, put(p, b, file("x")))
-	w.commit(nodeC, put(p, b, file("y")), put("f (conflict c r5).txt", Base{}, file("z")))
+	w.commit(nodeC, put(p, b, file("y")), put("f (conflict c r5).txt", command.Base{}, file("z")))
 	w.wantTree("f (conflict b r3).txt: x", "f (conflict c r5) 2.txt: y", "f (conflict c r5).txt: z", "f.txt: two")
 }
 
@@ -60,7 +61,7 @@ const copyName = "f (conflict b r3)"
 func conflicted(t *testing.T, mode string) *world {
 	w := newWorld(t)
 	w.setConflicts(mode)
-	w.commit(nodeA, put("d/f", Base{}, file("one")))
+	w.commit(nodeA, put("d/f", command.Base{}, file("one")))
 	w.commit(nodeA, put("d/f", w.at(1), file("two")))
 	w.commit(nodeB, put("d/f", w.at(1), file("three")))
 	return w
@@ -79,7 +80,7 @@ func (w *world) describeConflict() string {
 
 func TestFileOperationsOnConflicts(t *testing.T) {
 	t.Parallel()
-	b := Base{Revision: 3}
+	b := command.Base{Revision: 3}
 	for name, c := range map[string]struct {
 		mode string
 		ops  []op
@@ -108,16 +109,16 @@ func TestQueuedEditsMakeOneConflict(t *testing.T) {
 	for _, mode := range []string{"copy", "history"} {
 		w := newWorld(t)
 		w.setConflicts(mode)
-		w.commit(nodeA, put("f", Base{}, file("one")))
+		w.commit(nodeA, put("f", command.Base{}, file("one")))
 		c := w.changes(put("f", w.head(), file("c0")))[0]
 		w.commit(nodeA, put("f", w.head(), file("two")))
 		for i := range byte(4) {
-			w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []entry.Change{c}}))
-			w.pruneChecked(RevisionRange{1, 99})
+			w.must(w.do(nodeB, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: []entry.Change{c}}))
+			w.pruneChecked(command.RevisionRange{First: 1, Last: 99})
 			c.Base, c.Version, c.Old, c.New = c.Version, entry.VersionID{i + 1}, c.New, file(fmt.Sprint("c", i+1)).At(c.New.Location)
 		}
 		w.equal(mode, w.describeConflict(), "open f: one two c3")
-		w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: KeepLoser, Seen: w.head()}))
+		w.must(w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: command.KeepLoser, Seen: w.head()}))
 		w.wantTree("f: c3")
 		w.equal("open conflicts", w.openSides(), "")
 	}
@@ -125,25 +126,25 @@ func TestQueuedEditsMakeOneConflict(t *testing.T) {
 
 func TestResolveHiddenCopyInDeletedDirectory(t *testing.T) {
 	t.Parallel()
-	for keep, want := range map[Keep]string{KeepWinner: "", KeepLoser: "d: /\nd/f: three", KeepBoth: "d: /\nd/" + copyName + ": three"} {
+	for keep, want := range map[command.Keep]string{command.KeepWinner: "", command.KeepLoser: "d: /\nd/f: three", command.KeepBoth: "d: /\nd/" + copyName + ": three"} {
 		w := conflicted(t, "history")
 		w.commit(nodeA, del("d", w.head()))
-		w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head()}))
+		w.must(w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head()}))
 		w.equal(keep.String(), w.tree(), want)
 	}
 }
 
 func TestResolveFileAgainstDirectory(t *testing.T) {
 	t.Parallel()
-	for keep, want := range map[Keep]string{KeepWinner: "f: one", KeepLoser: "f: /\nf/a: y", KeepWith: "f: -> z"} {
+	for keep, want := range map[command.Keep]string{command.KeepWinner: "f: one", command.KeepLoser: "f: /\nf/a: y", command.KeepWith: "f: -> z"} {
 		w := newWorld(t)
-		w.commit(nodeA, put("f", Base{}, file("one")))
-		w.commit(nodeB, put("f", Base{}, dir()), put("f/a", Base{}, file("x")))
+		w.commit(nodeA, put("f", command.Base{}, file("one")))
+		w.commit(nodeB, put("f", command.Base{}, dir()), put("f/a", command.Base{}, file("x")))
 		w.wantConflicts("kind open f f (conflict b r2)")
 		w.commit(nodeB, put("f (conflict b r2)/a", w.head(), file("y")))
-		stale := w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: KeepWinner, Seen: w.at(2)})
+		stale := w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: command.KeepWinner, Seen: w.at(2)})
 		w.equal("deleting an edit that the user has not seen", stale.Kind, Refused)
-		w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head(), Entry: link("z")}))
+		w.must(w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head(), Entry: link("z")}))
 		w.equal(keep.String(), w.tree(), want)
 	}
 }
@@ -151,7 +152,7 @@ func TestResolveFileAgainstDirectory(t *testing.T) {
 func TestAutomaticConflicts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("d", Base{}, dir()), put("f", Base{}, file("one")), put("g", Base{}, file("one")))
+	w.commit(nodeA, put("d", command.Base{}, dir()), put("f", command.Base{}, file("one")), put("g", command.Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, put("d/new", b, file("x")), del("f", b), mv("g", "h", b))
 	w.commit(nodeB, del("d", b), put("f", b, file("two")), mv("g", "i", b))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // dump returns all rows of db in hex, one per line.
@@ -54,31 +55,31 @@ func TestReplayProperty(t *testing.T) {
 func (w *world) administer(r *rapid.T, node id.Node) {
 	n := byte(rapid.IntRange(1, 3).Draw(r, "n"))
 	other := id.Folder{0xf1, n}
-	var c Command
+	var c command.Command
 	switch rapid.IntRange(0, 9).Draw(r, "command") {
 	case 0:
-		c = FolderCmd{Op: FolderCreate, ID: other, Name: fmt.Sprint("other", n)}
+		c = command.FolderCmd{Op: command.FolderCreate, ID: other, Name: fmt.Sprint("other", n)}
 	case 1:
-		c = FolderCmd{Op: FolderRemove, ID: other}
+		c = command.FolderCmd{Op: command.FolderRemove, ID: other}
 	case 2:
-		c = FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(r, "option", "", "history")}}
+		c = command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(r, "option", "", "history")}}
 	case 3:
-		c = InviteCmd{Op: InviteAdd, Hash: id.Digest{n, 1}, Expires: w.now.Add(time.Hour)}
+		c = command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{n, 1}, Expires: w.now.Add(time.Hour)}
 	case 4:
-		c = InviteCmd{Op: InviteRevoke, Hash: id.Digest{n, 1}}
+		c = command.InviteCmd{Op: command.InviteRevoke, Hash: id.Digest{n, 1}}
 	case 5:
-		c = NodeCmd{Op: NodeAdmit, Invite: id.Digest{n, 1}, Record: NodeRecord{ID: id.Node{0xd, n}, Name: "d"}}
+		c = command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{n, 1}, Record: command.NodeRecord{ID: id.Node{0xd, n}, Name: "d"}}
 	case 6:
-		c = NodeCmd{Op: oneOf(r, "op", NodeUpdate, NodeRemove), Record: NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
+		c = command.NodeCmd{Op: oneOf(r, "op", command.NodeUpdate, command.NodeRemove), Record: command.NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
 	case 7:
-		c = NodeCmd{Op: NodeReplace, Old: id.Node{0xd, n}, Record: NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
+		c = command.NodeCmd{Op: command.NodeReplace, Old: id.Node{0xd, n}, Record: command.NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
 	case 8:
 		w.start(node, w.session[node][0]+1) // simulate a daemon restart
 		return
 	case 9:
-		c = oneOf[Command](r, "in the folder", TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
-			TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Remove: true},
-			PruneCmd{Folder: w.folder, Drop: someRanges(r, w.head().Revision)})
+		c = oneOf[command.Command](r, "in the folder", command.TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
+			command.TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Remove: true},
+			command.PruneCmd{Folder: w.folder, Drop: someRanges(r, w.head().Revision)})
 	}
 	w.do(node, c)
 }
@@ -174,10 +175,10 @@ func TestTwoFoldersInOneBatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	other := id.Folder{0xf1}
-	w.must(w.do(nodeB, FolderCmd{Op: FolderCreate, ID: other, Name: "other"}))
+	w.must(w.do(nodeB, command.FolderCmd{Op: command.FolderCreate, ID: other, Name: "other"}))
 	for i := range 10 {
 		for _, f := range []id.Folder{w.folder, other} {
-			w.must(w.do(nodeB, CommitCmd{Folder: f, Origin: OriginEdit, Changes: fresh(put(id.Path(fmt.Sprint("f", i)), Base{}, file(fmt.Sprint(i))))}))
+			w.must(w.do(nodeB, command.CommitCmd{Folder: f, Origin: command.OriginEdit, Changes: fresh(put(id.Path(fmt.Sprint("f", i)), command.Base{}, file(fmt.Sprint(i))))}))
 		}
 	}
 	db := memDB(t)
@@ -213,9 +214,9 @@ func TestFailedReadStopsTheMachine(t *testing.T) {
 	var puts, dels []op
 	for i := range 2000 {
 		p := id.Path(fmt.Sprintf("f%06d", i))
-		puts = append(puts, put(p, Base{}, file(fmt.Sprint("c", i%200))))
+		puts = append(puts, put(p, command.Base{}, file(fmt.Sprint("c", i%200))))
 		if i%10 == 0 {
-			dels = append(dels, del(p, Base{}))
+			dels = append(dels, del(p, command.Base{}))
 		}
 	}
 	w.commit(nodeA, puts...)
@@ -240,7 +241,7 @@ func TestFailedReadStopsTheMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.commit(nodeB, dels...)
-	w.must(w.do(nodeB, RollbackCmd{Folder: w.folder, Target: b.Revision, TargetHash: b.Hash}))
+	w.must(w.do(nodeB, command.RollbackCmd{Folder: w.folder, Target: b.Revision, TargetHash: b.Hash}))
 	want := dump(t, w.db)
 	for n := int64(1); ; n++ {
 		dir := fmt.Sprint("copy-", n)

@@ -2,7 +2,7 @@
 // folders, and the version history and conflicts of each folder. File contents are stored elsewhere
 // and referenced by hash.
 //
-// A node encodes a [Command] with [EncodeCommand]. The leader turns it into Raft log entries with
+// A node encodes a command with [command.Encode]. The leader turns it into Raft log entries with
 // [LogEntries]. Every node applies those to its [Machine] and reads the result through a [View].
 //
 // # Invariants
@@ -18,7 +18,7 @@
 // Each node has one lane, or ordered stream of proposals, per folder, and one for cluster commands.
 // Proposals in a lane have consecutive sequence numbers. The [Outcome] of each is stored until the
 // author acknowledges it, so a retry returns the stored outcome and has no further effect. A daemon
-// starts a new [Session] on every run, which fences off the proposals of earlier runs.
+// starts a new [command.Session] on every run, which fences off the proposals of earlier runs.
 //
 // # Storage
 //
@@ -34,19 +34,19 @@
 //
 // # Conflicts
 //
-// Package rules decides what a [CommitCmd] does. Each conflict that it finds gets a [Conflict] record.
-// An open conflict is closed by a [ResolveCmd], or when a user deletes or renames the conflict copy.
+// Package rules decides what a [command.CommitCmd] does. Each conflict that it finds gets a [Conflict] record.
+// An open conflict is closed by a [command.ResolveCmd], or when a user deletes or renames the conflict copy.
 // A rollback or an undo that puts the copy back reopens it.
 // Rollbacks and resolutions apply to the head and are refused if their preconditions no longer hold.
 //
 // # Shares
 //
 // A [Share] gives a guest, whose key is never a member's, one folder from one revision on. A member
-// proposes the guest's saves as a [GuestCommitCmd], for which the rules see only what the guest can.
+// proposes the guest's saves as a [command.GuestCommitCmd], for which the rules see only what the guest can.
 //
 // # Compatibility
 //
-// An unknown format version or field stops the node with [ErrNewer]. New commands, fields and format
+// An unknown format version or field stops the node with [wire.ErrNewer]. New commands, fields and format
 // limits need a new [RulesVersion], as does any change to the result of applying an existing log.
 // Members with different rules refuse to connect, so they must be upgraded together. See docs/design/formats.md.
 package meta

@@ -5,10 +5,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
-
-// MaxMessage is the maximum length of a commit message in bytes.
-const MaxMessage = 16 << 10
 
 // maxReason is the maximum length of a refusal reason in characters. Reasons may quote
 // untrusted input.
@@ -19,34 +18,30 @@ func refused(format string, a ...any) Outcome {
 }
 
 // execute runs the command of a fully assembled proposal.
-func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
+func (t *txn) execute(e logEntry, c command.Command, lane *rowLane) (Outcome, error) {
 	if forOwner, err := t.isForOwner(c); err != nil || forOwner {
 		return refused(ReasonMirror), err
 	}
 	cluster := e.env.Lane.IsZero()
 	switch c := c.(type) {
-	case CommitCmd:
+	case command.CommitCmd:
 		if err := t.trimOutcomes(e.env, lane, c.Acked); err != nil {
 			return Outcome{}, err
 		}
 		result, err := t.commitCmd(e, c)
 		return result.Outcome, err
-	case RollbackCmd:
-		return t.runCommit(e, Commit{Folder: c.Folder, Origin: OriginRollback, Message: c.Message, Target: c.Target}, c.apply)
-	case ResolveCmd:
-		origin := OriginResolve
-		if c.Keep == KeepMerged {
-			origin = OriginMerge
-		}
-		return t.runCommit(e, Commit{Folder: c.Folder, Origin: origin, Message: c.Message}, c.apply)
-	case TagCmd:
+	case command.RollbackCmd:
+		return t.rollbackCmd(e, c)
+	case command.ResolveCmd:
+		return t.resolveCmd(e, c)
+	case command.TagCmd:
 		if c.Folder != e.env.Lane {
 			return refused("a tag command must be proposed in its folder's lane"), nil
 		}
 		return t.tag(e, c)
-	case PruneCmd:
+	case command.PruneCmd:
 		return t.prune(e, c)
-	case ClusterCmd, Session, RecoverCmd:
+	case command.ClusterCmd, command.Session, command.RecoverCmd:
 		return refused("this command must not have a sequence number"), nil
 	}
 	if !cluster {
@@ -56,21 +51,21 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 		return Outcome{}, err
 	}
 	switch c := c.(type) {
-	case FolderCmd:
+	case command.FolderCmd:
 		return t.folderCmd(e, c)
-	case ShareCmd:
+	case command.ShareCmd:
 		return t.shareCmd(e, c)
-	case GuestCommitCmd:
+	case command.GuestCommitCmd:
 		return t.guestCommit(e, c)
-	case MirrorCmd:
+	case command.MirrorCmd:
 		return t.mirrorCmd(e, c)
-	case PurgeCmd:
+	case command.PurgeCmd:
 		return t.purge(e, c)
-	case NodeCmd:
+	case command.NodeCmd:
 		return t.nodeCmd(e, c)
-	case KeeperCmd:
+	case command.KeeperCmd:
 		return t.keeperCmd(e, c)
-	case InviteCmd:
+	case command.InviteCmd:
 		return t.inviteCmd(e, c)
 	}
 	return Outcome{}, fmt.Errorf("unhandled command %T", c)
@@ -89,7 +84,7 @@ func (t *txn) trimOutcomes(env Envelope, lane *rowLane, acked id.Sequence) error
 }
 
 // tag sets or removes a tag.
-func (t *txn) tag(e logEntry, c TagCmd) (Outcome, error) {
+func (t *txn) tag(e logEntry, c command.TagCmd) (Outcome, error) {
 	if err := id.CheckName(c.Name); err != nil {
 		return refused("tag: %v", err), nil
 	}
@@ -119,11 +114,11 @@ func (t *txn) tag(e logEntry, c TagCmd) (Outcome, error) {
 	if _, pruned, err := (reader{t}).pruned(c.Folder); err != nil {
 		return Outcome{}, err
 	} else if run, ok := pruned.find(c.Revision); ok {
-		return refused("%s", run.refusal(c.Revision)), nil
+		return refused("%s", prunedRefusal(run, c.Revision)), nil
 	}
-	t.set(key, packRow(&rowTag{Revision: uint64(c.Revision), Time: e.time, Node: putFixed(e.env.Node)}))
+	t.set(key, packRow(&rowTag{Revision: uint64(c.Revision), Time: e.time, Node: wire.PutFixed(e.env.Node)}))
 	return Outcome{Kind: Accepted}, nil
 }
 
 // timestamp returns the time that the leader assigned to the entry.
-func (e logEntry) timestamp() time.Time { return fromNanos(e.time) }
+func (e logEntry) timestamp() time.Time { return wire.FromNanos(e.time) }

@@ -6,6 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // This file has what a member reads to feed a guest, apart from versions.
@@ -16,7 +17,7 @@ func (v *View) ConflictsDigest(f id.Folder) (id.Digest, error) {
 	if err != nil {
 		return id.Digest{}, err
 	}
-	return getFixed[id.Digest](s.Records)
+	return wire.GetFixed[id.Digest](s.Records)
 }
 
 // OpenConflictRecords returns the folder's open conflicts, oldest first. It does not set their paths.

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
+func (t *txn) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error) {
 	if reason := checkOptions(c.Options); reason != "" {
 		return refused("%s", reason), nil
 	}
-	if c.Op != FolderCreate && c.Options[OptionMirror] != "" {
+	if c.Op != command.FolderCreate && c.Options[OptionMirror] != "" {
 		return refused("an existing folder cannot become a mirror"), nil
 	}
 	old, ok, err := reader{t}.folder(c.ID)
@@ -21,8 +23,8 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 		return Outcome{}, err
 	}
 	switch c.Op {
-	case FolderCreate:
-	case FolderRestore, FolderDestroy:
+	case command.FolderCreate:
+	case command.FolderRestore, command.FolderDestroy:
 		if !old.Restorable {
 			return refused("the folder is not removed, or has been destroyed"), nil
 		}
@@ -33,23 +35,23 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 	}
 	n := old
 	switch c.Op {
-	case FolderCreate:
+	case command.FolderCreate:
 		if ok || c.ID.IsZero() {
 			return refused("folder ID is missing or already in use"), nil
 		}
 		n = Folder{ID: c.ID, Name: c.Name, Created: e.timestamp(), CreatedBy: e.env.Node}
-	case FolderRemove:
+	case command.FolderRemove:
 		n.Removed = true
 		n.Restorable = true
 		n.RemovedAt = e.timestamp()
 		n.RemovedBy = e.env.Node
-	case FolderRestore:
+	case command.FolderRestore:
 		n.Removed = false
 		n.Restorable = false
 		n.RemovedAt = time.Time{}
 		n.RemovedBy = id.Node{}
 		n.Name = cmp.Or(c.Name, n.Name)
-	case FolderDestroy:
+	case command.FolderDestroy:
 		if !c.RemovedAt.Equal(old.RemovedAt) {
 			return refused("the folder has been restored and removed again"), nil
 		}
@@ -61,7 +63,7 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 		// The options would count against maxFoldersWeight forever.
 		old.Options = nil
 		c.Options = nil
-	case FolderSet:
+	case command.FolderSet:
 		if c.Name != "" {
 			n.Name = c.Name
 		}
@@ -83,14 +85,14 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 			return Outcome{}, err
 		}
 	}
-	if c.Op == FolderRemove {
+	if c.Op == command.FolderRemove {
 		if err := t.revokeSharesOf(n.ID); err != nil {
 			return Outcome{}, err
 		}
 	}
 	t.set(folderKey(keyFolder, n.ID), packRow(n.row()))
 	out := acceptedOutcome
-	out.Detail = putFixed(n.ID)
+	out.Detail = wire.PutFixed(n.ID)
 	return out, nil
 }
 

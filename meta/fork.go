@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // Fork is the state at one applied index, plus queued commits that have been replayed on it by the
@@ -125,7 +126,7 @@ func (f *Fork) replay(q QueuedCommit) (commitResult, error) {
 	defer func() { t.batch.Discard() }()
 	e := logEntry{
 		env:  Envelope{Node: f.self, Lane: folder, Sequence: q.Sequence},
-		time: max(nanos(f.head.Time), nanos(q.Saved())),
+		time: max(wire.Nanos(f.head.Time), wire.Nanos(q.Saved())),
 	}
 	result, err := t.commitCmd(e, q.CommitCmd)
 	if err != nil {

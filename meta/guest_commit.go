@@ -1,14 +1,15 @@
 package meta
 
 import (
-	"errors"
 	"math"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 const (
@@ -19,31 +20,6 @@ const (
 	// leastChangeOverhead is the part that the state machine insists on. Existing logs have saves that paid no more.
 	leastChangeOverhead = 1024
 )
-
-// GuestCommitCmd commits a guest's save. A member proposes it in its own cluster lane. The revision's
-// author is the guest, its carrier is the member, and its Sequence is 0. A repeat through any member is
-// Unchanged, even after the share has ended.
-//
-// The state machine trusts the proposer in two things only: Charge, and that the guest has uploaded or
-// can see the content of each New that is not the SameContent as its Old. Such content must be complete
-// and stored. Everything else in Changes may be hostile.
-type GuestCommitCmd struct {
-	Share ShareID
-	Guest id.Node
-	Save  [16]byte
-	// Changes is as in a CommitCmd. Modes, owners, extended attributes, Saved, HideCopy and the manifests
-	// of old and of unchanged content are ignored. An entry keeps its attributes, but a file that gets
-	// other content stops being executable.
-	Changes []entry.Change
-	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change. It is
-	// raised if the folder's files grow by more, as they do through a conflict copy.
-	Charge int64
-	// CheckNames also refuses sidecars of databases and, unless the share allows them, hooks. Every proposer
-	// sets it. It is false only in entries from before those rules, which must keep their effect.
-	CheckNames bool
-}
-
-func (GuestCommitCmd) kind() commandKind { return kindGuestCommit }
 
 // Values of Outcome.Reason for a GuestCommitCmd, besides ReasonShareEnded. Any other reason means that
 // the save is malformed, and must not be passed to the guest.
@@ -69,36 +45,10 @@ const (
 	// maxGuestLookback is the number of versions to read. It is divided among the changes. A VersionFinder has as many.
 	maxGuestLookback = 1 << 18
 	// maxGuestSteps is far above the need of an honest save: one for each change and each of their ancestors.
-	maxGuestSteps = 16 * MaxChanges
+	maxGuestSteps = 16 * command.MaxChanges
 )
 
-type wireGuestCommit struct {
-	Share      []byte `codec:"s"`
-	Guest      []byte `codec:"g"`
-	Save       []byte `codec:"i,omitempty"`
-	Changes    []byte `codec:"c"` // see history.AppendChange
-	Charge     int64  `codec:"q,omitempty"`
-	CheckNames bool   `codec:"n,omitempty"`
-}
-
-func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
-	return &wireGuestCommit{
-		Share: putFixed(c.Share), Guest: putFixed(c.Guest), Save: putFixed(c.Save),
-		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames,
-	}
-}
-
-func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
-	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames}
-	var errs [4]error
-	c.Share, errs[0] = getFixed[ShareID](w.Share)
-	c.Guest, errs[1] = getFixed[id.Node](w.Guest)
-	c.Save, errs[2] = getFixed[[16]byte](w.Save)
-	c.Changes, errs[3] = decodeChanges(w.Changes)
-	return c, errors.Join(errs[:]...)
-}
-
-func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
+func (t *txn) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, error) {
 	s, ok, err := reader{t}.share(cmd.Share)
 	if err != nil {
 		return Outcome{}, err
@@ -106,7 +56,7 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 	if !ok || s.Guest != cmd.Guest {
 		return refused(ReasonShareEnded), nil
 	}
-	header := Commit{Folder: s.Folder, Origin: OriginEdit, Carrier: e.env.Node, ID: s.ID.scope(saveDomain, cmd.Save)}
+	header := Commit{Folder: s.Folder, Origin: command.OriginEdit, Carrier: e.env.Node, ID: scopeToShare(s.ID, saveDomain, cmd.Save)}
 	_, known, err := t.Get(commitIDKey(s.Folder, header.ID))
 	overhead := int64(max(len(cmd.Changes), 1)) * leastChangeOverhead
 	charge := max(cmd.Charge, overhead)
@@ -134,7 +84,7 @@ func (t *txn) guestCommit(e logEntry, cmd GuestCommitCmd) (Outcome, error) {
 		return save.apply(cmd.Changes)
 	})
 	if err != nil || out.Kind == Refused {
-		out.Detail = bytesOrNil(save.forbidden)
+		out.Detail = wire.BytesOrNil(save.forbidden)
 		return out, err
 	}
 	charge = max(charge, save.least)
@@ -206,7 +156,7 @@ func (g *guestSave) apply(proposed []entry.Change) error {
 		return refusalError(ReasonOverQuota)
 	}
 	for i, alias := range result.Aliases {
-		result.Aliases[i].Version = g.tree.share.ID.scope(aliasDomain, alias.Version)
+		result.Aliases[i].Version = scopeToShare(g.tree.share.ID, aliasDomain, alias.Version)
 	}
 	c.conflicts.reported = result.Conflicts
 	c.conflicts.changes = g.based
@@ -219,7 +169,7 @@ func (g *guestSave) chargeGrowth(versions []entry.Version) {
 	deleted := make(map[entry.Content]int)
 	for _, v := range versions {
 		old := g.c.base.Head(v.ID)
-		if g.tree.share.Kind == ShareLogin && old.IsLive() && !v.IsLive() {
+		if g.tree.share.Kind == command.ShareLogin && old.IsLive() && !v.IsLive() {
 			deleted[old.Content]++
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -15,11 +16,11 @@ func TestGuestCannotPlantSidecars(t *testing.T) {
 	w := newWorld(t)
 	var ops []op
 	for _, p := range []id.Path{"f", "d/f", "books.db", "History", "old/x.db-wal", "travel-journal"} {
-		ops = append(ops, put(p, Base{}, file("one")))
+		ops = append(ops, put(p, command.Base{}, file("one")))
 	}
 	w.commit(nodeA, ops...)
 	s, b := w.addGuest(nodeA, "bob"), w.head()
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetAllowHooks, AllowHooks: true}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetAllowHooks, AllowHooks: true}))
 	for _, p := range []id.Path{
 		"books.db-wal", "books.db-shm", "books.db-journal", "books.db-mj0A1B2C93D", "later.db-wal", "Cookies-journal",
 		"books.db-WAL", "books.db-wal. ", "books.db-\u017fhm", "books.db-w\u200cal", "books.db-wal::$DATA", `d\x-wal`,
@@ -47,7 +48,7 @@ func TestGuestCannotPlantSidecars(t *testing.T) {
 func TestGuestNeedsPermissionForHooks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("d/tasks.json", Base{}, file("one")), put("p/.envrc", Base{}, file("one")))
+	w.commit(nodeA, put("d/tasks.json", command.Base{}, file("one")), put("p/.envrc", command.Base{}, file("one")))
 	s, b := w.addGuest(nodeA, "bob"), w.head()
 	hooks := []id.Path{
 		".husky/pre-commit", ".envrc", "d/.vscode/tasks.json", ".VSCode./tasks.json", "VSCODE~1/tasks.json",
@@ -68,12 +69,12 @@ func TestGuestNeedsPermissionForHooks(t *testing.T) {
 		w.equal("save "+string(p), w.reason(w.save(s, put(p, w.head(), file("x")))), "not refused")
 	}
 
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetAllowHooks, AllowHooks: true}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetAllowHooks, AllowHooks: true}))
 	for _, p := range hooks {
 		w.equal("allowed "+string(p), w.reason(w.save(s, put(p, w.head(), file("x")))), "not refused")
 	}
 	w.equal("Git hook", w.reason(w.save(s, put(".git/hooks/x", w.head(), file("x")))), ReasonForbidden)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetAllowHooks}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetAllowHooks}))
 	w.equal("taken back", w.reason(w.save(s, put(".envrc", w.head(), file("y")))), ReasonForbidden)
 }
 
@@ -99,7 +100,7 @@ func TestOldGuestSavesKeepTheirEffect(t *testing.T) {
 func TestDatabaseCannotReturnToASidecarDirectory(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("away", Base{}, file("one")), put("History-journal", Base{}, dir()))
+	w.commit(nodeA, put("away", command.Base{}, file("one")), put("History-journal", command.Base{}, dir()))
 	s, b := w.addGuest(nodeA, "bob"), w.head()
 	w.equal("later", w.reason(w.save(s, mv("away", "History", b))), ReasonForbidden)
 	w.equal("at once", w.reason(w.save(s, mv("away", "Cookies", b), put("Cookies-wal", b, dir()))), ReasonForbidden)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -28,9 +29,9 @@ func (w *world) guestChanges(ops ...op) []entry.Change {
 	return changes
 }
 
-func (w *world) saveCmd(s Share, changes []entry.Change) GuestCommitCmd {
+func (w *world) saveCmd(s Share, changes []entry.Change) command.GuestCommitCmd {
 	save := id.Sum(fmt.Append(nil, w.index))
-	return GuestCommitCmd{Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true}
+	return command.GuestCommitCmd{Share: s.ID, Guest: s.Guest, Save: [16]byte(save[:]), Changes: changes, CheckNames: true}
 }
 
 func (w *world) saveChanges(s Share, changes ...entry.Change) Outcome {
@@ -66,12 +67,12 @@ func TestGuestSaveIsAppliedOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	s := w.addGuest(nodeA, "bob")
-	cmd := w.saveCmd(s, w.guestChanges(put("d/f", Base{}, file("one"))))
+	cmd := w.saveCmd(s, w.guestChanges(put("d/f", command.Base{}, file("one"))))
 	cmd.Charge = 5000
 	w.equal("revision", w.do(nodeB, cmd).Revision, id.Revision(1))
 	w.wantTree("d: /", "d/f: one")
 	w.commit(nodeA, del("d", w.head()))
-	w.must(w.do(nodeA, ShareCmd{Op: ShareRevoke, ID: s.ID}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: s.ID}))
 	w.equal("repeat", w.do(nodeC, cmd).Kind, Unchanged)
 	w.wantTree()
 	w.equal("usage", w.share(s.ID).Used, int64(5000))
@@ -84,7 +85,7 @@ func TestGuestSaveIsAppliedOnce(t *testing.T) {
 	late, err := v.LateRevisions(w.folder, 0)
 	w.ok(err)
 	w.equal("saves by removed authors", len(late), 0)
-	for share, want := range map[Share]bool{s: true, {ID: ShareID{1}, Folder: w.folder}: false} {
+	for share, want := range map[Share]bool{s: true, {ID: command.ShareID{1}, Folder: w.folder}: false} {
 		known, err := v.HasGuestSave(share, cmd.Save)
 		w.ok(err)
 		w.equal("known", known, want)
@@ -96,20 +97,20 @@ func TestGuestRights(t *testing.T) {
 	w := newWorld(t)
 	s := w.addGuest(nodeA, "bob")
 	try := func(charge int64) string {
-		cmd := w.saveCmd(s, w.guestChanges(put(id.Path(fmt.Sprint(w.index)), Base{}, file("x"))))
+		cmd := w.saveCmd(s, w.guestChanges(put(id.Path(fmt.Sprint(w.index)), command.Base{}, file("x"))))
 		cmd.Charge = charge
 		return w.reason(w.do(nodeB, cmd))
 	}
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetWrite}))
 	w.equal("reader", try(0), ReasonReadOnly)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetWrite | SetQuota, Write: true, Quota: leastChangeOverhead + 1}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetWrite | command.SetQuota, Write: true, Quota: leastChangeOverhead + 1}))
 	w.equal("huge", try(math.MaxInt64), ReasonOverQuota)
 	w.equal("negative", try(-1), "not refused")
 	w.equal("full", try(0), ReasonOverQuota)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetQuota | SetExpires, Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetQuota | command.SetExpires, Expires: w.now.Add(time.Hour)}))
 	w.equal("unlimited", try(math.MaxInt64), "not refused")
 	w.equal("usage", w.share(s.ID).Used, int64(math.MaxInt64))
-	w.equal("another key", w.reason(w.save(Share{ID: s.ID, Guest: nodeC}, put("g", Base{}, file("x")))), ReasonShareEnded)
+	w.equal("another key", w.reason(w.save(Share{ID: s.ID, Guest: nodeC}, put("g", command.Base{}, file("x")))), ReasonShareEnded)
 	w.now = w.now.Add(time.Hour)
 	w.equal("expired", try(0), ReasonShareEnded)
 }
@@ -120,7 +121,7 @@ func TestGuestKeepsAttributes(t *testing.T) {
 	private := file("one")
 	private.Manifest = id.Digest{1}
 	private.Attributes = entry.Attributes{Mode: 0o600, User: "u", Group: "g", Xattrs: "x"}
-	w.commit(nodeA, put("edited", Base{}, private), put("moved", Base{}, private), put("deleted", Base{}, private))
+	w.commit(nodeA, put("edited", command.Base{}, private), put("moved", command.Base{}, private), put("deleted", command.Base{}, private))
 	s, base := w.addGuest(nodeA, "bob"), w.head()
 	w.must(w.save(s, put("edited", base, file("two")), mv("moved", "there", base), del("deleted", base)))
 	w.wantTree("edited: two 600", "there: one 600")
@@ -128,7 +129,7 @@ func TestGuestKeepsAttributes(t *testing.T) {
 	w.equal("moved", w.current("there").WithoutLocation(), private)
 	w.equal("edited", w.current("edited").Diff(private.Attributes), entry.ModTime)
 
-	hostile := w.changes(put("new", Base{}, file("x")))
+	hostile := w.changes(put("new", command.Base{}, file("x")))
 	hostile[0].New.Attributes = entry.Attributes{Mode: 0o4777, User: "root", Xattrs: "x"}
 	w.must(w.saveChanges(s, hostile...))
 	w.equal("new", w.current("new").Attributes, entry.Attributes{Mode: 0o644})
@@ -137,7 +138,7 @@ func TestGuestKeepsAttributes(t *testing.T) {
 func TestGuestContentIsNeverExecutable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("a", Base{}, file("one")), chmod("b", Base{}, file("one"), 0o4755), chmod("c", Base{}, file("one"), 0o755))
+	w.commit(nodeA, put("a", command.Base{}, file("one")), chmod("b", command.Base{}, file("one"), 0o4755), chmod("c", command.Base{}, file("one"), 0o755))
 	s, base := w.addGuest(nodeA, "bob"), w.head()
 	w.commit(nodeA, chmod("a", base, file("one"), 0o755), chmod("c", base, file("two"), 0o755))
 	w.must(w.save(s, put("a", base, file("x")), put("b", base, file("y")), put("c", base, file("z"))))
@@ -149,9 +150,9 @@ func TestGuestContentIsNeverExecutable(t *testing.T) {
 func TestGuestCannotChangeAnEntryTwice(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, chmod("run", Base{}, file("one"), 0o755))
+	w.commit(nodeA, chmod("run", command.Base{}, file("one"), 0o755))
 	s, run := w.addGuest(nodeA, "bob"), w.current("run")
-	twin := w.guestChanges(put("run", Base{}, file("one")))[0]
+	twin := w.guestChanges(put("run", command.Base{}, file("one")))[0]
 	w.must(w.saveChanges(s, twin))
 	script := file("script").At(run.Location)
 	edit := entry.Change{ID: twin.ID, Version: entry.VersionID{1}, Base: twin.Version, Old: twin.New, New: script}
@@ -187,7 +188,7 @@ func TestVersionFinderHasOneBudget(t *testing.T) {
 func TestGuestEditsFollowItsConflictCopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	s, base := w.addGuest(nodeA, "bob"), w.head()
 	w.commit(nodeA, put("f", base, file("theirs")))
 	first := w.guestChanges(put("f", base, file("v1")))[0]
@@ -201,11 +202,11 @@ func TestGuestEditsFollowItsConflictCopy(t *testing.T) {
 func TestGuestCannotDivertEdits(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")), put("g", Base{}, file("one")), put("h", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")), put("g", command.Base{}, file("one")), put("h", command.Base{}, file("one")))
 	s, base := w.addGuest(nodeA, "bob"), w.head()
 
 	// This gets an alias, under the name of the version that the member's next edit is based on.
-	collision := w.guestChanges(put("g", Base{}, dir()))[0]
+	collision := w.guestChanges(put("g", command.Base{}, dir()))[0]
 	collision.Version = w.current("f").Version.Version
 	w.must(w.saveChanges(s, collision))
 	w.commit(nodeA, put("f", base, file("two")))
@@ -223,7 +224,7 @@ func TestGuestCannotReachThePast(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.setConflicts(conflictsHistory)
-	w.commit(nodeA, put("f", Base{}, file("v1")), put("secret/gone", Base{}, file("x")), put("h", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("v1")), put("secret/gone", command.Base{}, file("x")), put("h", command.Base{}, file("one")))
 	past := w.head()
 	w.commit(nodeA, put("f", past, file("v2")), del("secret", past), put("h", past, file("two")))
 	w.commit(nodeC, put("h", past, file("three")))
@@ -242,7 +243,7 @@ func TestGuestCannotReachThePast(t *testing.T) {
 	conflict, _, err := v.Conflict(w.folder, 1)
 	w.ok(err)
 	hidden := v.Entries(w.folder).Head(conflict.CopyID)
-	w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: KeepWinner, Seen: w.head()}))
+	w.must(w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: command.KeepWinner, Seen: w.head()}))
 	probe := entry.Change{ID: hidden.ID, Version: entry.VersionID{1}, Old: file("y").At(hidden.Location), New: hidden.Entry}
 	w.equal("probe a hidden copy", w.reason(w.saveChanges(s, probe)), ReasonNotVisible)
 
@@ -260,12 +261,12 @@ func TestGuestCannotReachThePast(t *testing.T) {
 func TestGuestCannotClaimContent(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")), put("purged", Base{}, file("two")), put("twin", Base{}, file("three")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")), put("purged", command.Base{}, file("two")), put("twin", command.Base{}, file("three")))
 	s, base := w.addGuest(nodeA, "bob"), w.head()
 	w.commit(nodeA, put("f", base, file("v2")), del("purged", base))
 	w.commit(nodeA, del("f", w.head()))
-	w.must(w.do(nodeA, PurgeCmd{Folder: w.folder, Path: "purged", Versions: []Position{{Revision: 1, ID: w.stored("purged", 1).ID}}}))
-	redirected := w.guestChanges(put("twin", Base{}, file("three")))[0]
+	w.must(w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: "purged", Versions: []Position{{Revision: 1, ID: w.stored("purged", 1).ID}}}))
+	redirected := w.guestChanges(put("twin", command.Base{}, file("three")))[0]
 	w.must(w.saveChanges(s, redirected))
 	w.equal("a redirected version", w.sees(s, history.Record{Version: entry.Version{ID: redirected.ID, Version: redirected.Version}}), true)
 
@@ -282,12 +283,12 @@ func TestGuestCannotClaimContent(t *testing.T) {
 func TestVisibilityAfterTheFirstRevisionIsPruned(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("v1")), put("g", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("v1")), put("g", command.Base{}, file("one")))
 	w.commit(nodeA, put("f", w.head(), file("v2")))
 	s := w.addGuest(nodeA, "bob")
 	w.commit(nodeA, put("f", w.head(), file("v3")))
 	offline := w.guestChanges(put("f", w.at(2), file("mine")))
-	w.must(w.do(nodeA, PruneCmd{Folder: w.folder, Drop: []RevisionRange{{2, 2}}}))
+	w.must(w.do(nodeA, command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 2, Last: 2}}}))
 	w.equal("the version before the pruned one", w.sees(s, w.stored("f", 1)), false)
 	w.equal("a version that is still live", w.sees(s, w.stored("g", 1)), true)
 	w.must(w.saveChanges(s, offline...))
@@ -298,11 +299,11 @@ func TestPruningKeepsWhatAGuestReplaced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	s := w.addGuest(nodeA, "bob")
-	w.commit(nodeA, put("f", Base{}, file("v1")))
+	w.commit(nodeA, put("f", command.Base{}, file("v1")))
 	w.commit(nodeA, put("f", w.head(), file("v2")))
 	w.must(w.save(s, del("f", w.head())))
-	prune := func() []RevisionRange {
-		w.must(w.do(nodeA, PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 2}}}))
+	prune := func() []command.RevisionRange {
+		w.must(w.do(nodeA, command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}}))
 		v := w.m.View()
 		defer v.Close()
 		pruned, err := v.PrunedRanges(w.folder)
@@ -310,9 +311,9 @@ func TestPruningKeepsWhatAGuestReplaced(t *testing.T) {
 		return pruned
 	}
 	w.now = w.now.Add(GuestRetention - time.Minute)
-	w.equal("pruned", prune(), []RevisionRange{{1, 1}})
+	w.equal("pruned", prune(), []command.RevisionRange{{First: 1, Last: 1}})
 	w.now = w.now.Add(time.Minute)
-	w.equal("pruned", prune(), []RevisionRange{{1, 2}})
+	w.equal("pruned", prune(), []command.RevisionRange{{First: 1, Last: 2}})
 }
 
 func TestGuestMayChange(t *testing.T) {
@@ -343,15 +344,15 @@ func TestGuestForbiddenChanges(t *testing.T) {
 	w := newWorld(t)
 	var ops []op
 	for _, p := range []id.Path{"f", "d/f", "p/.git/config", "p/.lockstepignore", "bare/HEAD", "bare/objects/o", "bare/refs/r", "bare/config", "half/HEAD", "q/.git/config", "app/sub/.lockstepignore"} {
-		ops = append(ops, put(p, Base{}, file("one")))
+		ops = append(ops, put(p, command.Base{}, file("one")))
 	}
 	deep := id.Path(strings.Repeat("n/", MaxGuestDepth-1) + "n")
-	w.commit(nodeA, append(ops, put("up/l", Base{}, link("../f")), put("in/sub/l", Base{}, link("../x")), put(deep, Base{}, dir()))...)
+	w.commit(nodeA, append(ops, put("up/l", command.Base{}, link("../f")), put("in/sub/l", command.Base{}, link("../x")), put(deep, command.Base{}, dir()))...)
 	s, b := w.addGuest(nodeA, "bob"), w.head()
 	for _, o := range []op{
 		put("l", b, link("f")), del("up/l", b), mv("up/l", "l", b),
 		put("p/.lockstepignore", b, file("x")), del("p/.lockstepignore", b), mv("p/.lockstepignore", "x", b), mv("f", ".lockstepignore", b),
-		put("p/.lockstepignore", Base{}, file("x")), put("p/.git/hooks/x", b, file("x")), mv("p/.git/config", "x", b), mv("f", "p/.git/f", b),
+		put("p/.lockstepignore", command.Base{}, file("x")), put("p/.git/hooks/x", b, file("x")), mv("p/.git/config", "x", b), mv("f", "p/.git/f", b),
 		mv("d", ".git", b), mv("d", "d.git", b), mv("p/.git", "x", b), del("p", b),
 		put("bare/config", b, file("x")), mv("bare", "x", b), put("d/HEAD", b, file("x")), put("half/Objects", b, dir()),
 		mv("up", "d/up", b), mv("n", "d/n", b), put(deep+"/f", b, file("x")),
@@ -401,8 +402,8 @@ func TestGuestWorkIsBounded(t *testing.T) {
 func TestRandomGuestSaves(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("past/past", Base{}, file("x")), put("d/f", Base{}, file("y")), put(".git/config", Base{}, file("z")), put("l", Base{}, link("f")))
-	w.commit(nodeA, del("past", w.head()), put("d/f", w.head(), file("one")), chmod("run", Base{}, file("two"), 0o755))
+	w.commit(nodeA, put("past/past", command.Base{}, file("x")), put("d/f", command.Base{}, file("y")), put(".git/config", command.Base{}, file("z")), put("l", command.Base{}, link("f")))
+	w.commit(nodeA, del("past", w.head()), put("d/f", w.head(), file("one")), chmod("run", command.Base{}, file("two"), 0o755))
 	s := w.addGuest(nodeA, "bob")
 	protected := []history.Record{w.current(".git"), w.current(".git/config"), w.current("l")}
 	random := rand.New(rand.NewPCG(1, 2))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
@@ -144,7 +145,7 @@ func (t *guestTree) Versions(i entry.ID) iter.Seq[entry.Version] {
 // Alias implements rules.Tree. Only a version's author needs its alias, so each guest has its own. It
 // can neither follow those of others, nor divert their edits by reusing the name of their base.
 func (t *guestTree) Alias(v entry.VersionID) (rules.Alias, bool) {
-	alias, ok := t.Tree.Alias(t.share.ID.scope(aliasDomain, v))
+	alias, ok := t.Tree.Alias(scopeToShare(t.share.ID, aliasDomain, v))
 	alias.Version = v
 	return alias, ok
 }
@@ -155,15 +156,15 @@ const (
 	saveDomain  = "lockstep guest save v1\x00"
 )
 
-// scope returns an identifier that cannot collide with those of members or of other guests.
-func (s ShareID) scope(domain string, chosen [16]byte) [16]byte {
+// scopeToShare returns an identifier that cannot collide with those of members or of other guests.
+func scopeToShare(s command.ShareID, domain string, chosen [16]byte) [16]byte {
 	sum := id.Sum(slices.Concat([]byte(domain), s[:], chosen[:]))
 	return [16]byte(sum[:])
 }
 
 // HasGuestSave reports whether a save has been applied, even if it changed nothing.
 func (v *View) HasGuestSave(s Share, save [16]byte) (bool, error) {
-	return v.HasCommit(s.Folder, s.ID.scope(saveDomain, save))
+	return v.HasCommit(s.Folder, scopeToShare(s.ID, saveDomain, save))
 }
 
 // GuestRetention is how long the state before a guest's save is kept, whatever the folder's policy.

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -48,21 +49,21 @@ func (h *hostile) path() id.Path {
 	return pick(h, hostilePaths)
 }
 
-func (h *hostile) base() Base {
+func (h *hostile) base() command.Base {
 	switch n := h.byte(); n % 6 {
 	case 0:
-		return Base{}
+		return command.Base{}
 	case 2:
-		return Base{Revision: id.Revision(n), Hash: [8]byte{n}}
+		return command.Base{Revision: id.Revision(n), Hash: [8]byte{n}}
 	case 3:
-		return Base{Revision: ^id.Revision(0), Hash: [8]byte{n}}
+		return command.Base{Revision: ^id.Revision(0), Hash: [8]byte{n}}
 	case 4:
 		return h.w.head()
 	}
 	if r := h.w.head().Revision; r > 0 {
 		return h.w.at(1 + id.Revision(h.byte())%r)
 	}
-	return Base{}
+	return command.Base{}
 }
 
 func (h *hostile) entry() entry.Entry {
@@ -83,29 +84,29 @@ func (h *hostile) entry() entry.Entry {
 	return dir()
 }
 
-func (h *hostile) command() Command {
+func (h *hostile) command() command.Command {
 	f := h.w.folder
 	switch n := h.byte(); n % 16 {
 	case 0:
 		b := h.base()
-		return RollbackCmd{Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash, Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3], Reopen: true}
+		return command.RollbackCmd{Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash, Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3], Reopen: true}
 	case 6:
-		return PruneCmd{Folder: f, Drop: []RevisionRange{{h.base().Revision, h.base().Revision}}, DeferSweep: n&64 != 0, SweepUntil: Position{Revision: h.base().Revision}}
+		return command.PruneCmd{Folder: f, Drop: []command.RevisionRange{{First: h.base().Revision, Last: h.base().Revision}}, DeferSweep: n&64 != 0, SweepUntil: Position{Revision: h.base().Revision}}
 	case 7:
-		return FolderCmd{Op: FolderSet, ID: f, Options: map[string]string{optionConflicts: pick(h, []string{"copy", "history"})}}
+		return command.FolderCmd{Op: command.FolderSet, ID: f, Options: map[string]string{optionConflicts: pick(h, []string{"copy", "history"})}}
 	case 1:
 		b := h.base()
-		return RollbackCmd{Folder: f, Target: b.Revision, TargetHash: b.Hash, Message: strings.Repeat("m", int(n)<<8)}
+		return command.RollbackCmd{Folder: f, Target: b.Revision, TargetHash: b.Hash, Message: strings.Repeat("m", int(n)<<8)}
 	case 2, 3:
-		return ResolveCmd{Folder: f, Conflict: uint64(h.byte() % 8), Keep: Keep(h.byte() % 7), Seen: h.base(), Entry: h.entry()}
+		return command.ResolveCmd{Folder: f, Conflict: uint64(h.byte() % 8), Keep: command.Keep(h.byte() % 7), Seen: h.base(), Entry: h.entry()}
 	case 8:
-		return PurgeCmd{Folder: f, Path: h.path(), Versions: []Position{{Revision: h.base().Revision, ID: entry.ID{h.byte() % 4}}}}
+		return command.PurgeCmd{Folder: f, Path: h.path(), Versions: []Position{{Revision: h.base().Revision, ID: entry.ID{h.byte() % 4}}}}
 	case 4:
-		return TagCmd{Folder: f, Name: pick(h, []string{"t", "", "../t"}), Revision: h.base().Revision, Remove: n&64 != 0}
+		return command.TagCmd{Folder: f, Name: pick(h, []string{"t", "", "../t"}), Revision: h.base().Revision, Remove: n&64 != 0}
 	}
-	c := CommitCmd{Folder: f, Origin: OriginEdit, Acked: id.Sequence(h.base().Revision)}
+	c := command.CommitCmd{Folder: f, Origin: command.OriginEdit, Acked: id.Sequence(h.base().Revision)}
 	if h.byte() > 200 {
-		c.Origin = Origin(h.byte())
+		c.Origin = command.Origin(h.byte())
 	}
 	v := h.w.m.View()
 	defer v.Close()
@@ -171,22 +172,22 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 	for i := range 100 {
 		options[strings.Repeat("o", i+1)] = "v"
 	}
-	for _, c := range []Command{
-		FolderCmd{Op: FolderCreate, ID: id.Folder{9}, Name: "../up"},
-		FolderCmd{Op: FolderCreate, ID: id.Folder{9}, Name: "many", Options: options},
-		FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"k": long}},
-		FolderCmd{Op: 77, ID: w.folder},
-		NodeCmd{Op: NodeAdmit, Record: NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{7}},
-		NodeCmd{Op: NodeAdmit, Record: NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{1}}, // already used by node b
-		NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeA, Address: long}},
-		NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeA, Name: "A/../b"}},
-		NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: id.Node{7}}},
-		InviteCmd{Op: InviteAdd, Hash: id.Digest{1}, Expires: time.Unix(1<<40, 0)},
-		InviteCmd{Op: InviteAdd, Hash: id.Digest{8}, Role: 99},
-		TagCmd{Folder: w.folder, Name: "t", Revision: 1 << 60},
-		PruneCmd{Folder: w.folder, Drop: []RevisionRange{{0, 1 << 63}}, Policy: long},
-		CommitCmd{Folder: id.Folder{8}, Origin: OriginEdit},
-		CommitCmd{Folder: w.folder, Origin: OriginEdit, Message: long},
+	for _, c := range []command.Command{
+		command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{9}, Name: "../up"},
+		command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{9}, Name: "many", Options: options},
+		command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{"k": long}},
+		command.FolderCmd{Op: 77, ID: w.folder},
+		command.NodeCmd{Op: command.NodeAdmit, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{7}},
+		command.NodeCmd{Op: command.NodeAdmit, Record: command.NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{1}}, // already used by node b
+		command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeA, Address: long}},
+		command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeA, Name: "A/../b"}},
+		command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: id.Node{7}}},
+		command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{1}, Expires: time.Unix(1<<40, 0)},
+		command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{8}, Role: 99},
+		command.TagCmd{Folder: w.folder, Name: "t", Revision: 1 << 60},
+		command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 0, Last: 1 << 63}}, Policy: long},
+		command.CommitCmd{Folder: id.Folder{8}, Origin: command.OriginEdit},
+		command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Message: long},
 	} {
 		if o := w.do(nodeB, c); o.Kind != Refused {
 			t.Errorf("%T %.200v: %+v", c, c, o)
@@ -194,7 +195,7 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 	}
 	// Repeat a committed proposal, first with the same body and then with a different one.
 	env := w.next(nodeB, w.folder)
-	first, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("f", Base{}, file("one")))})
+	first, err := command.Encode(command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: fresh(put("f", command.Base{}, file("one")))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +203,7 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 	if again := w.proposeBody(env, first); again.Revision != original.Revision || again.Hash != original.Hash {
 		t.Errorf("retry: got %+v, want %+v", again, original)
 	}
-	if o := w.propose(env, RollbackCmd{Folder: w.folder}); o.Reason != ReasonReused {
+	if o := w.propose(env, command.RollbackCmd{Folder: w.folder}); o.Reason != ReasonReused {
 		t.Errorf("different body: got %+v, want ReasonReused", o)
 	}
 	env.Sequence += 5

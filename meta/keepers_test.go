@@ -4,21 +4,22 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // keptWorld returns a world with three revisions, in which all three members are keepers.
 func keptWorld(t *testing.T) *world {
 	w := newWorld(t)
 	for _, n := range []id.Node{nodeA, nodeB, nodeC} {
-		w.must(w.commit(n, put(id.Path(n.Short()), Base{}, file(n.Short()))))
-		w.must(w.keeper(n, KeeperOffer, Keeper{ID: n, Offer: OfferAuto}))
-		w.must(w.keeper(nodeA, KeeperAssign, Keeper{ID: n}))
+		w.must(w.commit(n, put(id.Path(n.Short()), command.Base{}, file(n.Short()))))
+		w.must(w.keeper(n, command.KeeperOffer, command.Keeper{ID: n, Offer: command.OfferAuto}))
+		w.must(w.keeper(nodeA, command.KeeperAssign, command.Keeper{ID: n}))
 	}
 	return w
 }
 
-func (w *world) keeper(by id.Node, op KeeperOp, k Keeper) Outcome {
-	return w.propose(w.next(by, id.Folder{}), KeeperCmd{Op: op, Folder: w.folder, Keeper: k})
+func (w *world) keeper(by id.Node, op command.KeeperOp, k command.Keeper) Outcome {
+	return w.propose(w.next(by, id.Folder{}), command.KeeperCmd{Op: op, Folder: w.folder, Keeper: k})
 }
 
 func (w *world) replication() Replication {
@@ -28,19 +29,19 @@ func (w *world) replication() Replication {
 	return r
 }
 
-func (w *world) advance(n id.Node, to id.Revision, missing ...Span) Outcome {
-	return w.keeper(n, KeeperAdvance, Keeper{ID: n, Epoch: w.replication().Keeper(n).Epoch, Watermark: to, Missing: missing})
+func (w *world) advance(n id.Node, to id.Revision, missing ...command.Span) Outcome {
+	return w.keeper(n, command.KeeperAdvance, command.Keeper{ID: n, Epoch: w.replication().Keeper(n).Epoch, Watermark: to, Missing: missing})
 }
 
 func TestKeeperResignsAfterSuccessors(t *testing.T) {
 	t.Parallel()
 	w := keptWorld(t)
-	resign := func(n id.Node) OutcomeKind { return w.keeper(nodeA, KeeperResign, Keeper{ID: n}).Kind }
+	resign := func(n id.Node) OutcomeKind { return w.keeper(nodeA, command.KeeperResign, command.Keeper{ID: n}).Kind }
 	w.must(w.advance(nodeA, 3))
 	w.must(w.advance(nodeB, 3))
 	w.must(w.advance(nodeC, 2))
 	w.equal("with a successor that is behind", resign(nodeA), Refused)
-	w.must(w.advance(nodeC, 3, SpanOf(1, 2)))
+	w.must(w.advance(nodeC, 3, command.SpanOf(1, 2)))
 	w.equal("with a successor that lacks a version", resign(nodeA), Refused)
 	r := w.replication()
 	w.equal("durable revisions", []id.Revision{r.Durable(2), r.Durable(3), r.Durable(4)}, []id.Revision{3, 1, 0})
@@ -49,8 +50,8 @@ func TestKeeperResignsAfterSuccessors(t *testing.T) {
 	w.equal("with two successors", resign(nodeA), Accepted)
 	w.equal("a second resignation", resign(nodeB), Refused)
 	w.equal("advancing after resigning", w.advance(nodeA, 3).Kind, Refused)
-	w.must(w.keeper(nodeA, KeeperOffer, Keeper{ID: nodeA}))
-	w.must(w.keeper(nodeA, KeeperLeave, Keeper{ID: nodeC, Leaving: true}))
+	w.must(w.keeper(nodeA, command.KeeperOffer, command.Keeper{ID: nodeA}))
+	w.must(w.keeper(nodeA, command.KeeperLeave, command.Keeper{ID: nodeC, Leaving: true}))
 	w.equal("in favour of a node that is leaving", resign(nodeB), Refused)
 }
 
@@ -59,46 +60,46 @@ func TestInvalidWatermarks(t *testing.T) {
 	w := keptWorld(t)
 	w.must(w.advance(nodeA, 3))
 	old := w.replication().Keeper(nodeA)
-	w.equal("from another node", w.keeper(nodeB, KeeperAdvance, old).Kind, Refused)
+	w.equal("from another node", w.keeper(nodeB, command.KeeperAdvance, old).Kind, Refused)
 	w.equal("beyond the head", w.advance(nodeA, 4).Kind, Refused)
-	w.equal("overlapping spans", w.advance(nodeA, 3, SpanOf(0, 2), SpanOf(1, 3)).Kind, Refused)
-	w.must(w.keeper(nodeA, KeeperVoid, old))
-	w.equal("from before a void", w.keeper(nodeA, KeeperAdvance, old).Kind, Refused)
+	w.equal("overlapping spans", w.advance(nodeA, 3, command.SpanOf(0, 2), command.SpanOf(1, 3)).Kind, Refused)
+	w.must(w.keeper(nodeA, command.KeeperVoid, old))
+	w.equal("from before a void", w.keeper(nodeA, command.KeeperAdvance, old).Kind, Refused)
 	w.equal("durable revision", w.replication().Durable(1), id.Revision(0))
 }
 
 func TestClaimBucket(t *testing.T) {
 	t.Parallel()
 	w, bucket := keptWorld(t), id.Node{0xb0}
-	w.must(w.keeper(nodeA, KeeperOffer, Keeper{ID: bucket, Name: "s3", Offer: OfferFull}))
-	w.must(w.keeper(nodeA, KeeperAdvance, Keeper{ID: bucket, Epoch: w.replication().Keeper(bucket).Epoch, Watermark: 3}))
-	w.must(w.keeper(nodeB, KeeperClaim, Keeper{ID: bucket}))
+	w.must(w.keeper(nodeA, command.KeeperOffer, command.Keeper{ID: bucket, Name: "s3", Offer: command.OfferFull}))
+	w.must(w.keeper(nodeA, command.KeeperAdvance, command.Keeper{ID: bucket, Epoch: w.replication().Keeper(bucket).Epoch, Watermark: 3}))
+	w.must(w.keeper(nodeB, command.KeeperClaim, command.Keeper{ID: bucket}))
 	k := w.replication().Keeper(bucket)
 	w.equal("writer and watermark", []any{k.Writer, k.Watermark}, []any{nodeB, id.Revision(0)})
-	w.equal("the former writer", w.keeper(nodeA, KeeperAdvance, k).Kind, Refused)
-	w.equal("claiming a member", w.keeper(nodeB, KeeperClaim, Keeper{ID: nodeA}).Kind, Refused)
+	w.equal("the former writer", w.keeper(nodeA, command.KeeperAdvance, k).Kind, Refused)
+	w.equal("claiming a member", w.keeper(nodeB, command.KeeperClaim, command.Keeper{ID: nodeA}).Kind, Refused)
 }
 
 func TestMembershipChangesDropKeepers(t *testing.T) {
 	t.Parallel()
 	w := keptWorld(t)
-	w.must(w.keeper(nodeC, KeeperOffer, Keeper{ID: id.Node{1}, Name: "bucket", Offer: OfferFull}))
-	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeC}}))
+	w.must(w.keeper(nodeC, command.KeeperOffer, command.Keeper{ID: id.Node{1}, Name: "bucket", Offer: command.OfferFull}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}}))
 	w.equal("after a removal", len(w.replication().Keepers), 2)
-	w.must(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: nodeB, Record: NodeRecord{ID: id.Node{2}}}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: nodeB, Record: command.NodeRecord{ID: id.Node{2}}}))
 	w.equal("after a rejoin", len(w.replication().Keepers), 1)
-	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, RecoverCmd{Recoveries: 1}))
+	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, command.RecoverCmd{Recoveries: 1}))
 	w.equal("after a recovery", w.replication(), Replication{Copies: 1, Head: 3})
 }
 
 func TestGoneKeeperDoesNotCount(t *testing.T) {
 	t.Parallel()
 	w, p := keptWorld(t), Position{Revision: 3}
-	w.must(w.keeper(nodeC, KeeperDrop, Keeper{ID: nodeC}))
+	w.must(w.keeper(nodeC, command.KeeperDrop, command.Keeper{ID: nodeC}))
 	w.must(w.advance(nodeA, 3))
 	w.must(w.advance(nodeB, 3))
 	for _, gone := range []bool{true, false} {
-		w.must(w.keeper(nodeA, KeeperGone, Keeper{ID: nodeB, Gone: gone}))
+		w.must(w.keeper(nodeA, command.KeeperGone, command.Keeper{ID: nodeB, Gone: gone}))
 		r := w.replication()
 		w.equal("covered, durable, can resign", []bool{r.Covered(p, 2), r.Durable(2) == 3, r.CanResign(nodeA)}, []bool{!gone, !gone, !gone})
 	}

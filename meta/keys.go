@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -23,14 +24,14 @@ const (
 	keyPurge     = 'P' // folder number -> rowPurge
 	keyPruned    = 'd' // folder -> rowPruned
 	keyKeeper    = 'k' // folder keeper -> Keeper
-	keyNode      = 'n' // node -> wireNode
+	keyNode      = 'n' // node -> rowNode
 	keySession   = 's' // node -> rowSession
 	keyLane      = 'l' // node lane -> rowLane
 	keyOutcome   = 'o' // node lane sequence -> rowOutcome
 	keyPart      = 'p' // node lane part -> part of an incomplete body
 	keyInvite    = 'i' // hash -> rowInvite
 	keyFormerIDs = 'w' // node -> rowFormerIDs
-	keyLost      = 'L' // node -> wireNode of a member removed by a recovery
+	keyLost      = 'L' // node -> rowNode of a member removed by a recovery
 	keyRemoval   = 'g' // node -> rowRemoval
 	keyCommitID  = 'I' // folder CommitID -> nothing
 	keyLate      = 'R' // folder revision -> nothing (the index of revisions by removed authors)
@@ -43,7 +44,7 @@ const (
 const (
 	keyAuthor  = 'M' // node -> name of one of the owner's authors
 	keySource  = 'N' // folder hash entry -> nothing (the entries that may have had some content)
-	keyStaged  = 'O' // folder page -> records of an unfinished revision; see encodeRecords
+	keyStaged  = 'O' // folder page -> records of an unfinished revision; see command.EncodeRecords
 	keyRefused = 'Q' // folder CommitID -> nothing (the saves that the owner has refused)
 )
 
@@ -66,7 +67,9 @@ func commitKey(f id.Folder, r id.Revision) []byte {
 	return appendUint64(folderKey(keyCommit, f), uint64(r))
 }
 
-func commitIDKey(f id.Folder, c CommitID) []byte { return append(folderKey(keyCommitID, f), c[:]...) }
+func commitIDKey(f id.Folder, c command.CommitID) []byte {
+	return append(folderKey(keyCommitID, f), c[:]...)
+}
 
 func lateKey(f id.Folder, r id.Revision) []byte {
 	return appendUint64(folderKey(keyLate, f), uint64(r))
@@ -82,7 +85,7 @@ func openKey(f id.Folder, i entry.ID, n uint64) []byte {
 	return appendUint64(append(folderKey(keyOpen, f), i[:]...), n)
 }
 
-func shareKey(kind byte, s ShareID) []byte { return append([]byte{kind}, s[:]...) }
+func shareKey(kind byte, s command.ShareID) []byte { return append([]byte{kind}, s[:]...) }
 
 func guestKey(n id.Node) []byte { return append([]byte{keyGuests, 'k'}, n[:]...) }
 

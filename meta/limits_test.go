@@ -1,20 +1,17 @@
 package meta
 
 import (
-	"errors"
 	"fmt"
-	"math"
 	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/test/testutil"
-	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // peakHeap samples the heap while fn runs and returns its maximum growth in bytes.
@@ -66,14 +63,14 @@ func TestLargeFolderMemory(t *testing.T) {
 	}
 	w.log = nil
 	const files, each = 300_000, 15_000
-	w.commit(nodeA, put("d", Base{}, dir()))
+	w.commit(nodeA, put("d", command.Base{}, dir()))
 	for i := 0; i < files; i += each {
 		var ch []op
 		for k := range each {
 			if k%1000 == 0 {
-				ch = append(ch, put(id.Path(fmt.Sprintf("d/%d", (i+k)/1000)), Base{}, dir()))
+				ch = append(ch, put(id.Path(fmt.Sprintf("d/%d", (i+k)/1000)), command.Base{}, dir()))
 			}
-			ch = append(ch, put(id.Path(fmt.Sprintf("d/%d/file-%d", (i+k)/1000, i+k)), Base{}, file(fmt.Sprint(i+k))))
+			ch = append(ch, put(id.Path(fmt.Sprintf("d/%d/file-%d", (i+k)/1000, i+k)), command.Base{}, file(fmt.Sprint(i+k))))
 		}
 		t0 := time.Now()
 		var o Outcome
@@ -86,12 +83,12 @@ func TestLargeFolderMemory(t *testing.T) {
 		do   func() Outcome
 	}{
 		{"move", func() Outcome { return w.commit(nodeA, mv("d", "e", w.head())) }},
-		{"delete", func() Outcome { return w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Path: "e"})) }},
+		{"delete", func() Outcome { return w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder, Path: "e"})) }},
 		{"rollback", func() Outcome {
-			return w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Target: first.Revision, TargetHash: first.Hash}))
+			return w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder, Target: first.Revision, TargetHash: first.Hash}))
 		}},
 		{"prune", func() Outcome {
-			o, longest := w.pruneBy(PruneCmd{Drop: []RevisionRange{{1, w.head().Revision}}, DeferSweep: true}), time.Duration(0)
+			o, longest := w.pruneBy(command.PruneCmd{Drop: []command.RevisionRange{{First: 1, Last: w.head().Revision}}, DeferSweep: true}), time.Duration(0)
 			for t0 := time.Now(); w.sweep(20_000); t0 = time.Now() {
 				longest = max(longest, time.Since(t0))
 			}
@@ -114,40 +111,19 @@ func TestLargeFolderMemory(t *testing.T) {
 	}
 }
 
-// MaxChanges renames and edits of files with the longest names fit in a commit. One more does not.
-func TestMaxChanges(t *testing.T) {
-	t.Parallel()
-	e := entry.Entry{
-		Kind:       entry.File,
-		Content:    entry.Content{Size: math.MaxInt64, Hash: id.Digest{1}, Manifest: id.Digest{1}},
-		Attributes: entry.Attributes{Mode: 0o7777, ModTime: filetime.Unix(0, math.MaxInt64)},
-	}.At(entry.Location{Name: strings.Repeat("n", id.MaxComponent)})
-	c := entry.Change{Old: e, New: e, Saved: e.ModTime}
-	if n := MaxChanges * ChangeSize(c); n > MaxChangeBytes {
-		t.Errorf("the changes take %d bytes, want at most %d", n, MaxChangeBytes)
-	}
-	cmd := CommitCmd{Changes: make([]entry.Change, MaxChanges+1)}
-	if _, err := EncodeCommand(cmd); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("EncodeCommand() = %v, want ErrTooLarge", err)
-	}
-	if _, err := fromWireCommit(toWireCommit(cmd)); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("fromWireCommit() = %v, want ErrCorrupt", err)
-	}
-}
-
 // A tree can be deeper than any valid path. Queries stop at the limit, and a rollback removes it.
 func TestOverlyDeepTree(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	changes := fresh(put(id.Path(strings.Repeat("d/", id.MaxPath)+"f"), Base{}, file("x")))
-	w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes}))
+	changes := fresh(put(id.Path(strings.Repeat("d/", id.MaxPath)+"f"), command.Base{}, file("x")))
+	w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: changes}))
 	v := w.m.View()
 	defer v.Close()
 	if p := v.Entries(w.folder).Path(changes[id.MaxPath].ID); p.Check() == nil || len(p) > id.MaxPath+id.MaxComponent {
 		t.Errorf("the path has %d bytes, want slightly more than the limit", len(p))
 	}
 	w.equal("paths listed", len(w.entries(1)), id.MaxPath/2+1)
-	w.must(w.do(nodeA, RollbackCmd{Folder: w.folder}))
+	w.must(w.do(nodeA, command.RollbackCmd{Folder: w.folder}))
 	w.wantTree()
 }
 
@@ -160,20 +136,20 @@ func TestRecordsAreBounded(t *testing.T) {
 		options[fmt.Sprint("o", i)] = strings.Repeat("x", maxOptionValue)
 	}
 	created := byte(0)
-	for ; w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, created}, Name: fmt.Sprint("f", created), Options: options}).Kind == Accepted; created++ {
+	for ; w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{9, created}, Name: fmt.Sprint("f", created), Options: options}).Kind == Accepted; created++ {
 		if int(created)*maxOptions*maxOptionValue > maxFoldersWeight {
 			t.Fatalf("created %d maximum-size folders, exceeding maxFoldersWeight", created)
 		}
 	}
-	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
-	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: id.Folder{9, 1}}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderRemove, ID: id.Folder{9, 1}}))
 	w.must(w.destroy(id.Folder{9, 1}))
-	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, created}, Name: "in-its-room", Options: options}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{9, created}, Name: "in-its-room", Options: options}))
 
 	admit := func(i int) Outcome {
 		n := id.Node{9, byte(i), byte(i >> 8)}
-		w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: id.Digest(n)}))
-		return w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: id.Digest(n), Record: NodeRecord{ID: n, Name: fmt.Sprint("n", i)}})
+		w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest(n)}))
+		return w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest(n), Record: command.NodeRecord{ID: n, Name: fmt.Sprint("n", i)}})
 	}
 	for i := 3; i < maxMembers; i++ {
 		w.must(admit(i))
@@ -207,14 +183,16 @@ func largestCommits(t *testing.T, length int) {
 		t.Fatal(err)
 	}
 	for i, node := range []id.Node{nodeA, nodeB} {
-		one := func(n int) op { return put(id.Path(fmt.Sprintf("%0*d", length, n)), Base{}, file(fmt.Sprint(i))) }
-		cmd := CommitCmd{Folder: w.folder, Origin: OriginEdit}
+		one := func(n int) op {
+			return put(id.Path(fmt.Sprintf("%0*d", length, n)), command.Base{}, file(fmt.Sprint(i)))
+		}
+		cmd := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit}
 		var ops []op
-		for n := range MaxChanges {
+		for n := range command.MaxChanges {
 			ops = append(ops, one(n))
 		}
 		cmd.Changes = w.changes(ops...)
-		body, err := EncodeCommand(cmd)
+		body, err := command.Encode(cmd)
 		if err != nil {
 			t.Fatal(err)
 		}

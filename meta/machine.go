@@ -120,7 +120,7 @@ func (m *Machine) Result(index uint64) (Outcome, bool) {
 // that was already applied is ignored.
 //
 // An invalid command produces a Refused outcome, not an error. An error means that the entry is
-// too new (ErrNewer) or corrupt, or that the store failed, and the node must stop.
+// too new (wire.ErrNewer) or corrupt, or that the store failed, and the node must stop.
 func (m *Machine) Apply(index uint64, entry []byte) error {
 	return m.ApplyBatch([]IndexedEntry{{Index: index, Data: entry}})
 }

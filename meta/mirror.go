@@ -3,11 +3,12 @@ package meta
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // OptionMirror marks a folder as a mirror, whatever its value. Only FolderCreate can set it.
@@ -34,12 +35,6 @@ const (
 
 // Limits on what an owner can put in a mirror.
 const (
-	// MaxMirrorPages is the number of pages in one command, and MaxPageRecords that of records in one page.
-	MaxMirrorPages = 256
-	MaxPageRecords = 2048
-	// MaxMirrorConflicts is the number of open conflicts.
-	MaxMirrorConflicts = 4096
-
 	// maxStaged is the size in bytes of an unfinished revision. A page counts as at least minPageCharge.
 	maxStaged     = 2 << 30
 	minPageCharge = 32 << 10
@@ -48,52 +43,6 @@ const (
 	// maxMirrorFile is the size of a file in bytes.
 	maxMirrorFile = 1 << 56
 )
-
-// MirrorCmd writes what the owner's feed says into a mirror. It is proposed in the cluster lane. Nothing
-// in it is trusted. If it is refused, the revisions before the faulty one still take effect.
-//
-// It has either Pages and Conflicts, or Purged, or Refused.
-type MirrorCmd struct {
-	Folder id.Folder
-	Pages  []MirrorPage
-	// If SetConflicts is true, Conflicts become the open conflicts after the pages. Those that name
-	// unknown entries are skipped.
-	SetConflicts bool
-	Conflicts    []MirrorConflict
-	// PurgedPath and Purged are as in PurgeCmd.
-	PurgedPath id.Path
-	Purged     []Position
-	// Refused makes the next CommitCmd with this ID fail with ReasonOwnerRefused.
-	Refused CommitID
-}
-
-func (MirrorCmd) kind() commandKind { return kindMirror }
-
-// MirrorPage is one of the owner's revisions, or a part of one. Pages are staged until the last one
-// arrives. A revision that the mirror already has is skipped.
-type MirrorPage struct {
-	// Number counts the pages of the revision from 0. Page 0 discards what is staged. More is true on all
-	// pages but the last.
-	Number int
-	More   bool
-	// After must be the mirror's cursor, which becomes Cursor.
-	After, Cursor Base
-	// Records must pass CheckMirrored. Their Revision, Gap and Purged are ignored. One that is deleted or
-	// forgotten may have no Entry. It then keeps its last value, and is skipped if it is unknown.
-	Records []history.Record
-	// The last page supplies the header. AuthorName is ignored unless it is a valid name.
-	Author     id.Node
-	AuthorName string
-	Time       time.Time
-}
-
-// MirrorConflict is a conflict that is open at the owner.
-type MirrorConflict struct {
-	ID, CopyID entry.ID
-	Kind       ConflictKind
-	// Base is the common ancestor, or zero.
-	Base entry.VersionID
-}
 
 // CheckMirrored returns an error if x cannot be in a mirror, whatever tree it is added to.
 func CheckMirrored(x history.Record) error {
@@ -122,7 +71,7 @@ func CheckMirrored(x history.Record) error {
 }
 
 // mirrorCmd applies a MirrorCmd.
-func (t *txn) mirrorCmd(e logEntry, cmd MirrorCmd) (Outcome, error) {
+func (t *txn) mirrorCmd(e logEntry, cmd command.MirrorCmd) (Outcome, error) {
 	f, ok, err := reader{t}.folder(cmd.Folder)
 	switch {
 	case err != nil:
@@ -133,7 +82,7 @@ func (t *txn) mirrorCmd(e logEntry, cmd MirrorCmd) (Outcome, error) {
 		t.set(refusedKey(f.ID, cmd.Refused), []byte{})
 		return acceptedOutcome, nil
 	case len(cmd.Purged) > 0:
-		return t.purge(e, PurgeCmd{Folder: f.ID, Path: cmd.PurgedPath, Versions: cmd.Purged})
+		return t.purge(e, command.PurgeCmd{Folder: f.ID, Path: cmd.PurgedPath, Versions: cmd.Purged})
 	}
 	state, err := reader{t}.state(f.ID)
 	if err != nil {
@@ -149,18 +98,18 @@ func (t *txn) mirrorCmd(e logEntry, cmd MirrorCmd) (Outcome, error) {
 }
 
 // isForOwner reports whether c concerns a mirror and can only be carried out by its owner.
-func (t *txn) isForOwner(c Command) (bool, error) {
+func (t *txn) isForOwner(c command.Command) (bool, error) {
 	var folder id.Folder
 	switch c := c.(type) {
-	case RollbackCmd:
+	case command.RollbackCmd:
 		folder = c.Folder
-	case ResolveCmd:
+	case command.ResolveCmd:
 		folder = c.Folder
-	case TagCmd:
+	case command.TagCmd:
 		folder = c.Folder
-	case PurgeCmd:
+	case command.PurgeCmd:
 		folder = c.Folder
-	case FolderCmd:
+	case command.FolderCmd:
 		if len(c.Options) == 0 {
 			return false, nil
 		}
@@ -209,7 +158,7 @@ func findVersion(t *history.Tree, i entry.ID, version entry.VersionID, limit int
 }
 
 // checkOwnerAccepted refuses a save that the owner has refused, once.
-func (c *commit) checkOwnerAccepted(cmd CommitCmd) error {
+func (c *commit) checkOwnerAccepted(cmd command.CommitCmd) error {
 	key := refusedKey(cmd.Folder, cmd.ID())
 	_, wasRefused, err := c.t.Get(key)
 	if err != nil || !wasRefused {
@@ -220,17 +169,17 @@ func (c *commit) checkOwnerAccepted(cmd CommitCmd) error {
 }
 
 // MirrorCursor returns the owner's revision that a mirror has reached. It is zero at first.
-func (v *View) MirrorCursor(f id.Folder) (Base, error) {
+func (v *View) MirrorCursor(f id.Folder) (command.Base, error) {
 	s, err := v.d.state(f)
 	if err != nil {
-		return Base{}, err
+		return command.Base{}, err
 	}
 	return s.cursor()
 }
 
-func (s *rowState) cursor() (Base, error) {
-	hash, err := getFixed[[8]byte](s.CursorHash)
-	return Base{Revision: id.Revision(s.Cursor), Hash: hash}, err
+func (s *rowState) cursor() (command.Base, error) {
+	hash, err := wire.GetFixed[[8]byte](s.CursorHash)
+	return command.Base{Revision: id.Revision(s.Cursor), Hash: hash}, err
 }
 
 // MirrorSource returns a version of a mirror whose content has the given whole-file hash and is not
@@ -241,7 +190,7 @@ func (v *View) MirrorSource(f id.Folder, content id.Digest) (entry.ID, entry.Ver
 	errCurrent := errors.New("found a current version")
 	prefix := sourcePrefix(f, content)
 	err := v.d.prefix(prefix, func(key, _ []byte) error {
-		i, err := getFixed[entry.ID](key[len(prefix):])
+		i, err := wire.GetFixed[entry.ID](key[len(prefix):])
 		if err != nil {
 			return err
 		}
@@ -269,7 +218,7 @@ func (v *View) MirrorSource(f id.Folder, content id.Digest) (entry.ID, entry.Ver
 // addMirrorAuthors adds the authors of mirrored revisions to names. It replaces no name.
 func (d reader) addMirrorAuthors(names map[id.Node]string) error {
 	return d.prefix([]byte{keyAuthor}, func(key, name []byte) error {
-		n, err := getFixed[id.Node](key[1:])
+		n, err := wire.GetFixed[id.Node](key[1:])
 		if _, named := names[n]; !named {
 			names[n] = string(name)
 		}
@@ -277,7 +226,9 @@ func (d reader) addMirrorAuthors(names map[id.Node]string) error {
 	})
 }
 
-func refusedKey(f id.Folder, c CommitID) []byte { return append(folderKey(keyRefused, f), c[:]...) }
+func refusedKey(f id.Folder, c command.CommitID) []byte {
+	return append(folderKey(keyRefused, f), c[:]...)
+}
 
 func stagedKey(f id.Folder, page int) []byte {
 	return appendUint64(folderKey(keyStaged, f), uint64(page))

@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // openConflicts returns a folder's open records, oldest first and without their paths.
@@ -47,7 +49,7 @@ func (k *conflictTracker) forgetClosed() error {
 
 // setConflicts opens and closes records so that the wanted ones are open. Revisions that delete or move a
 // copy have already closed its record, as they did at the owner.
-func (m *mirror) setConflicts(wanted []MirrorConflict) error {
+func (m *mirror) setConflicts(wanted []command.MirrorConflict) error {
 	open, err := reader{m.t}.openConflicts(m.folder.ID)
 	if err != nil {
 		return err
@@ -58,7 +60,7 @@ func (m *mirror) setConflicts(wanted []MirrorConflict) error {
 		missing[pair{x.ID, x.CopyID}] = true
 	}
 	return m.run(Commit{}, func(c *commit) error {
-		c.header.Records, err = getFixed[id.Digest](c.state.Records)
+		c.header.Records, err = wire.GetFixed[id.Digest](c.state.Records)
 		if err != nil {
 			return err
 		}
@@ -74,16 +76,16 @@ func (m *mirror) setConflicts(wanted []MirrorConflict) error {
 			}
 			delete(missing, pair{x.ID, x.CopyID})
 		}
-		c.state.Records = putFixed(c.header.Records)
+		c.state.Records = wire.PutFixed(c.header.Records)
 		return nil
 	})
 }
 
 // closeMirrored closes a record that the owner has resolved without changing the copy.
 func (c *commit) closeMirrored(x Conflict) {
-	keep := KeepWinner
+	keep := command.KeepWinner
 	if c.base.Head(x.CopyID).IsLive() {
-		keep = KeepBoth
+		keep = command.KeepBoth
 	}
 	x.State = ConflictResolved
 	x.Resolution = keep.String()
@@ -93,7 +95,7 @@ func (c *commit) closeMirrored(x Conflict) {
 }
 
 // openMirrored opens a record, unless its entries are unfit. It reads up to limit versions of each.
-func (c *commit) openMirrored(found MirrorConflict, limit int) {
+func (c *commit) openMirrored(found command.MirrorConflict, limit int) {
 	loser := c.base.Head(found.CopyID)
 	hasCopy := loser.IsLive() || loser.State == entry.Hidden
 	if !hasCopy || found.ID == found.CopyID || c.base.Revision(found.ID) == 0 {

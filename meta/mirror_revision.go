@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // mirror applies one MirrorCmd. The versions of each revision are spilled to the store, so that the next
@@ -19,7 +21,7 @@ type mirror struct {
 	now    time.Time
 }
 
-func (m *mirror) apply(cmd MirrorCmd) error {
+func (m *mirror) apply(cmd command.MirrorCmd) error {
 	for _, p := range cmd.Pages {
 		if err := m.addPage(p); err != nil {
 			m.dropStaged()
@@ -32,7 +34,7 @@ func (m *mirror) apply(cmd MirrorCmd) error {
 	return m.setConflicts(cmd.Conflicts)
 }
 
-func (m *mirror) addPage(p MirrorPage) error {
+func (m *mirror) addPage(p command.MirrorPage) error {
 	cursor, err := m.state.cursor()
 	if err != nil {
 		return err
@@ -54,12 +56,12 @@ func (m *mirror) addPage(p MirrorPage) error {
 	}
 	m.dropStaged()
 	m.state.Cursor = uint64(p.Cursor.Revision)
-	m.state.CursorHash = putFixed(p.Cursor.Hash)
+	m.state.CursorHash = wire.PutFixed(p.Cursor.Hash)
 	return m.nameAuthor(p.Author, p.AuthorName)
 }
 
-func (m *mirror) stage(p MirrorPage) error {
-	data := encodeRecords(p.Records)
+func (m *mirror) stage(p command.MirrorPage) error {
+	data := command.EncodeRecords(p.Records)
 	m.state.StagedBytes += uint64(max(len(data), minPageCharge))
 	if m.state.StagedBytes > maxStaged {
 		return refusef("a revision exceeds %d MiB", maxStaged>>20)
@@ -77,7 +79,7 @@ func (m *mirror) staged(page int) ([]history.Record, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: staged page %d is missing", ErrCorrupt, page)
 	}
-	return decodeRecords(data)
+	return command.DecodeRecords(data)
 }
 
 func (m *mirror) dropStaged() {
@@ -136,12 +138,12 @@ func (m *mirror) run(header Commit, do func(*commit) error) error {
 }
 
 // publish makes a revision of the staged pages and the last one.
-func (m *mirror) publish(last MirrorPage) error {
-	header := Commit{Origin: OriginEdit, Node: last.Author, Time: last.Time}
+func (m *mirror) publish(last command.MirrorPage) error {
+	header := Commit{Origin: command.OriginEdit, Node: last.Author, Time: last.Time}
 	if last.After.IsNone() {
-		header.Origin = OriginImport
+		header.Origin = command.OriginImport
 	}
-	if !isPlausible(entry.TimeOf(header.Time)) {
+	if !command.IsPlausible(entry.TimeOf(header.Time)) {
 		header.Time = m.now
 	}
 	return m.run(header, func(c *commit) error {
@@ -197,7 +199,7 @@ func (c *commit) writeMirrored(records []history.Record) error {
 		if alias, ok := c.inferAlias(old.Version, x); ok {
 			result.Aliases = append(result.Aliases, alias)
 		}
-		if isPlausible(x.Saved) && x.Saved.Time().After(c.header.Saved) {
+		if command.IsPlausible(x.Saved) && x.Saved.Time().After(c.header.Saved) {
 			c.header.Saved = x.Saved.Time()
 		}
 		if hasContent(x) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // maxPointDeletes is the number of outcomes up to which deleteOutcomes avoids a range scan,
@@ -32,11 +33,11 @@ func (d reader) outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool
 	}
 	o := Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
 	var e1, e2 error
-	o.Entry, e1 = getFixed[id.Digest](w.Entry)
-	o.Hash, e2 = getFixed[[8]byte](w.Hash)
+	o.Entry, e1 = wire.GetFixed[id.Digest](w.Entry)
+	o.Hash, e2 = wire.GetFixed[[8]byte](w.Hash)
 	return o, true, errors.Join(e1, e2)
 }
 
 func (o Outcome) row() *rowOutcome {
-	return &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), o.Detail}
+	return &rowOutcome{wire.PutFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), wire.PutFixed(o.Hash), o.Detail}
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -176,7 +177,7 @@ func (v *View) Versions(f id.Folder, root id.Path, newest, oldest id.Revision, f
 // Changes calls fn for each version created by revision r. They are in path order unless there are
 // more than MaxChanges.
 func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error {
-	return v.Log(f, "", r, r, MaxChanges, func(_, x Version) error { return fn(x) })
+	return v.Log(f, "", r, r, command.MaxChanges, func(_, x Version) error { return fn(x) })
 }
 
 // Compare calls fn, in byte order, for each path at or below root whose Entry differs between two
@@ -212,7 +213,7 @@ func (v *View) AllContents(fn func(id.Folder, Version) error) error {
 
 // ContentsAfterPrune is like AllContents but omits the versions that pruning the given revisions
 // would delete.
-func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
+func (v *View) ContentsAfterPrune(drop map[id.Folder][]command.RevisionRange, fn func(id.Folder, Version) error) error {
 	folders, err := v.Folders()
 	if err != nil {
 		return err
@@ -224,7 +225,7 @@ func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id
 		s, err := v.d.state(f.ID)
 		var pruned prunedSet
 		if ranges, ok := drop[f.ID]; ok && err == nil {
-			_, pruned, err = v.d.planPrune(PruneCmd{Folder: f.ID, Drop: ranges}, s)
+			_, pruned, err = v.d.planPrune(command.PruneCmd{Folder: f.ID, Drop: ranges}, s)
 		}
 		if err != nil {
 			return err

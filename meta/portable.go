@@ -1,88 +1,13 @@
 package meta
 
 import (
-	"crypto/ed25519"
 	"encoding/binary"
-	"errors"
-	"slices"
-
-	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/history"
 	"github.com/lockstep-sync/lockstep/meta/rules"
 )
-
-// Domain separators for a commit's ID and for its author's signature.
-const (
-	commitIDDomain  = "lockstep commit id v1\x00"
-	signatureDomain = "lockstep carried commit v1\x00"
-)
-
-// CommitID identifies a CommitCmd, whoever proposes it.
-type CommitID [16]byte
-
-// IsZero reports whether c is the zero CommitID.
-func (c CommitID) IsZero() bool { return c == CommitID{} }
-
-// ID returns a hash of the commit's folder, origin, message, changes in their order, and KeepLastEdit.
-func (cmd CommitCmd) ID() CommitID { return idOf(cmd.digest()) }
-
-func idOf(digest id.Digest) CommitID { return CommitID(digest[:len(CommitID{})]) }
-
-func (cmd CommitCmd) digest() id.Digest {
-	h := hashers.Get().(*blake3.Hasher)
-	defer hashers.Put(h)
-	h.Reset()
-	b := append(make([]byte, 0, 512), commitIDDomain...)
-	b = append(b, cmd.Folder[:]...)
-	b = append(b, byte(cmd.Origin))
-	b = appendText(b, cmd.Message)
-	_, _ = h.Write(b)
-	for i := range cmd.Changes {
-		b = history.AppendChange(b[:0], &cmd.Changes[i])
-		_, _ = h.Write(b)
-	}
-	if cmd.KeepLastEdit {
-		_, _ = h.Write([]byte{1}) // No change is as short.
-	}
-	return id.Digest(h.Sum(b[:0]))
-}
-
-// statement returns what the author signs.
-func (cmd CommitCmd) statement(digest id.Digest) []byte {
-	return slices.Concat([]byte(signatureDomain), digest[:], []byte(cmd.AuthorName))
-}
-
-// IsCarried reports whether the commit names its author, who need not be the node that has it.
-func (cmd CommitCmd) IsCarried() bool { return !cmd.Author.IsZero() }
-
-// Signed returns the commit with key as its author, for a peer to carry. Only a Portable commit can be
-// carried. A commit that is already carried is returned unchanged.
-func (cmd CommitCmd) Signed(key ed25519.PrivateKey) CommitCmd {
-	if cmd.IsCarried() {
-		return cmd
-	}
-	cmd.Author = id.Node(key.Public().(ed25519.PublicKey))
-	cmd.Signature = ed25519.Sign(key, cmd.statement(cmd.digest()))
-	return cmd
-}
-
-// Verify returns an error unless the commit is Portable and its Author has signed it as it is. It does
-// not check that the author has ever been a member; the state machine and Fork.Replay do.
-func (cmd CommitCmd) Verify() error { return cmd.verify(cmd.digest()) }
-
-func (cmd CommitCmd) verify(digest id.Digest) error {
-	switch {
-	case !cmd.Portable || cmd.isTransaction():
-		return errors.New("this kind of commit cannot be carried")
-	case !cmd.IsCarried() || !ed25519.Verify(cmd.Author[:], cmd.statement(digest), cmd.Signature):
-		return errors.New("the commit was not signed by its author")
-	}
-	return nil
-}
-
-func (cmd CommitCmd) isTransaction() bool { return cmd.Origin == OriginTransaction || cmd.Undoes != 0 }
 
 // Proposer returns the member that brought the revision into the log: its carrier, or else its author.
 func (c Commit) Proposer() id.Node {
@@ -94,7 +19,7 @@ func (c Commit) Proposer() id.Node {
 
 // HasCommit reports whether a Portable commit has been applied to folder f, even if it changed nothing.
 // Neither pruning nor a purge changes the answer.
-func (v *View) HasCommit(f id.Folder, c CommitID) (bool, error) {
+func (v *View) HasCommit(f id.Folder, c command.CommitID) (bool, error) {
 	_, ok, err := v.d.r.Get(commitIDKey(f, c))
 	return ok, err
 }
@@ -121,7 +46,7 @@ type commitResult struct {
 }
 
 // commitCmd applies a commit, unless it is a repeat of a Portable one.
-func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err error) {
+func (t *txn) commitCmd(e logEntry, cmd command.CommitCmd) (result commitResult, err error) {
 	var author carriedAuthor
 	var mirrored id.Revision
 	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message}
@@ -147,7 +72,7 @@ func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err err
 				return nil
 			}
 		}
-		err = cmd.apply(c)
+		err = c.applyChanges(cmd)
 		result.records = c.records
 		result.conflicts = c.conflicts.reported
 		return err
@@ -170,19 +95,18 @@ func (t *txn) commitCmd(e logEntry, cmd CommitCmd) (result commitResult, err err
 }
 
 // identify sets the commit's ID, author and carrier. The author is zero unless cmd is carried.
-func (c *commit) identify(cmd CommitCmd) (carriedAuthor, error) {
+func (c *commit) identify(cmd command.CommitCmd) (carriedAuthor, error) {
 	if !cmd.Portable && !cmd.IsCarried() {
 		return carriedAuthor{}, nil
 	}
-	if cmd.isTransaction() {
+	if cmd.IsTransaction() {
 		return carriedAuthor{}, refusef("a transaction cannot be carried")
 	}
-	digest := cmd.digest()
-	c.header.ID = idOf(digest)
+	c.header.ID = cmd.ID()
 	if !cmd.IsCarried() {
 		return carriedAuthor{}, nil
 	}
-	if err := cmd.verify(digest); err != nil {
+	if err := cmd.Verify(); err != nil {
 		return carriedAuthor{}, refusef("%v", err)
 	}
 	author, err := c.t.authorOf(cmd)
@@ -206,7 +130,7 @@ type carriedAuthor struct {
 
 // authorOf refuses an author that has never been a member. It must not read the rows of removals, which
 // some nodes lack.
-func (t *txn) authorOf(cmd CommitCmd) (carriedAuthor, error) {
+func (t *txn) authorOf(cmd command.CommitCmd) (carriedAuthor, error) {
 	v := &View{d: reader{t}}
 	record, member, err := v.Node(cmd.Author)
 	if err != nil || member {

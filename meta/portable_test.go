@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -20,16 +21,16 @@ func keyFor(name string) (ed25519.PrivateKey, id.Node) {
 func (w *world) admitSigner(name string) (ed25519.PrivateKey, id.Node) {
 	key, n := keyFor(name)
 	invite := id.Sum([]byte(name))
-	w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: invite}))
-	w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: invite, Record: NodeRecord{ID: n, Name: name}}))
+	w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: invite}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: invite, Record: command.NodeRecord{ID: n, Name: name}}))
 	return key, n
 }
 
-func (w *world) portable(ops ...op) CommitCmd {
-	return CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: w.changes(ops...), Portable: true}
+func (w *world) portable(ops ...op) command.CommitCmd {
+	return command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: w.changes(ops...), Portable: true}
 }
 
-func (w *world) hasCommit(c CommitCmd) bool {
+func (w *world) hasCommit(c command.CommitCmd) bool {
 	v := w.m.View()
 	defer v.Close()
 	known, err := v.HasCommit(w.folder, c.ID())
@@ -42,7 +43,7 @@ func TestCarriedCommitIsAppliedOnce(t *testing.T) {
 	w := newWorld(t)
 	key, laptop := w.admitSigner("laptop")
 	w.start(laptop, 9)
-	create := w.portable(put("f", Base{}, file("one")))
+	create := w.portable(put("f", command.Base{}, file("one")))
 	saved := w.now
 	create.Changes[0].Saved = entry.TimeOf(saved)
 	w.equal("outcome", w.do(nodeB, create.Signed(key)).Kind, Accepted)
@@ -55,8 +56,8 @@ func TestCarriedCommitIsAppliedOnce(t *testing.T) {
 	// Without its ID, the commit would bring back a file whose history is gone.
 	w.commit(nodeA, put("f", w.head(), file("two")))
 	w.commit(nodeA, del("f", w.head()))
-	w.must(w.do(nodeA, PurgeCmd{Folder: w.folder, Path: "f", Versions: []Position{{Revision: 1, ID: create.Changes[0].ID}}}))
-	w.must(w.do(nodeA, PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 2}}}))
+	w.must(w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: "f", Versions: []Position{{Revision: 1, ID: create.Changes[0].ID}}}))
+	w.must(w.do(nodeA, command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}}))
 	create.Acked = 1
 	w.equal("the author's repeat", w.do(laptop, create).Kind, Unchanged)
 	w.equal("a carrier's repeat", w.do(nodeC, create.Signed(key)).Kind, Unchanged)
@@ -67,7 +68,7 @@ func TestCarriedCommitIsAppliedOnce(t *testing.T) {
 func TestCommitWithoutEffectIsRecorded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	same := w.portable(put("f", w.head(), file("two")))
 	w.commit(nodeA, put("f", w.head(), file("two")))
 	w.equal("outcome", w.do(nodeB, same).Kind, Unchanged)
@@ -79,33 +80,35 @@ func TestForgedCommitIsRefused(t *testing.T) {
 	w := newWorld(t)
 	key, _ := w.admitSigner("laptop")
 	stranger, _ := keyFor("stranger")
-	for name, forge := range map[string]func(*CommitCmd){
-		"content":      func(c *CommitCmd) { c.Changes[0].New.Size++ },
-		"save time":    func(c *CommitCmd) { c.Changes[0].Saved = entry.TimeOf(time.Unix(5, 0)) },
-		"message":      func(c *CommitCmd) { c.Message = "other" },
-		"origin":       func(c *CommitCmd) { c.Origin = OriginImport },
-		"author":       func(c *CommitCmd) { c.Author = nodeA },
-		"name":         func(c *CommitCmd) { c.AuthorName = "a" },
-		"no signature": func(c *CommitCmd) { c.Signature = nil },
-		"not portable": func(c *CommitCmd) { c.Portable = false },
-		"undo":         func(c *CommitCmd) { c.Undoes = 1 },
+	for name, forge := range map[string]func(*command.CommitCmd){
+		"content":      func(c *command.CommitCmd) { c.Changes[0].New.Size++ },
+		"save time":    func(c *command.CommitCmd) { c.Changes[0].Saved = entry.TimeOf(time.Unix(5, 0)) },
+		"message":      func(c *command.CommitCmd) { c.Message = "other" },
+		"origin":       func(c *command.CommitCmd) { c.Origin = command.OriginImport },
+		"author":       func(c *command.CommitCmd) { c.Author = nodeA },
+		"name":         func(c *command.CommitCmd) { c.AuthorName = "a" },
+		"no signature": func(c *command.CommitCmd) { c.Signature = nil },
+		"not portable": func(c *command.CommitCmd) { c.Portable = false },
+		"undo":         func(c *command.CommitCmd) { c.Undoes = 1 },
 	} {
-		c := w.portable(put("f", Base{}, file("one"))).Signed(key)
+		c := w.portable(put("f", command.Base{}, file("one"))).Signed(key)
 		w.ok(c.Verify())
 		forge(&c)
 		if c.Verify() == nil || w.do(nodeB, c).Kind != Refused || w.hasCommit(c) {
 			t.Errorf("%s: the forgery was accepted", name)
 		}
 	}
-	w.equal("a stranger's commit", w.do(nodeB, w.portable(put("f", Base{}, file("one"))).Signed(stranger)).Kind, Refused)
+	w.equal("a stranger's commit", w.do(nodeB, w.portable(put("f", command.Base{}, file("one"))).Signed(stranger)).Kind, Refused)
 	w.wantTree()
 }
 
 func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
 	t.Parallel()
-	remove := func(w *world, n id.Node) { w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: n}})) }
+	remove := func(w *world, n id.Node) {
+		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: n}}))
+	}
 	replace := func(w *world, n id.Node) {
-		w.must(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: n, Record: NodeRecord{ID: id.Node{0xd}}}))
+		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: n, Record: command.NodeRecord{ID: id.Node{0xd}}}))
 	}
 	_, laptop := keyFor("laptop")
 	for name, c := range map[string]struct {
@@ -121,7 +124,7 @@ func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			key, _ := w.admitSigner("laptop")
-			w.commit(nodeA, put("f", Base{}, file("one")))
+			w.commit(nodeA, put("f", command.Base{}, file("one")))
 			edit := w.portable(put("f", w.head(), file("mine")))
 			edit.AuthorName = c.signed
 			w.commit(nodeA, put("f", w.head(), file("theirs")))
@@ -146,7 +149,7 @@ func TestForkReplaysIncrementally(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	key, laptop := w.admitSigner("laptop")
-	create := w.portable(put("f", Base{}, file("one"))).Signed(key)
+	create := w.portable(put("f", command.Base{}, file("one"))).Signed(key)
 	w.must(w.do(nodeA, create))
 	f := create.Changes[0].ID
 	mine := w.portable(put("f", w.head(), file("mine")))
@@ -157,7 +160,7 @@ func TestForkReplaysIncrementally(t *testing.T) {
 	fork, err := w.m.Fork(nodeB, w.folder)
 	w.ok(err)
 	defer func() { w.ok(fork.Close()) }()
-	replay := func(c CommitCmd) Replayed {
+	replay := func(c command.CommitCmd) Replayed {
 		result, err := fork.Replay(QueuedCommit{CommitCmd: c})
 		w.ok(err, fork.View().Entries(w.folder).Err())
 		return result

@@ -5,15 +5,17 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // prune marks revisions as pruned and deletes the versions that are not visible at any retained
 // revision. The deletions reach the store before the log entry completes. That is safe because
 // they change no retained revision, and each batch includes a marker that makes views treat the
 // revisions as pruned.
-func (t *txn) prune(e logEntry, c PruneCmd) (Outcome, error) {
+func (t *txn) prune(e logEntry, c command.PruneCmd) (Outcome, error) {
 	if c.Folder != e.env.Lane || c.Folder.IsZero() {
 		return refused("a prune command must be proposed in its folder's lane"), nil
 	}
@@ -61,7 +63,7 @@ func (t *txn) prune(e logEntry, c PruneCmd) (Outcome, error) {
 }
 
 // applyPrune stores the folder's new pruned set and runs or defers the sweep as c requests.
-func (t *txn) applyPrune(c PruneCmd, before, after prunedSet) (changed bool, err error) {
+func (t *txn) applyPrune(c command.PruneCmd, before, after prunedSet) (changed bool, err error) {
 	deferred, err := reader{t.db}.unswept(c.Folder)
 	if err != nil {
 		return false, err
@@ -92,7 +94,7 @@ func (t *txn) applyPrune(c PruneCmd, before, after prunedSet) (changed bool, err
 
 // planPrune returns the pruned set before and after c. The head and protected revisions are
 // excluded. Revisions from a prune that was interrupted by a crash are included in the new set.
-func (d reader) planPrune(c PruneCmd, s rowState) (before, after prunedSet, err error) {
+func (d reader) planPrune(c command.PruneCmd, s rowState) (before, after prunedSet, err error) {
 	before, interrupted, err := d.pruned(c.Folder)
 	if err != nil || s.Revision < 2 {
 		return before, before, err
@@ -207,7 +209,7 @@ type sweepRange struct{ from, end Position }
 
 // sweepRangeFor returns the range to sweep after pruning revisions first to run.Last. Earlier
 // prunes cover the part of run before first.
-func sweepRangeFor(run RevisionRange, first id.Revision) sweepRange {
+func sweepRangeFor(run command.RevisionRange, first id.Revision) sweepRange {
 	return sweepRange{Position{Revision: first + 1}, Position{Revision: run.Last + 2}}
 }
 
@@ -244,7 +246,7 @@ func (d reader) unswept(f id.Folder) (sweepRange, error) {
 	if _, err := d.row(folderKey(keyPruned, f), w); err != nil {
 		return sweepRange{}, err
 	}
-	fromID, err := getFixed[entry.ID](w.FromID)
+	fromID, err := wire.GetFixed[entry.ID](w.FromID)
 	if err != nil {
 		return sweepRange{}, err
 	}

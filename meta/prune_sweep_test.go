@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // sweep advances the deferred sweep by up to limit versions. It reports false if there was
@@ -21,7 +22,7 @@ func (w *world) sweep(limit uint64) bool {
 		w.t.Fatal(err)
 	}
 	if more {
-		w.pruneBy(PruneCmd{SweepUntil: until})
+		w.pruneBy(command.PruneCmd{SweepUntil: until})
 	}
 	return more
 }
@@ -36,12 +37,12 @@ func TestDeferredSweep(t *testing.T) {
 		_, immediate := restored(w.t, w.db)
 		ranges := someRanges(r, w.head().Revision)
 
-		w.pruneBy(PruneCmd{Drop: ranges, DeferSweep: true})
+		w.pruneBy(command.PruneCmd{Drop: ranges, DeferSweep: true})
 		for limit := rapid.Uint64Range(1, 5).Draw(r, "most"); w.sweep(limit); {
 		}
 		tx := newTxn(immediate, 1<<20)
 		s, err := reader{immediate}.state(w.folder)
-		c := PruneCmd{Folder: w.folder, Drop: ranges}
+		c := command.PruneCmd{Folder: w.folder, Drop: ranges}
 		before, after, perr := reader{immediate}.planPrune(c, s)
 		_, derr := tx.applyPrune(c, before, after)
 		if err := errors.Join(err, perr, derr, tx.flush()); err != nil {

@@ -9,22 +9,23 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
-func (w *world) prune(ranges ...RevisionRange) Outcome {
+func (w *world) prune(ranges ...command.RevisionRange) Outcome {
 	w.t.Helper()
-	return w.pruneBy(PruneCmd{Drop: ranges})
+	return w.pruneBy(command.PruneCmd{Drop: ranges})
 }
 
-func (w *world) pruneBy(c PruneCmd) Outcome {
+func (w *world) pruneBy(c command.PruneCmd) Outcome {
 	w.t.Helper()
 	c.Folder = w.folder
 	return w.must(w.do(nodeA, c))
 }
 
-func (w *world) pruneChecked(ranges ...RevisionRange) {
+func (w *world) pruneChecked(ranges ...command.RevisionRange) {
 	w.t.Helper()
-	sides, left := w.openSides(), w.contents(map[id.Folder][]RevisionRange{w.folder: ranges})
+	sides, left := w.openSides(), w.contents(map[id.Folder][]command.RevisionRange{w.folder: ranges})
 	w.prune(ranges...)
 	if got := w.contents(nil); !slices.Equal(got, left) {
 		w.t.Fatalf("versions after pruning %v:\n%q\nwant:\n%q", ranges, got, left)
@@ -35,7 +36,7 @@ func (w *world) pruneChecked(ranges ...RevisionRange) {
 }
 
 // contents lists the versions that would remain after pruning drop.
-func (w *world) contents(drop map[id.Folder][]RevisionRange) (out []string) {
+func (w *world) contents(drop map[id.Folder][]command.RevisionRange) (out []string) {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -67,7 +68,7 @@ func (w *world) openSides() string {
 	return strings.Join(out, "\n")
 }
 
-func (w *world) prunedRanges() []RevisionRange {
+func (w *world) prunedRanges() []command.RevisionRange {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -104,13 +105,13 @@ func (w *world) versions(p id.Path) string {
 func TestPrune(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("c0")), put("g", Base{}, file("x")))
+	w.commit(nodeA, put("f", command.Base{}, file("c0")), put("g", command.Base{}, file("x")))
 	for i := range 6 { // revisions 2 to 7
 		w.commit(nodeA, put("f", w.head(), file(fmt.Sprint("c", i+1))))
 	}
-	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Revision: 5}))
-	w.prune(RevisionRange{6, 99}, RevisionRange{2, 3}, RevisionRange{3, 5})
-	if got := w.prunedRanges(); !slices.Equal(got, []RevisionRange{{2, 4}, {6, 6}}) {
+	w.must(w.do(nodeA, command.TagCmd{Folder: w.folder, Name: "t", Revision: 5}))
+	w.prune(command.RevisionRange{First: 6, Last: 99}, command.RevisionRange{First: 2, Last: 3}, command.RevisionRange{First: 3, Last: 5})
+	if got := w.prunedRanges(); !slices.Equal(got, []command.RevisionRange{{First: 2, Last: 4}, {First: 6, Last: 6}}) {
 		t.Errorf("pruned ranges = %v, want 2-4 and 6", got)
 	}
 	if got, want := w.versions("f"), "1 c0, gap 5 c4, gap 7 c6"; got != want {
@@ -133,17 +134,17 @@ func TestPrune(t *testing.T) {
 	if _, ok, err := v.At(w.folder, "f", 3); ok || err != nil {
 		t.Errorf("At returned a version or an error for a pruned revision: %v", err)
 	}
-	for _, c := range []Command{TagCmd{Folder: w.folder, Name: "u", Revision: 3},
-		RollbackCmd{Folder: w.folder, Target: 3, TargetHash: w.at(3).Hash}} {
+	for _, c := range []command.Command{command.TagCmd{Folder: w.folder, Name: "u", Revision: 3},
+		command.RollbackCmd{Folder: w.folder, Target: 3, TargetHash: w.at(3).Hash}} {
 		if o := w.do(nodeA, c); o.Kind != Refused || !strings.Contains(o.Reason, "revision 3 has been pruned; the nearest retained revisions are 1 and 5") {
 			t.Errorf("%T: %+v", c, o)
 		}
 	}
-	if o := w.prune(RevisionRange{2, 4}); o.Kind != Unchanged {
+	if o := w.prune(command.RevisionRange{First: 2, Last: 4}); o.Kind != Unchanged {
 		t.Errorf("got %+v, want Unchanged", o)
 	}
-	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Remove: true}))
-	w.prune(RevisionRange{1, 6})
+	w.must(w.do(nodeA, command.TagCmd{Folder: w.folder, Name: "t", Remove: true}))
+	w.prune(command.RevisionRange{First: 1, Last: 6})
 	if got, want := w.versions("f"), "gap 7 c6"; got != want {
 		t.Errorf("versions %s, want %s", got, want)
 	}
@@ -158,11 +159,11 @@ func TestPrune(t *testing.T) {
 func TestConflictWithPrunedEdit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, put("f", b, file("two")))
 	w.commit(nodeA, mv("f", "g", w.head()))
-	w.prune(RevisionRange{2, 2})
+	w.prune(command.RevisionRange{First: 2, Last: 2})
 	w.commit(nodeB, put("f", b, file("three")))
 	w.wantTree("g: two", "g (conflict b r4): three")
 	w.checkInvariants()
@@ -172,11 +173,11 @@ func TestConflictWithPrunedEdit(t *testing.T) {
 func TestPrunedBase(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")), put("d/a", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")), put("d/a", command.Base{}, file("one")))
 	queued := w.changes(put("f", w.head(), file("three")), put("d/a", w.head(), file("x")))
 	w.commit(nodeA, put("f", w.head(), file("two")), del("d", w.head()))
-	w.prune(RevisionRange{1, 1})
-	w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: queued}))
+	w.prune(command.RevisionRange{First: 1, Last: 1})
+	w.must(w.do(nodeB, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: queued}))
 	w.wantTree("d: /", "d/a: x", "f: two", "f (conflict b r3): three")
 }
 
@@ -184,15 +185,15 @@ func TestPrunedBase(t *testing.T) {
 func TestPruneWithStalePolicy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("c0")))
+	w.commit(nodeA, put("f", command.Base{}, file("c0")))
 	for i := range 3 {
 		w.commit(nodeA, put("f", w.head(), file(fmt.Sprint("c", i+1))))
 	}
 	set := func(policy string) {
-		w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{OptionRetention: policy}}))
+		w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{OptionRetention: policy}}))
 	}
 	set("last=1")
-	planned := PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 2}}, Policy: "last=1"}
+	planned := command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}, Policy: "last=1"}
 	set("all=1y")
 	if o := w.do(nodeA, planned); o.Kind != Refused || len(w.prunedRanges()) > 0 {
 		t.Errorf("got %+v with pruned ranges %v", o, w.prunedRanges())
@@ -207,13 +208,13 @@ func TestPruneWithStalePolicy(t *testing.T) {
 func TestAfterPruneBatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("c0")))
+	w.commit(nodeA, put("f", command.Base{}, file("c0")))
 	for i := range 5 {
 		w.commit(nodeA, put("f", w.head(), file(fmt.Sprint("c", i+1))))
 	}
-	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Revision: 3})) // splits the pruned range in two
+	w.must(w.do(nodeA, command.TagCmd{Folder: w.folder, Name: "t", Revision: 3})) // splits the pruned range in two
 	before, db := restored(t, w.db)
-	w.prune(RevisionRange{1, 5})
+	w.prune(command.RevisionRange{First: 1, Last: 5})
 	errCrash, batches := errors.New("ended"), 0
 	before.AfterPruneBatch = func() error { batches++; return errCrash }
 	if err := before.ApplyBatch(w.log); !errors.Is(err, errCrash) || batches != 1 {

@@ -5,15 +5,17 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // prunedSet is a folder's pruned revisions as sorted, non-adjacent ranges. It never contains
 // the head, so every range is followed by a retained revision.
-type prunedSet []RevisionRange
+type prunedSet []command.RevisionRange
 
 // find returns the range that contains r.
-func (d prunedSet) find(r id.Revision) (RevisionRange, bool) {
-	i, ok := slices.BinarySearchFunc(d, r, func(x RevisionRange, r id.Revision) int {
+func (d prunedSet) find(r id.Revision) (command.RevisionRange, bool) {
+	i, ok := slices.BinarySearchFunc(d, r, func(x command.RevisionRange, r id.Revision) int {
 		switch {
 		case x.Last < r:
 			return -1
@@ -23,7 +25,7 @@ func (d prunedSet) find(r id.Revision) (RevisionRange, bool) {
 		return 0
 	})
 	if !ok {
-		return RevisionRange{}, false
+		return command.RevisionRange{}, false
 	}
 	return d[i], true
 }
@@ -37,7 +39,7 @@ func (d prunedSet) nearest(r id.Revision) (before, after id.Revision) {
 }
 
 // firstNew returns the first revision in run that is not in d.
-func (d prunedSet) firstNew(run RevisionRange) (first id.Revision, ok bool) {
+func (d prunedSet) firstNew(run command.RevisionRange) (first id.Revision, ok bool) {
 	first = run.First
 	if before, ok := d.find(first); ok {
 		first = before.Last + 1
@@ -47,7 +49,7 @@ func (d prunedSet) firstNew(run RevisionRange) (first id.Revision, ok bool) {
 
 // NewlyPruned compares two results of View.PrunedRanges. It returns the revisions that are only in
 // after, in ascending order.
-func NewlyPruned(before, after []RevisionRange) (added []RevisionRange) {
+func NewlyPruned(before, after []command.RevisionRange) (added []command.RevisionRange) {
 	for _, run := range after {
 		for len(before) > 0 && before[0].Last < run.First {
 			before = before[1:]
@@ -57,7 +59,7 @@ func NewlyPruned(before, after []RevisionRange) (added []RevisionRange) {
 				break
 			}
 			if old.First > run.First {
-				added = append(added, RevisionRange{First: run.First, Last: old.First - 1})
+				added = append(added, command.RevisionRange{First: run.First, Last: old.First - 1})
 			}
 			run.First = old.Last + 1
 		}
@@ -69,9 +71,9 @@ func NewlyPruned(before, after []RevisionRange) (added []RevisionRange) {
 }
 
 // mergeRanges sorts ranges, merges those that overlap or touch, and discards empty ones.
-func mergeRanges(ranges ...RevisionRange) prunedSet {
-	all := slices.DeleteFunc(slices.Clone(ranges), func(x RevisionRange) bool { return x.First > x.Last })
-	slices.SortFunc(all, func(a, b RevisionRange) int {
+func mergeRanges(ranges ...command.RevisionRange) prunedSet {
+	all := slices.DeleteFunc(slices.Clone(ranges), func(x command.RevisionRange) bool { return x.First > x.Last })
+	slices.SortFunc(all, func(a, b command.RevisionRange) int {
 		if a.First < b.First {
 			return -1
 		}
@@ -99,7 +101,7 @@ func (d prunedSet) clip(first, last id.Revision, except []id.Revision) prunedSet
 		i, _ := slices.BinarySearch(except, x.First)
 		for ; i < len(except) && except[i] <= x.Last && x.First <= x.Last; i++ {
 			if except[i] > x.First {
-				out = append(out, RevisionRange{x.First, except[i] - 1})
+				out = append(out, command.RevisionRange{First: x.First, Last: except[i] - 1})
 			}
 			x.First = except[i] + 1
 		}
@@ -110,8 +112,8 @@ func (d prunedSet) clip(first, last id.Revision, except []id.Revision) prunedSet
 	return out
 }
 
-// refusal returns the refusal reason for a command that needs revision r in the pruned range x.
-func (x RevisionRange) refusal(r id.Revision) string {
+// prunedRefusal returns the refusal reason for a command that needs revision r in the pruned range x.
+func prunedRefusal(x command.RevisionRange, r id.Revision) string {
 	if x.First == 1 {
 		return fmt.Sprintf("revision %s has been pruned; the oldest retained revision is %s", r, x.Last+1)
 	}
@@ -133,7 +135,7 @@ type rowPruned struct {
 func packPruned(ranges, pending prunedSet, u sweepRange) []byte {
 	return packRow(&rowPruned{
 		Ranges: packRanges(ranges), Pending: packRanges(pending),
-		From: uint64(u.from.Revision), FromID: putFixed(u.from.ID), End: uint64(u.end.Revision),
+		From: uint64(u.from.Revision), FromID: wire.PutFixed(u.from.ID), End: uint64(u.end.Revision),
 	})
 }
 
@@ -154,7 +156,7 @@ func unpackRanges(n []uint64) (prunedSet, error) {
 	out := make(prunedSet, 0, len(n)/2)
 	end := id.Revision(0)
 	for i := 0; i < len(n); i += 2 {
-		x := RevisionRange{First: end + id.Revision(n[i])}
+		x := command.RevisionRange{First: end + id.Revision(n[i])}
 		x.Last = x.First + id.Revision(n[i+1])
 		if x.First <= end || x.Last < x.First {
 			return nil, fmt.Errorf("%w: invalid revision ranges", ErrCorrupt)
@@ -179,7 +181,7 @@ func (d reader) pruned(f id.Folder) (before, after prunedSet, err error) {
 
 // PrunedRanges returns the folder's pruned revisions as sorted, non-adjacent ranges. Their
 // headers remain readable.
-func (v *View) PrunedRanges(f id.Folder) ([]RevisionRange, error) {
+func (v *View) PrunedRanges(f id.Folder) ([]command.RevisionRange, error) {
 	d, err := v.pruned(f)
 	return slices.Clone(d), err
 }

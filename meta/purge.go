@@ -1,33 +1,15 @@
 package meta
 
 import (
-	"encoding/binary"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
-
-// MaxPurge limits the number of versions in a PurgeCmd.
-const MaxPurge = 100_000
-
-// PurgeCmd marks file versions as purged, so that nobody stores their content. It creates no revision
-// and leaves the hash chain as it is. It is proposed in the cluster lane.
-//
-// Versions that are already pruned or purged are skipped. The command is refused if a version has
-// the current content of its entry, because the head must remain available. Folder.Purges rises even if
-// no version is marked, since packs may still hold the content of pruned ones.
-type PurgeCmd struct {
-	Folder id.Folder
-	// Path is what the user asked to purge. It is only recorded.
-	Path     id.Path
-	Versions []Position
-}
-
-func (PurgeCmd) kind() commandKind { return kindPurge }
 
 // Purge is the record of a PurgeCmd.
 type Purge struct {
@@ -39,12 +21,6 @@ type Purge struct {
 	Versions uint64
 }
 
-type wirePurge struct {
-	Folder   []byte `codec:"f"`
-	Path     []byte `codec:"p,omitempty"`
-	Versions []byte `codec:"v,omitempty"` // revision and entry of each version
-}
-
 type rowPurge struct {
 	Path     []byte `codec:"p"`
 	Time     int64  `codec:"t"`
@@ -53,36 +29,15 @@ type rowPurge struct {
 	Versions uint64 `codec:"v"`
 }
 
-func toWirePurge(c PurgeCmd) *wirePurge {
-	w := &wirePurge{Folder: putFixed(c.Folder), Path: bytesOrNil(c.Path)}
-	for _, p := range c.Versions {
-		w.Versions = append(appendUint64(w.Versions, uint64(p.Revision)), p.ID[:]...)
-	}
-	return w
-}
-
-func fromWirePurge(w *wirePurge) (c PurgeCmd, err error) {
-	const size = 8 + len(entry.ID{})
-	if len(w.Versions)%size != 0 {
-		return c, fmt.Errorf("%w: malformed versions", ErrCorrupt)
-	}
-	for b := range slices.Chunk(w.Versions, size) {
-		c.Versions = append(c.Versions, Position{Revision: id.Revision(binary.BigEndian.Uint64(b)), ID: entry.ID(b[8:])})
-	}
-	c.Path = id.Path(w.Path)
-	c.Folder, err = getFixed[id.Folder](w.Folder)
-	return c, err
-}
-
-func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
+func (t *txn) purge(e logEntry, c command.PurgeCmd) (_ Outcome, err error) {
 	f, ok, err := reader{t}.folder(c.Folder)
 	switch {
 	case err != nil:
 		return Outcome{}, err
 	case !ok || f.Removed:
 		return refused("unknown or removed folder"), nil
-	case c.Path.Check() != nil || len(c.Versions) > MaxPurge:
-		return refused("a purge needs a valid path and at most %d versions", MaxPurge), nil
+	case c.Path.Check() != nil || len(c.Versions) > command.MaxPurge:
+		return refused("a purge needs a valid path and at most %d versions", command.MaxPurge), nil
 	}
 	s, err := reader{t}.state(f.ID)
 	if err != nil {
@@ -104,7 +59,7 @@ func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
 	if err := t.announce(e, Action{Kind: ActionPurge, Folder: f.ID, Path: c.Path, Versions: len(c.Versions)}); err != nil {
 		return Outcome{}, err
 	}
-	row := rowPurge{Path: []byte(c.Path), Time: e.time, Node: putFixed(e.env.Node), Revision: s.Revision}
+	row := rowPurge{Path: []byte(c.Path), Time: e.time, Node: wire.PutFixed(e.env.Node), Revision: s.Revision}
 	for _, p := range c.Versions {
 		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && hasContent(x) {
 			tree.Purge(t.batch, x)
@@ -132,8 +87,8 @@ func (v *View) Purges(f id.Folder) (out []Purge, err error) {
 		if err := unpackRow(b, &w); err != nil {
 			return err
 		}
-		n, err := getFixed[id.Node](w.Node)
-		out = append(out, Purge{id.Path(w.Path), fromNanos(w.Time), n, id.Revision(w.Revision), w.Versions})
+		n, err := wire.GetFixed[id.Node](w.Node)
+		out = append(out, Purge{id.Path(w.Path), wire.FromNanos(w.Time), n, id.Revision(w.Revision), w.Versions})
 		return err
 	})
 	return out, err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func (w *world) record(f id.Folder) Folder {
@@ -17,7 +18,7 @@ func (w *world) record(f id.Folder) Folder {
 }
 
 func (w *world) destroy(f id.Folder) Outcome {
-	return w.do(nodeA, FolderCmd{Op: FolderDestroy, ID: f, RemovedAt: w.record(f).RemovedAt})
+	return w.do(nodeA, command.FolderCmd{Op: command.FolderDestroy, ID: f, RemovedAt: w.record(f).RemovedAt})
 }
 
 func (w *world) planPurge(p id.Path) PurgePlan {
@@ -30,7 +31,7 @@ func (w *world) planPurge(p id.Path) PurgePlan {
 
 func (w *world) purge(p id.Path) {
 	w.t.Helper()
-	w.must(w.do(nodeA, PurgeCmd{Folder: w.folder, Path: p, Versions: w.planPurge(p).Versions}))
+	w.must(w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: p, Versions: w.planPurge(p).Versions}))
 }
 
 // wantRetained checks the distinct contents that must be stored, and the hash chain.
@@ -60,7 +61,7 @@ func (w *world) each(ops ...op) {
 }
 
 func TestPurgeSelection(t *testing.T) {
-	var b Base
+	var b command.Base
 	x, y, z := file("x"), file("y"), file("z")
 	for _, c := range []struct {
 		name     string
@@ -88,19 +89,19 @@ func TestPurgeSelection(t *testing.T) {
 func TestPurgeIncludesConflictCopies(t *testing.T) {
 	w := newWorld(t)
 	w.setConflicts(conflictsHistory)
-	w.each(put("f", Base{}, file("x")), put("f", Base{}, file("y")))
+	w.each(put("f", command.Base{}, file("x")), put("f", command.Base{}, file("y")))
 	w.must(w.commit(nodeB, put("f", w.at(1), file("z"))))
 	w.purge("f")
 	w.wantRetained("y")
-	for _, keep := range []Keep{KeepLoser, KeepBoth, KeepWinner} {
-		out := w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head()})
-		w.equal("refusal to keep "+keep.String(), out.Kind == Refused, keep != KeepWinner)
+	for _, keep := range []command.Keep{command.KeepLoser, command.KeepBoth, command.KeepWinner} {
+		out := w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head()})
+		w.equal("refusal to keep "+keep.String(), out.Kind == Refused, keep != command.KeepWinner)
 	}
 }
 
 func TestPurgedContentNeverReturnsToTheHead(t *testing.T) {
 	for _, root := range []id.Path{"", "d"} {
-		w, b := newWorld(t), Base{}
+		w, b := newWorld(t), command.Base{}
 		w.each(put("d", b, dir()), put("d/edited", b, file("x")), put("d/gone", b, file("x")), put("d/new", b, file("x")), put("d/other", b, file("one")))
 		target := w.head()
 		w.each(put("d/edited", b, file("y")), del("d/gone", b), del("d/new", b), put("d/new", b, file("z")), put("d/other", b, file("two")))
@@ -108,7 +109,7 @@ func TestPurgedContentNeverReturnsToTheHead(t *testing.T) {
 			w.purge(p)
 		}
 		rollback := func(p id.Path, undelete ...id.Path) OutcomeKind {
-			return w.do(nodeA, RollbackCmd{Folder: w.folder, Path: p, Target: target.Revision, TargetHash: target.Hash, Undelete: undelete}).Kind
+			return w.do(nodeA, command.RollbackCmd{Folder: w.folder, Path: p, Target: target.Revision, TargetHash: target.Hash, Undelete: undelete}).Kind
 		}
 		w.equal("file", rollback("d/gone"), Refused)
 		w.equal("undelete", rollback("", "d/gone"), Unchanged)
@@ -122,45 +123,45 @@ func TestPurgedContentNeverReturnsToTheHead(t *testing.T) {
 
 func TestPurgeIsRefusedIfTheContentReturnedMeanwhile(t *testing.T) {
 	w := newWorld(t)
-	w.each(put("f", Base{}, file("x")), put("f", Base{}, file("y")))
+	w.each(put("f", command.Base{}, file("x")), put("f", command.Base{}, file("y")))
 	plan := w.planPurge("f")
-	w.each(put("f", Base{}, file("x")))
-	w.equal("outcome", w.do(nodeA, PurgeCmd{Folder: w.folder, Path: "f", Versions: plan.Versions}).Kind, Refused)
+	w.each(put("f", command.Base{}, file("x")))
+	w.equal("outcome", w.do(nodeA, command.PurgeCmd{Folder: w.folder, Path: "f", Versions: plan.Versions}).Kind, Refused)
 }
 
 func TestRestoreAndDestroyFolder(t *testing.T) {
 	w := newWorld(t)
-	do := func(op FolderOp, name string) OutcomeKind {
-		return w.do(nodeA, FolderCmd{Op: op, ID: w.folder, Name: name}).Kind
+	do := func(op command.FolderOp, name string) OutcomeKind {
+		return w.do(nodeA, command.FolderCmd{Op: op, ID: w.folder, Name: name}).Kind
 	}
 	w.setConflicts(conflictsHistory)
-	w.each(put("f", Base{}, file("x")))
+	w.each(put("f", command.Base{}, file("x")))
 	w.equal("destroy before removal", w.destroy(w.folder).Kind, Refused)
-	w.equal("remove", do(FolderRemove, ""), Accepted)
+	w.equal("remove", do(command.FolderRemove, ""), Accepted)
 	w.wantRetained("x")
-	late := FolderCmd{Op: FolderDestroy, ID: w.folder, RemovedAt: w.record(w.folder).RemovedAt}
-	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{1}, Name: "docs"}))
-	w.equal("restore under a used name", do(FolderRestore, ""), Refused)
-	w.equal("restore", do(FolderRestore, "old"), Accepted)
+	late := command.FolderCmd{Op: command.FolderDestroy, ID: w.folder, RemovedAt: w.record(w.folder).RemovedAt}
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: id.Folder{1}, Name: "docs"}))
+	w.equal("restore under a used name", do(command.FolderRestore, ""), Refused)
+	w.equal("restore", do(command.FolderRestore, "old"), Accepted)
 	w.equal("option", w.record(w.folder).Options[optionConflicts], conflictsHistory)
-	w.equal("remove again", do(FolderRemove, ""), Accepted)
+	w.equal("remove again", do(command.FolderRemove, ""), Accepted)
 	w.equal("delayed destruction", w.do(nodeA, late).Kind, Refused)
 	w.must(w.destroy(w.folder))
 	w.wantRetained()
-	w.equal("restore after destruction", do(FolderRestore, ""), Refused)
+	w.equal("restore after destruction", do(command.FolderRestore, ""), Refused)
 }
 
 // A concurrent rename brings a deleted file back with its last edit, unless that has been purged.
 func TestRenameAfterEditAndDeletion(t *testing.T) {
 	for want, purges := range map[string]bool{"y": false, "x": true} {
 		w := newWorld(t)
-		w.each(put("f", Base{}, file("x")))
+		w.each(put("f", command.Base{}, file("x")))
 		rename := w.changes(mv("f", "g", w.head()))
-		w.each(put("f", Base{}, file("y")), del("f", Base{}))
+		w.each(put("f", command.Base{}, file("y")), del("f", command.Base{}))
 		if purges {
 			w.purge("f")
 		}
-		w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: rename, KeepLastEdit: true}))
+		w.must(w.do(nodeB, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: rename, KeepLastEdit: true}))
 		w.wantTree("g: " + want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -12,7 +13,7 @@ import (
 type QueuedCommit struct {
 	// Sequence is its place in that node's lane, or 0 if it has none yet.
 	Sequence id.Sequence
-	CommitCmd
+	command.CommitCmd
 }
 
 // ViewWith is like View, but shows the state as if the commits in the queue of node self had been
@@ -52,21 +53,6 @@ func (v *View) IsProvisional(x Version) bool {
 // Queued returns the revisions that ViewWith or a Fork added to a folder, oldest first. The caller must not
 // modify the result.
 func (v *View) Queued(f id.Folder) []Commit { return v.queued[f] }
-
-// maxSaved is the start of 2100 in Unix seconds.
-const maxSaved = 4102444800
-
-func isPlausible(t entry.Time) bool { return t.Seconds > 0 && t.Seconds < maxSaved }
-
-// Saved returns when the author saw the last of the changes, or zero if none has a plausible time.
-func (cmd CommitCmd) Saved() (last time.Time) {
-	for i := range cmd.Changes {
-		if t := cmd.Changes[i].Saved; isPlausible(t) && t.Time().After(last) {
-			last = t.Time()
-		}
-	}
-	return last
-}
 
 // SavedAt returns when the revision's changes were made. That is never later than their commit.
 func (c Commit) SavedAt() time.Time {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -20,10 +21,10 @@ func somePath(r *rapid.T) id.Path {
 	return id.Path(strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "a-b"}), 1, 3).Draw(r, "path"), "/"))
 }
 
-func someRanges(r *rapid.T, head id.Revision) (out []RevisionRange) {
+func someRanges(r *rapid.T, head id.Revision) (out []command.RevisionRange) {
 	for range rapid.IntRange(0, 3).Draw(r, "ranges") {
 		first := id.Revision(rapid.IntRange(1, int(head)+1).Draw(r, "first"))
-		out = append(out, RevisionRange{first, first + id.Revision(rapid.IntRange(0, int(head)).Draw(r, "more"))})
+		out = append(out, command.RevisionRange{First: first, Last: first + id.Revision(rapid.IntRange(0, int(head)).Draw(r, "more"))})
 	}
 	return out
 }
@@ -126,7 +127,7 @@ func someHistory(t *testing.T, r *rapid.T) *randomWorld {
 		case 2, 9:
 			w.rollBack()
 		case 3:
-			w.do(n, ResolveCmd{Folder: w.folder, Conflict: rapid.Uint64Range(1, 6).Draw(r, "conflict"), Keep: oneOf(r, "keep", KeepWinner, KeepLoser, KeepBoth, KeepWith), Seen: w.head(), Entry: file("z")})
+			w.do(n, command.ResolveCmd{Folder: w.folder, Conflict: rapid.Uint64Range(1, 6).Draw(r, "conflict"), Keep: oneOf(r, "keep", command.KeepWinner, command.KeepLoser, command.KeepBoth, command.KeepWith), Seen: w.head(), Entry: file("z")})
 		case 4:
 			w.pruneChecked(someRanges(r, w.head().Revision)...)
 		case 5:
@@ -163,14 +164,14 @@ func (w *randomWorld) commitSome(n id.Node) {
 		q, e := somePath(r), oneOf(r, "entry", file("one"), file("two"), file("x"), file("y"), dir(), link("l"))
 		ops = append(ops, oneOf(r, "op", put(q, b, e), mv(p, q, b), put(p, b, e), del(p, b)))
 	}
-	w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: oneOf(r, "origin", OriginEdit, OriginEdit, OriginForget), Changes: w.changes(ops...)}))
+	w.must(w.do(n, command.CommitCmd{Folder: w.folder, Origin: oneOf(r, "origin", command.OriginEdit, command.OriginEdit, command.OriginForget), Changes: w.changes(ops...)}))
 }
 
 // rollBack checks that a rollback restores values and IDs in its scope and changes nothing else.
 func (w *randomWorld) rollBack() {
 	root, target := oneOf(w.r, "root", somePath(w.r), ""), w.at(oneOf(w.r, "target", w.retained()...))
 	then, before := w.snapshots[target.Revision], w.snapshots[w.head().Revision]
-	cmd := RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash, Reopen: true}
+	cmd := command.RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash, Reopen: true}
 	if now := before[root]; now.Exists() && !then[root].Exists() && then.pathOf(now.ID) != "" {
 		// The entry has been renamed since. A file is restored in place, and a directory is refused.
 		want := maps.Clone(before)
@@ -277,7 +278,7 @@ func (w *randomWorld) checkHistory(v *View, p id.Path) {
 func (w *randomWorld) checkLog(v *View, root id.Path) {
 	seen, revisions := map[entry.VersionID]bool{}, map[id.Revision]bool{}
 	pruned, retained := prunedSet(w.prunedRanges()), w.retained()
-	w.ok(v.Log(w.folder, root, retained[0], 1, MaxChanges, func(_, x Version) error {
+	w.ok(v.Log(w.folder, root, retained[0], 1, command.MaxChanges, func(_, x Version) error {
 		_, r := pruned.nearest(x.Revision)
 		if seen[x.VersionID], revisions[r] = true, true; r == x.Revision && x.Lost.Kind == entry.Absent {
 			w.equal("Log", x.Entry, w.snapshots[r][x.Path].Entry.WithoutLocation())

@@ -7,6 +7,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // reader decodes rows from a database, snapshot or transaction.
@@ -56,10 +58,10 @@ func (d reader) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 	return c, err == nil, err
 }
 
-func (d reader) node(n id.Node) (NodeRecord, bool, error) {
+func (d reader) node(n id.Node) (command.NodeRecord, bool, error) {
 	b, ok, err := d.r.Get(nodeKey(keyNode, n))
 	if err != nil || !ok {
-		return NodeRecord{}, false, err
+		return command.NodeRecord{}, false, err
 	}
 	r, err := decodeNode(b)
 	return r, err == nil, err
@@ -72,7 +74,7 @@ func (d reader) formerIDs(n id.Node) (out []id.Node, err error) {
 		return nil, err
 	}
 	for _, b := range w.Nodes {
-		x, err := getFixed[id.Node](b)
+		x, err := wire.GetFixed[id.Node](b)
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +97,7 @@ func (d reader) session(n id.Node) (id.Session, error) {
 	if ok, err := d.row(nodeKey(keySession, n), w); err != nil || !ok {
 		return id.Session{}, err
 	}
-	return getFixed[id.Session](w.Session)
+	return wire.GetFixed[id.Session](w.Session)
 }
 
 func (d reader) lane(n id.Node, lane id.Folder) (l rowLane, err error) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // Removal says who removed a node. It is only shown to users, and no rule reads it.
@@ -26,20 +28,20 @@ func (v *View) Removal(n id.Node) (Removal, bool, error) {
 	if err != nil || !found {
 		return Removal{}, false, err
 	}
-	by, err := getFixed[id.Node](row.By)
+	by, err := wire.GetFixed[id.Node](row.By)
 	return Removal{Name: row.Name, By: by}, err == nil, err
 }
 
-func (t *txn) recordRemoval(r NodeRecord, by id.Node) {
-	t.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: putFixed(by)}))
+func (t *txn) recordRemoval(r command.NodeRecord, by id.Node) {
+	t.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: wire.PutFixed(by)}))
 }
 
 // RemoveOthers makes self the only member, even if it had been removed. Unlike after a RecoverCmd,
 // no other node can return without a new invite: it also removes the lost nodes and revokes all
 // unused invites. It bypasses the log, so the next entry must be self's RecoverCmd, after a
 // snapshot. It is idempotent, and must not run concurrently with Apply.
-func (m *Machine) RemoveOthers(self NodeRecord) error {
-	if reason := self.check(); reason != "" {
+func (m *Machine) RemoveOthers(self command.NodeRecord) error {
+	if reason := checkNode(self); reason != "" {
 		return fmt.Errorf("remove the other members: %s", reason)
 	}
 	v := m.View()

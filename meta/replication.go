@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
@@ -24,7 +25,7 @@ type Replication struct {
 	// Head is the folder's newest revision.
 	Head id.Revision
 	// Keepers is sorted by ID. It includes inactive records, whose watermark is 0.
-	Keepers []Keeper
+	Keepers []command.Keeper
 }
 
 // OwnerKeeper is the ID of a mirror's only keeper. It stands for the owner's cluster, which holds all that
@@ -46,8 +47,8 @@ func (d reader) replication(f id.Folder) (Replication, error) {
 	}
 	if folder.IsMirror() {
 		head := id.Revision(state.Revision)
-		owner := Keeper{ID: OwnerKeeper, Writer: OwnerKeeper, Offer: OfferFull, Active: true, Watermark: head}
-		return Replication{Copies: 1, Head: head, Keepers: []Keeper{owner}}, nil
+		owner := command.Keeper{ID: OwnerKeeper, Writer: OwnerKeeper, Offer: command.OfferFull, Active: true, Watermark: head}
+		return Replication{Copies: 1, Head: head, Keepers: []command.Keeper{owner}}, nil
 	}
 	keepers, err := d.keepers(f)
 	if err != nil {
@@ -61,7 +62,7 @@ func (d reader) replication(f id.Folder) (Replication, error) {
 	r.Keepers = keepers
 	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
 		r.Copies = n
-	} else if len(members) == 1 && !slices.ContainsFunc(keepers, Keeper.IsBucket) {
+	} else if len(members) == 1 && !slices.ContainsFunc(keepers, command.Keeper.IsBucket) {
 		r.Copies = 1
 	}
 	return r, nil
@@ -74,11 +75,11 @@ func ParseCopies(s string) (n int, ok bool) {
 }
 
 // Keeper returns the record of a member or bucket, or the zero Keeper.
-func (r Replication) Keeper(n id.Node) Keeper {
-	if i := slices.IndexFunc(r.Keepers, func(k Keeper) bool { return k.ID == n }); i >= 0 {
+func (r Replication) Keeper(n id.Node) command.Keeper {
+	if i := slices.IndexFunc(r.Keepers, func(k command.Keeper) bool { return k.ID == n }); i >= 0 {
 		return r.Keepers[i]
 	}
-	return Keeper{}
+	return command.Keeper{}
 }
 
 // Durable returns the highest revision up to which n keepers each hold every retained version that
@@ -109,7 +110,7 @@ func (r Replication) Holders(p Position) (n int) {
 
 // Claimed reports whether any keeper holds the version at p, even one that is gone.
 func (r Replication) Claimed(p Position) bool {
-	return slices.ContainsFunc(r.Keepers, func(k Keeper) bool { return k.Holds(p) })
+	return slices.ContainsFunc(r.Keepers, func(k command.Keeper) bool { return k.Holds(p) })
 }
 
 // Covered reports whether the version at p has at least n Holders.
@@ -123,30 +124,13 @@ func (r Replication) CanResign(n id.Node) bool {
 	for _, other := range r.Keepers {
 		if other.ID != n && other.Willing() && !other.Gone {
 			willing++
-			if other.includes(k) {
+			if holdsAllOf(other, k) {
 				ready++
 			}
 		}
 	}
 	return k.Watermark == 0 || ready >= max(1, min(r.Copies, willing))
 }
-
-// Span is an inclusive range of a folder's versions.
-type Span struct {
-	First Position `codec:"a"`
-	Last  Position `codec:"b"`
-	// Lost is true, in Keeper.Missing, if every member has confirmed that it lacks these versions too.
-	Lost bool `codec:"l,omitempty"`
-}
-
-// SpanOf returns the versions of the revisions in (after, upTo].
-func SpanOf(after, upTo id.Revision) Span {
-	last := entry.ID(slices.Repeat([]byte{0xff}, len(entry.ID{})))
-	return Span{First: Position{Revision: after + 1}, Last: Position{Revision: upTo, ID: last}}
-}
-
-// Contains reports whether p is in s.
-func (s Span) Contains(p Position) bool { return s.First.Compare(p) <= 0 && p.Compare(s.Last) <= 0 }
 
 // Content is the data of one version of a file.
 type Content struct {
@@ -158,11 +142,11 @@ type Content struct {
 // created in the revisions (after, upTo]. That includes hidden conflict copies. Several versions
 // may have the same content. Purged versions and destroyed folders are left out.
 func (v *View) Contents(f id.Folder, after, upTo id.Revision, fn func(Content) error) error {
-	return v.ContentsIn(f, SpanOf(after, upTo), fn)
+	return v.ContentsIn(f, command.SpanOf(after, upTo), fn)
 }
 
 // ContentsIn is like Contents for the versions in s.
-func (v *View) ContentsIn(f id.Folder, s Span, fn func(Content) error) error {
+func (v *View) ContentsIn(f id.Folder, s command.Span, fn func(Content) error) error {
 	if rec, _, err := v.Folder(f); err != nil || rec.Destroyed() {
 		return err
 	}

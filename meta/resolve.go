@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -16,7 +17,15 @@ type resolution struct {
 	changes        []entry.Change
 }
 
-func (cmd ResolveCmd) apply(c *commit) error {
+func (t *txn) resolveCmd(e logEntry, cmd command.ResolveCmd) (Outcome, error) {
+	header := Commit{Folder: cmd.Folder, Origin: command.OriginResolve, Message: cmd.Message}
+	if cmd.Keep == command.KeepMerged {
+		header.Origin = command.OriginMerge
+	}
+	return t.runCommit(e, header, func(c *commit) error { return c.applyResolution(cmd) })
+}
+
+func (c *commit) applyResolution(cmd command.ResolveCmd) error {
 	x, ok, err := reader{c.t}.conflict(cmd.Folder, cmd.Conflict)
 	switch {
 	case err != nil:
@@ -41,7 +50,7 @@ func (cmd ResolveCmd) apply(c *commit) error {
 	if err := r.plan(cmd); err != nil {
 		return err
 	}
-	c.conflicts.affected = map[uint64]Keep{x.Number: cmd.Keep}
+	c.conflicts.affected = map[uint64]command.Keep{x.Number: cmd.Keep}
 	return c.transact(r.changes)
 }
 
@@ -52,24 +61,24 @@ func (r *resolution) checkSeen(x history.Record) error {
 	return nil
 }
 
-func (r *resolution) plan(cmd ResolveCmd) error {
-	keepsOther := cmd.Keep == KeepLoser || cmd.Keep == KeepBoth
+func (r *resolution) plan(cmd command.ResolveCmd) error {
+	keepsOther := cmd.Keep == command.KeepLoser || cmd.Keep == command.KeepBoth
 	if keepsOther && r.other.Purged {
 		return refusef("the other version was purged; keep the current one")
 	}
 	switch cmd.Keep {
-	case KeepWinner:
+	case command.KeepWinner:
 		return r.remove(r.other)
-	case KeepLoser:
+	case command.KeepLoser:
 		return r.replace(r.other.Entry)
-	case KeepBoth:
+	case command.KeepBoth:
 		if r.other.IsLive() {
 			return nil
 		}
 		value := r.other.Entry
 		value.Parent = r.current.Parent
 		return r.put(r.other.ID, value)
-	case KeepWith, KeepMerged:
+	case command.KeepWith, command.KeepMerged:
 		if cmd.Entry.Kind != entry.File && cmd.Entry.Kind != entry.Symlink {
 			return refusef("the replacement is not a file or symlink")
 		}

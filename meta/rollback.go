@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -21,8 +22,13 @@ type rollback struct {
 	dirs map[id.Path]entry.ID
 }
 
-func (cmd RollbackCmd) apply(c *commit) error {
-	if target := (Base{cmd.Target, cmd.TargetHash}); !target.IsNone() {
+func (t *txn) rollbackCmd(e logEntry, cmd command.RollbackCmd) (Outcome, error) {
+	header := Commit{Folder: cmd.Folder, Origin: command.OriginRollback, Message: cmd.Message, Target: cmd.Target}
+	return t.runCommit(e, header, func(c *commit) error { return c.applyRollback(cmd) })
+}
+
+func (c *commit) applyRollback(cmd command.RollbackCmd) error {
+	if target := (command.Base{Revision: cmd.Target, Hash: cmd.TargetHash}); !target.IsNone() {
 		if err := c.checkBase(target); err != nil {
 			return err
 		}
@@ -32,7 +38,7 @@ func (cmd RollbackCmd) apply(c *commit) error {
 		return err
 	}
 	if run, ok := pruned.find(cmd.Target); ok {
-		return refusalError(run.refusal(cmd.Target))
+		return refusalError(prunedRefusal(run, cmd.Target))
 	}
 	c.conflicts.reopens = cmd.Reopen
 	r := rollback{c: c, paths: history.Paths{Tree: c.base, Retained: pruned.nearest}, target: cmd.Target, dirs: map[id.Path]entry.ID{"": entry.Root}}
@@ -223,8 +229,8 @@ func (r *rollback) restore(x entry.Version, parent entry.ID) entry.ID {
 
 // undelete applies a rollback that only creates paths; see RollbackCmd.Undelete.
 func (r *rollback) undelete(paths []id.Path) error {
-	if len(paths) > MaxChanges {
-		return refusef("cannot undelete more than %d paths at once", MaxChanges)
+	if len(paths) > command.MaxChanges {
+		return refusef("cannot undelete more than %d paths at once", command.MaxChanges)
 	}
 	slices.Sort(paths) // Parents come first.
 	for _, p := range slices.Compact(paths) {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // rowVersion is the first byte of every msgpack row.
@@ -16,6 +18,19 @@ type rowCluster struct {
 	Reserved   uint32 `codec:"l"` // see reservedValue
 	Created    int64  `codec:"t"`
 	Recoveries uint64 `codec:"r,omitempty"`
+}
+
+// reservedValue has no meaning, but is part of the stored format.
+const reservedValue = 1
+
+type rowNode struct {
+	ID         []byte `codec:"i"`
+	Name       string `codec:"n,omitempty"`
+	Address    string `codec:"a,omitempty"`
+	Role       uint8  `codec:"r,omitempty"`
+	AdmittedBy []byte `codec:"b,omitempty"`
+	Signature  []byte `codec:"s,omitempty"`
+	Added      int64  `codec:"t,omitempty"`
 }
 
 // rowFormerIDs lists a node's previous IDs, newest first.
@@ -143,7 +158,7 @@ type rowInvite struct {
 	Revoked bool   `codec:"x,omitempty"`
 }
 
-func packRow(v any) []byte { return pack([]byte{rowVersion}, v) }
+func packRow(v any) []byte { return wire.Pack([]byte{rowVersion}, v) }
 
 // unpackRow is the inverse of packRow.
 func unpackRow(b []byte, v any) error {
@@ -151,15 +166,15 @@ func unpackRow(b []byte, v any) error {
 		return fmt.Errorf("%w: empty row for %T", ErrCorrupt, v)
 	}
 	if b[0] != rowVersion {
-		return fmt.Errorf("row version %d for %T: %w", b[0], v, ErrNewer)
+		return fmt.Errorf("row version %d for %T: %w", b[0], v, wire.ErrNewer)
 	}
-	return unpack(b[1:], v)
+	return wire.Unpack(b[1:], v)
 }
 
 func (c Commit) row() *rowCommit {
-	return &rowCommit{nanos(c.Time), putFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), bytesOrNil(c.Message),
-		uint64(c.Target), c.Changes, putFixed(c.Effects), putFixed(c.Hash), putFixed(c.Records), c.DirTimes, nanos(c.Saved),
-		putFixed(c.Carrier), putFixed(c.ID)}
+	return &rowCommit{wire.Nanos(c.Time), wire.PutFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), wire.BytesOrNil(c.Message),
+		uint64(c.Target), c.Changes, wire.PutFixed(c.Effects), wire.PutFixed(c.Hash), wire.PutFixed(c.Records), c.DirTimes, wire.Nanos(c.Saved),
+		wire.PutFixed(c.Carrier), wire.PutFixed(c.ID)}
 }
 
 func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
@@ -167,21 +182,21 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Commit{}, err
 	}
-	c := Commit{Folder: f, Revision: r, Time: fromNanos(w.Time), Sequence: id.Sequence(w.Sequence), Origin: Origin(w.Origin),
-		Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes, DirTimes: w.DirTimes, Saved: fromNanos(w.Saved)}
+	c := Commit{Folder: f, Revision: r, Time: wire.FromNanos(w.Time), Sequence: id.Sequence(w.Sequence), Origin: command.Origin(w.Origin),
+		Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes, DirTimes: w.DirTimes, Saved: wire.FromNanos(w.Saved)}
 	var e1, e2, e3, e4, e5, e6 error
-	c.Node, e1 = getFixed[id.Node](w.Node)
-	c.Effects, e2 = getFixed[id.Digest](w.Effects)
-	c.Records, e3 = getFixed[id.Digest](w.Records)
-	c.Hash, e4 = getFixed[id.Digest](w.Hash)
-	c.Carrier, e5 = getFixed[id.Node](w.Carrier)
-	c.ID, e6 = getFixed[CommitID](w.ID)
+	c.Node, e1 = wire.GetFixed[id.Node](w.Node)
+	c.Effects, e2 = wire.GetFixed[id.Digest](w.Effects)
+	c.Records, e3 = wire.GetFixed[id.Digest](w.Records)
+	c.Hash, e4 = wire.GetFixed[id.Digest](w.Hash)
+	c.Carrier, e5 = wire.GetFixed[id.Node](w.Carrier)
+	c.ID, e6 = wire.GetFixed[command.CommitID](w.ID)
 	return c, errors.Join(e1, e2, e3, e4, e5, e6)
 }
 
 func (c Conflict) row() *rowConflict {
-	return &rowConflict{putFixed(c.ID), putFixed(c.CopyID), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
-		uint64(c.Loser), putFixed(c.WinnerNode), putFixed(c.LoserNode), nanos(c.Time), putFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden, uint64(c.frozenAt)}
+	return &rowConflict{wire.PutFixed(c.ID), wire.PutFixed(c.CopyID), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
+		uint64(c.Loser), wire.PutFixed(c.WinnerNode), wire.PutFixed(c.LoserNode), wire.Nanos(c.Time), wire.PutFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden, uint64(c.frozenAt)}
 }
 
 func decodeConflict(f id.Folder, n uint64, b []byte) (Conflict, error) {
@@ -189,15 +204,15 @@ func decodeConflict(f id.Folder, n uint64, b []byte) (Conflict, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Conflict{}, err
 	}
-	c := Conflict{Folder: f, Number: n, frozenAt: id.Revision(w.FrozenAt), Kind: ConflictKind(w.Kind),
+	c := Conflict{Folder: f, Number: n, frozenAt: id.Revision(w.FrozenAt), Kind: command.ConflictKind(w.Kind),
 		State: ConflictState(w.State), Base: id.Revision(w.Base), Winner: id.Revision(w.Winner), Loser: id.Revision(w.Loser),
-		Time: fromNanos(w.Time), ResolvedAt: id.Revision(w.ResolvedAt), Resolution: w.Resolution, Hidden: w.Hidden}
+		Time: wire.FromNanos(w.Time), ResolvedAt: id.Revision(w.ResolvedAt), Resolution: w.Resolution, Hidden: w.Hidden}
 	var e1, e2, e3, e4, e5 error
-	c.WinnerNode, e1 = getFixed[id.Node](w.WinnerNode)
-	c.LoserNode, e2 = getFixed[id.Node](w.LoserNode)
-	c.ResolvedBy, e3 = getFixed[id.Node](w.ResolvedBy)
-	c.ID, e4 = getFixed[entry.ID](w.ID)
-	c.CopyID, e5 = getFixed[entry.ID](w.CopyID)
+	c.WinnerNode, e1 = wire.GetFixed[id.Node](w.WinnerNode)
+	c.LoserNode, e2 = wire.GetFixed[id.Node](w.LoserNode)
+	c.ResolvedBy, e3 = wire.GetFixed[id.Node](w.ResolvedBy)
+	c.ID, e4 = wire.GetFixed[entry.ID](w.ID)
+	c.CopyID, e5 = wire.GetFixed[entry.ID](w.CopyID)
 	return c, errors.Join(e1, e2, e3, e4, e5)
 }
 
@@ -206,22 +221,34 @@ func decodeFolder(f id.Folder, b []byte) (Folder, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Folder{}, err
 	}
-	by, e1 := getFixed[id.Node](w.CreatedBy)
-	removedBy, e2 := getFixed[id.Node](w.RemovedBy)
-	return Folder{ID: f, Name: w.Name, Removed: w.Removed, Options: w.Options, Created: fromNanos(w.Created), CreatedBy: by,
-		Restorable: w.Restorable, RemovedAt: fromNanos(w.RemovedAt), RemovedBy: removedBy, Purges: w.Purges}, errors.Join(e1, e2)
+	by, e1 := wire.GetFixed[id.Node](w.CreatedBy)
+	removedBy, e2 := wire.GetFixed[id.Node](w.RemovedBy)
+	return Folder{ID: f, Name: w.Name, Removed: w.Removed, Options: w.Options, Created: wire.FromNanos(w.Created), CreatedBy: by,
+		Restorable: w.Restorable, RemovedAt: wire.FromNanos(w.RemovedAt), RemovedBy: removedBy, Purges: w.Purges}, errors.Join(e1, e2)
 }
 
 func (f Folder) row() *rowFolder {
-	return &rowFolder{f.Name, f.Removed, f.Options, nanos(f.Created), putFixed(f.CreatedBy), f.Restorable, nanos(f.RemovedAt), putFixed(f.RemovedBy), f.Purges}
+	return &rowFolder{f.Name, f.Removed, f.Options, wire.Nanos(f.Created), wire.PutFixed(f.CreatedBy), f.Restorable, wire.Nanos(f.RemovedAt), wire.PutFixed(f.RemovedBy), f.Purges}
 }
 
-func decodeNode(b []byte) (NodeRecord, error) {
-	w := new(wireNode)
+func decodeNode(b []byte) (command.NodeRecord, error) {
+	w := new(rowNode)
 	if err := unpackRow(b, w); err != nil {
-		return NodeRecord{}, err
+		return command.NodeRecord{}, err
 	}
-	return fromWireNode(*w)
+	n, e1 := wire.GetFixed[id.Node](w.ID)
+	by, e2 := wire.GetFixed[id.Node](w.AdmittedBy)
+	return command.NodeRecord{
+		ID: n, Name: w.Name, Address: w.Address, Role: command.Role(w.Role),
+		AdmittedBy: by, Signature: w.Signature, Added: wire.FromNanos(w.Added),
+	}, errors.Join(e1, e2)
+}
+
+func packNode(r command.NodeRecord) []byte {
+	return packRow(&rowNode{
+		ID: wire.PutFixed(r.ID), Name: r.Name, Address: r.Address, Role: uint8(r.Role),
+		AdmittedBy: wire.PutFixed(r.AdmittedBy), Signature: r.Signature, Added: wire.Nanos(r.Added),
+	})
 }
 
 func decodeInvite(h id.Digest, b []byte) (Invite, error) {
@@ -229,11 +256,11 @@ func decodeInvite(h id.Digest, b []byte) (Invite, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Invite{}, err
 	}
-	by, e1 := getFixed[id.Node](w.AddedBy)
-	used, e2 := getFixed[id.Node](w.UsedBy)
-	return Invite{Hash: h, Role: Role(w.Role), Expires: fromNanos(w.Expires), Added: fromNanos(w.Added), AddedBy: by, UsedBy: used, Revoked: w.Revoked}, errors.Join(e1, e2)
+	by, e1 := wire.GetFixed[id.Node](w.AddedBy)
+	used, e2 := wire.GetFixed[id.Node](w.UsedBy)
+	return Invite{Hash: h, Role: command.Role(w.Role), Expires: wire.FromNanos(w.Expires), Added: wire.FromNanos(w.Added), AddedBy: by, UsedBy: used, Revoked: w.Revoked}, errors.Join(e1, e2)
 }
 
 func (i Invite) row() *rowInvite {
-	return &rowInvite{uint8(i.Role), nanos(i.Expires), nanos(i.Added), putFixed(i.AddedBy), putFixed(i.UsedBy), i.Revoked}
+	return &rowInvite{uint8(i.Role), wire.Nanos(i.Expires), wire.Nanos(i.Added), wire.PutFixed(i.AddedBy), wire.PutFixed(i.UsedBy), i.Revoked}
 }

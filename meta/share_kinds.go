@@ -4,20 +4,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
-)
-
-// ShareKind says how a share is used. The values are part of the stored format.
-type ShareKind uint8
-
-// Kinds of share. Logins and links are active at once, and the guest protocol never accepts them.
-const (
-	ShareWithGuest ShareKind = 0
-	// ShareLogin is a name and a password for WebDAV.
-	ShareLogin ShareKind = 1
-	// ShareLink is a secret URL for one file or directory.
-	ShareLink ShareKind = 2
 )
 
 // LinkGrace is how long an expired link can still be extended. After that it counts as revoked.
@@ -28,16 +17,16 @@ const ReasonRootGone = "what the link is for does not exist any more"
 
 // hasLapsed reports whether s is a link that expired more than LinkGrace ago.
 func (s Share) hasLapsed(now time.Time) bool {
-	return s.Kind == ShareLink && !s.Expires.IsZero() && !now.Before(s.Expires.Add(LinkGrace))
+	return s.Kind == command.ShareLink && !s.Expires.IsZero() && !now.Before(s.Expires.Add(LinkGrace))
 }
 
 // ShareOfSecret returns the share, in any state, that has the given kind and a secret with the hash h.
-func (v *View) ShareOfSecret(kind ShareKind, h id.Digest) (Share, bool, error) {
+func (v *View) ShareOfSecret(kind command.ShareKind, h id.Digest) (Share, bool, error) {
 	return v.d.shareOfKind(kind, invitationKey(h))
 }
 
 // shareOfKind is like indexedShare, but ignores shares of other kinds.
-func (d reader) shareOfKind(kind ShareKind, key []byte) (Share, bool, error) {
+func (d reader) shareOfKind(kind command.ShareKind, key []byte) (Share, bool, error) {
 	s, ok, err := d.indexedShare(key)
 	if err != nil || !ok || s.Kind != kind {
 		return Share{}, false, err
@@ -64,16 +53,16 @@ func (d reader) linkedRevisions(f id.Folder, now time.Time) ([]id.Revision, erro
 }
 
 // checkKind returns the reason to refuse a ShareAdd for the fields that depend on its kind, or "".
-func (t *txn) checkKind(c ShareCmd, head id.Revision) (string, error) {
+func (t *txn) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
 	isNarrowed := c.Root != entry.Root || c.Revision != 0
 	switch {
-	case c.Kind > ShareLink:
+	case c.Kind > command.ShareLink:
 		return "unknown kind of share", nil
-	case isNarrowed && c.Kind != ShareLink:
+	case isNarrowed && c.Kind != command.ShareLink:
 		return "only a link can name an entry or a revision", nil
-	case c.UploadOnly && c.Kind == ShareWithGuest:
+	case c.UploadOnly && c.Kind == command.ShareWithGuest:
 		return "only a login or a link can be limited to uploads", nil
-	case c.Kind == ShareWithGuest:
+	case c.Kind == command.ShareWithGuest:
 		return "", nil
 	case c.UploadOnly && c.Revision != 0:
 		return "a revision cannot take uploads", nil
@@ -88,7 +77,7 @@ func (t *txn) checkKind(c ShareCmd, head id.Revision) (string, error) {
 }
 
 // checkRoot is like checkKind, for the entry and the revision of a link.
-func (t *txn) checkRoot(c ShareCmd, head id.Revision) (string, error) {
+func (t *txn) checkRoot(c command.ShareCmd, head id.Revision) (string, error) {
 	pruned, err := reader{t}.isPruned(c.Folder, c.Revision)
 	if err != nil || pruned || c.Revision > head {
 		return ReasonRootGone, err

@@ -8,13 +8,14 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // withSecret completes the command for a login or a link.
-func (w *world) withSecret(name string, c ShareCmd) ShareCmd {
+func (w *world) withSecret(name string, c command.ShareCmd) command.ShareCmd {
 	add := w.invitation(name)
-	c.Op = ShareAdd
+	c.Op = command.ShareAdd
 	c.ID = add.ID
 	c.Folder = add.Folder
 	c.Name = name
@@ -23,7 +24,7 @@ func (w *world) withSecret(name string, c ShareCmd) ShareCmd {
 	return c
 }
 
-func (w *world) addWithSecret(name string, c ShareCmd) Share {
+func (w *world) addWithSecret(name string, c command.ShareCmd) Share {
 	w.t.Helper()
 	c = w.withSecret(name, c)
 	w.must(w.do(nodeA, c))
@@ -33,7 +34,7 @@ func (w *world) addWithSecret(name string, c ShareCmd) Share {
 func TestSecretsWorkOnlyForTheirKind(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	shares := []Share{w.addGuest(nodeA, "bob"), w.addWithSecret("phone", ShareCmd{Kind: ShareLogin}), w.addWithSecret("l", ShareCmd{Kind: ShareLink})}
+	shares := []Share{w.addGuest(nodeA, "bob"), w.addWithSecret("phone", command.ShareCmd{Kind: command.ShareLogin}), w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLink})}
 	v := w.m.View()
 	defer v.Close()
 	for _, s := range shares {
@@ -48,9 +49,9 @@ func TestSecretsWorkOnlyForTheirKind(t *testing.T) {
 		_, byKey, _ := v.ShareOfGuest(s.Guest)
 		_, bySecret, _ := v.ShareOfInvitation(s.Invitation)
 		w.equal("found as a guest", byKey || bySecret, false)
-		w.equal("accept", w.reason(w.do(nodeA, ShareCmd{Op: ShareAccept, Invitation: s.Invitation, Guest: s.Guest})), ReasonUnknownInvite)
+		w.equal("accept", w.reason(w.do(nodeA, command.ShareCmd{Op: command.ShareAccept, Invitation: s.Invitation, Guest: s.Guest})), ReasonUnknownInvite)
 	}
-	asMember := w.withSecret("x", ShareCmd{Kind: ShareLogin})
+	asMember := w.withSecret("x", command.ShareCmd{Kind: command.ShareLogin})
 	asMember.Guest = nodeB
 	w.equal("a member's key", w.reason(w.do(nodeA, asMember)), ReasonKeyTaken)
 }
@@ -58,19 +59,19 @@ func TestSecretsWorkOnlyForTheirKind(t *testing.T) {
 func TestInvalidLinksAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")), put("l", Base{}, link("f")))
-	w.commit(nodeA, put("later", Base{}, file("one")))
-	for name, c := range map[string]ShareCmd{
-		"unknown kind":         {Kind: ShareLink + 1},
+	w.commit(nodeA, put("f", command.Base{}, file("one")), put("l", command.Base{}, link("f")))
+	w.commit(nodeA, put("later", command.Base{}, file("one")))
+	for name, c := range map[string]command.ShareCmd{
+		"unknown kind":         {Kind: command.ShareLink + 1},
 		"guest with a root":    {Root: w.current("f").ID},
 		"upload-only guest":    {UploadOnly: true},
-		"login at a revision":  {Kind: ShareLogin, Revision: 1},
-		"unknown entry":        {Kind: ShareLink, Root: entry.ID{9}},
-		"symlink":              {Kind: ShareLink, Root: w.current("l").ID},
-		"future revision":      {Kind: ShareLink, Revision: 3},
-		"before the entry":     {Kind: ShareLink, Revision: 1, Root: w.current("later").ID},
-		"upload to a file":     {Kind: ShareLink, UploadOnly: true, Root: w.current("f").ID},
-		"upload to a revision": {Kind: ShareLink, UploadOnly: true, Revision: 1},
+		"login at a revision":  {Kind: command.ShareLogin, Revision: 1},
+		"unknown entry":        {Kind: command.ShareLink, Root: entry.ID{9}},
+		"symlink":              {Kind: command.ShareLink, Root: w.current("l").ID},
+		"future revision":      {Kind: command.ShareLink, Revision: 3},
+		"before the entry":     {Kind: command.ShareLink, Revision: 1, Root: w.current("later").ID},
+		"upload to a file":     {Kind: command.ShareLink, UploadOnly: true, Root: w.current("f").ID},
+		"upload to a revision": {Kind: command.ShareLink, UploadOnly: true, Revision: 1},
 	} {
 		w.equal(name, w.do(nodeA, w.withSecret("x", c)).Kind, Refused)
 	}
@@ -79,11 +80,11 @@ func TestInvalidLinksAreRefused(t *testing.T) {
 func TestLinkWritesStayBelowTheRoot(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("in/f", Base{}, file("one")), put("out/f", Base{}, file("two")))
-	s := w.addWithSecret("l", ShareCmd{Kind: ShareLink, Write: true, Root: w.current("in").ID})
+	w.commit(nodeA, put("in/f", command.Base{}, file("one")), put("out/f", command.Base{}, file("two")))
+	s := w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLink, Write: true, Root: w.current("in").ID})
 	h := w.head()
 	for _, o := range []op{
-		put("new", Base{}, file("x")), put("out/f", h, file("x")), del("out/f", h), del("in", h),
+		put("new", command.Base{}, file("x")), put("out/f", h, file("x")), del("out/f", h), del("in", h),
 		mv("in/f", "out/g", h), mv("out/f", "in/g", h), mv("out", "in/out", h), mv("in", "other", h),
 	} {
 		w.equal(fmt.Sprint(o.From, " ", o.Path), w.reason(w.save(s, o)), ReasonForbidden)
@@ -97,8 +98,8 @@ func TestLinkWritesStayBelowTheRoot(t *testing.T) {
 func TestUploadOnlyChangesOnlyItsOwnFiles(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("d/theirs", Base{}, file("theirs")), put("gone", Base{}, file("y")))
-	s := w.addWithSecret("phone", ShareCmd{Kind: ShareLogin, Write: true, UploadOnly: true})
+	w.commit(nodeA, put("d/theirs", command.Base{}, file("theirs")), put("gone", command.Base{}, file("y")))
+	s := w.addWithSecret("phone", command.ShareCmd{Kind: command.ShareLogin, Write: true, UploadOnly: true})
 	w.must(w.save(s, put("d/a", w.head(), file("one")), put("new/b", w.head(), file("two")), put("taken", w.head(), file("x"))))
 	before := w.head()
 	w.commit(nodeA, put("taken", before, file("theirs")), del("gone", before))
@@ -119,20 +120,20 @@ func TestLinkProtectsItsRevisionAndLapses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, name := range []id.Path{"a", "b", "c"} {
-		w.commit(nodeA, put(name, Base{}, file("one")))
+		w.commit(nodeA, put(name, command.Base{}, file("one")))
 	}
-	s := w.addWithSecret("l", ShareCmd{Kind: ShareLink, Revision: 1, Expires: w.now.Add(time.Hour)})
+	s := w.addWithSecret("l", command.ShareCmd{Kind: command.ShareLink, Revision: 1, Expires: w.now.Add(time.Hour)})
 	survivesPrune := func() bool {
-		w.must(w.do(nodeA, PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 2}}}))
+		w.must(w.do(nodeA, command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}}))
 		pruned, err := reader{w.db}.isPruned(w.folder, 1)
 		w.ok(err)
 		return !pruned
 	}
 	w.equal("while active", survivesPrune(), true)
-	w.equal("a link to what is pruned", w.reason(w.do(nodeA, w.withSecret("x", ShareCmd{Kind: ShareLink, Revision: 2}))), ReasonRootGone)
+	w.equal("a link to what is pruned", w.reason(w.do(nodeA, w.withSecret("x", command.ShareCmd{Kind: command.ShareLink, Revision: 2}))), ReasonRootGone)
 	w.now = w.now.Add(time.Hour)
 	w.equal("when expired", survivesPrune(), false)
-	extend := ShareCmd{Op: ShareSet, ID: s.ID, Set: SetExpires}
+	extend := command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetExpires}
 	w.equal("extend", w.reason(w.do(nodeA, extend)), ReasonRootGone)
 	w.equal("its name", w.reason(w.do(nodeA, w.invitation("l"))), ReasonNameTaken)
 
@@ -146,9 +147,9 @@ func TestLinkProtectsItsRevisionAndLapses(t *testing.T) {
 func TestGoldenLinks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("d", Base{}, dir()))
-	w.addWithSecret("in", ShareCmd{Kind: ShareLink, Write: true, UploadOnly: true, Root: w.current("d").ID})
-	w.addWithSecret("out", ShareCmd{Kind: ShareLink, Revision: 1})
+	w.commit(nodeA, put("d", command.Base{}, dir()))
+	w.addWithSecret("in", command.ShareCmd{Kind: command.ShareLink, Write: true, UploadOnly: true, Root: w.current("d").ID})
+	w.addWithSecret("out", command.ShareCmd{Kind: command.ShareLink, Revision: 1})
 	var lines []string
 	for line := range strings.Lines(string(dump(t, w.db))) {
 		for _, kind := range []byte{keyGuests, keyShare} {

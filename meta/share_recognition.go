@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 const recognitionDomain = "lockstep share recognition v1\x00"
@@ -28,7 +29,7 @@ func (t *txn) updateSharesOnDeparture(update func(*Share)) error {
 }
 
 // saltShare leaves ChangedBy alone, because it grants nothing.
-func (t *txn) saltShare(c ShareCmd) (Outcome, error) {
+func (t *txn) saltShare(c command.ShareCmd) (Outcome, error) {
 	s, ok, err := reader{t}.share(c.ID)
 	switch {
 	case err != nil:

@@ -6,17 +6,16 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
-
-// ShareID identifies a share. Its creator chooses it at random.
-type ShareID [16]byte
 
 // Share lets one guest, login or link, which is not a member, use one folder. Its record is never deleted,
 // because history needs its name.
 type Share struct {
-	ID     ShareID
-	Kind   ShareKind
+	ID     command.ShareID
+	Kind   command.ShareKind
 	Folder id.Folder
 	// Name is the guest's. No member has it, and no other share of the folder that is not revoked.
 	Name string
@@ -138,42 +137,42 @@ type rowUsage struct {
 // putShare stores all of s but Used.
 func (t *txn) putShare(s Share) {
 	t.set(shareKey(keyShare, s.ID), packRow(&rowShare{
-		Folder: putFixed(s.Folder), Name: s.Name, Invitation: putFixed(s.Invitation), Guest: putFixed(s.Guest),
-		Write: s.Write, First: uint64(s.First), Quota: s.Quota, Expires: nanos(s.Expires), Created: nanos(s.Created),
-		CreatedBy: putFixed(s.CreatedBy), ChangedBy: putFixed(s.ChangedBy),
+		Folder: wire.PutFixed(s.Folder), Name: s.Name, Invitation: wire.PutFixed(s.Invitation), Guest: wire.PutFixed(s.Guest),
+		Write: s.Write, First: uint64(s.First), Quota: s.Quota, Expires: wire.Nanos(s.Expires), Created: wire.Nanos(s.Created),
+		CreatedBy: wire.PutFixed(s.CreatedBy), ChangedBy: wire.PutFixed(s.ChangedBy),
 		Revoked: s.Revoked, Suspended: s.Suspended, SuspendedFor: s.SuspendedFor,
-		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: putFixed(s.Root), Revision: uint64(s.Revision),
-		AllowHooks: s.AllowHooks, Salt: putFixed(s.Salt), StaleSalt: s.StaleSalt,
+		Kind: uint8(s.Kind), UploadOnly: s.UploadOnly, Root: wire.PutFixed(s.Root), Revision: uint64(s.Revision),
+		AllowHooks: s.AllowHooks, Salt: wire.PutFixed(s.Salt), StaleSalt: s.StaleSalt,
 	}))
 }
 
-func decodeShare(i ShareID, b []byte) (Share, error) {
+func decodeShare(i command.ShareID, b []byte) (Share, error) {
 	var w rowShare
 	if err := unpackRow(b, &w); err != nil {
 		return Share{}, err
 	}
 	s := Share{
 		ID: i, Name: w.Name, Write: w.Write, First: id.Revision(w.First), Quota: w.Quota,
-		Expires: fromNanos(w.Expires), Created: fromNanos(w.Created),
+		Expires: wire.FromNanos(w.Expires), Created: wire.FromNanos(w.Created),
 		Revoked: w.Revoked, Suspended: w.Suspended, SuspendedFor: w.SuspendedFor,
-		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
+		Kind: command.ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
 		StaleSalt: w.StaleSalt,
 	}
 	var errs [7]error
-	s.Folder, errs[0] = getFixed[id.Folder](w.Folder)
-	s.Invitation, errs[1] = getFixed[id.Digest](w.Invitation)
-	s.Guest, errs[2] = getFixed[id.Node](w.Guest)
-	s.CreatedBy, errs[3] = getFixed[id.Node](w.CreatedBy)
-	s.ChangedBy, errs[4] = getFixed[id.Node](w.ChangedBy)
-	s.Root, errs[5] = getFixed[entry.ID](w.Root)
-	s.Salt, errs[6] = getFixed[id.Digest](w.Salt)
+	s.Folder, errs[0] = wire.GetFixed[id.Folder](w.Folder)
+	s.Invitation, errs[1] = wire.GetFixed[id.Digest](w.Invitation)
+	s.Guest, errs[2] = wire.GetFixed[id.Node](w.Guest)
+	s.CreatedBy, errs[3] = wire.GetFixed[id.Node](w.CreatedBy)
+	s.ChangedBy, errs[4] = wire.GetFixed[id.Node](w.ChangedBy)
+	s.Root, errs[5] = wire.GetFixed[entry.ID](w.Root)
+	s.Salt, errs[6] = wire.GetFixed[id.Digest](w.Salt)
 	return s, errors.Join(errs[:]...)
 }
 
 // shares returns all shares, without Used.
 func (d reader) shares() (out []Share, err error) {
 	err = d.prefix([]byte{keyShare}, func(key, b []byte) error {
-		i, err := getFixed[ShareID](key[1:])
+		i, err := wire.GetFixed[command.ShareID](key[1:])
 		if err != nil {
 			return err
 		}
@@ -184,13 +183,13 @@ func (d reader) shares() (out []Share, err error) {
 	return out, err
 }
 
-func (d reader) usage(i ShareID) (int64, error) {
+func (d reader) usage(i command.ShareID) (int64, error) {
 	var w rowUsage
 	_, err := d.row(shareKey(keyUsage, i), &w)
 	return w.Used, err
 }
 
-func (d reader) share(i ShareID) (Share, bool, error) {
+func (d reader) share(i command.ShareID) (Share, bool, error) {
 	b, ok, err := d.r.Get(shareKey(keyShare, i))
 	if err != nil || !ok {
 		return Share{}, false, err
@@ -209,7 +208,7 @@ func (d reader) indexedShare(key []byte) (Share, bool, error) {
 	if err != nil || !ok {
 		return Share{}, false, err
 	}
-	i, err := getFixed[ShareID](b)
+	i, err := wire.GetFixed[command.ShareID](b)
 	if err != nil {
 		return Share{}, false, err
 	}
@@ -240,17 +239,17 @@ func (v *View) Shares() ([]Share, error) {
 }
 
 // Share returns a share in any state, and reports whether it exists.
-func (v *View) Share(i ShareID) (Share, bool, error) { return v.d.share(i) }
+func (v *View) Share(i command.ShareID) (Share, bool, error) { return v.d.share(i) }
 
 // ShareOfGuest returns the share, in any state, that was accepted with the given key. It never returns
 // a login or a link.
 func (v *View) ShareOfGuest(n id.Node) (Share, bool, error) {
-	return v.d.shareOfKind(ShareWithGuest, guestKey(n))
+	return v.d.shareOfKind(command.ShareWithGuest, guestKey(n))
 }
 
 // ShareOfInvitation is ShareOfSecret for a guest.
 func (v *View) ShareOfInvitation(h id.Digest) (Share, bool, error) {
-	return v.ShareOfSecret(ShareWithGuest, h)
+	return v.ShareOfSecret(command.ShareWithGuest, h)
 }
 
 // IsGuest reports whether n has ever accepted a share, or stands for a login or a link. Such a key is never a member's.

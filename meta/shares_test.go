@@ -9,16 +9,17 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/test/golden"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 // invitation returns the command that shares the folder with a writer.
-func (w *world) invitation(name string) ShareCmd {
+func (w *world) invitation(name string) command.ShareCmd {
 	hash := id.Sum(fmt.Append(nil, name, w.index))
-	return ShareCmd{Op: ShareAdd, ID: ShareID(hash[:]), Folder: w.folder, Name: name, Invitation: hash, Write: true}
+	return command.ShareCmd{Op: command.ShareAdd, ID: command.ShareID(hash[:]), Folder: w.folder, Name: name, Invitation: hash, Write: true}
 }
 
-func acceptance(add ShareCmd, guest id.Node) ShareCmd {
-	return ShareCmd{Op: ShareAccept, Invitation: add.Invitation, Guest: guest}
+func acceptance(add command.ShareCmd, guest id.Node) command.ShareCmd {
+	return command.ShareCmd{Op: command.ShareAccept, Invitation: add.Invitation, Guest: guest}
 }
 
 // addGuest returns an active share that n has created.
@@ -30,7 +31,7 @@ func (w *world) addGuest(n id.Node, name string) Share {
 	return w.share(add.ID)
 }
 
-func (w *world) share(i ShareID) Share {
+func (w *world) share(i command.ShareID) Share {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -42,7 +43,7 @@ func (w *world) share(i ShareID) Share {
 func TestShareLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	add, guest := w.invitation("bob"), id.Node{0x77}
 	state := func() ShareState { return w.share(add.ID).State(w.now) }
 	w.must(w.do(nodeA, add))
@@ -56,15 +57,15 @@ func TestShareLifeCycle(t *testing.T) {
 	w.equal("other key", w.reason(w.do(nodeC, acceptance(add, id.Node{0x78}))), ReasonUsedInvite)
 	w.equal("state", state(), ShareActive)
 
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: add.ID, Set: SetExpires, Expires: w.now}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: add.ID, Set: command.SetExpires, Expires: w.now}))
 	w.equal("state", state(), ShareExpired)
 	w.equal("accept when expired", w.reason(w.do(nodeC, acceptance(add, guest))), ReasonShareEnded)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: add.ID, Set: SetExpires, Expires: w.now.AddDate(500, 0, 0)}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: add.ID, Set: command.SetExpires, Expires: w.now.AddDate(500, 0, 0)}))
 	w.equal("state", state(), ShareActive)
 	w.equal("a setting that was not named", w.share(add.ID).Write, true)
 
-	w.must(w.do(nodeA, ShareCmd{Op: ShareRevoke, ID: add.ID}))
-	w.equal("resume when revoked", w.reason(w.do(nodeA, ShareCmd{Op: ShareSet, ID: add.ID, Resume: true})), ReasonShareEnded)
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: add.ID}))
+	w.equal("resume when revoked", w.reason(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: add.ID, Resume: true})), ReasonShareEnded)
 	v := w.m.View()
 	defer v.Close()
 	names, err := v.NodeNames()
@@ -75,8 +76,8 @@ func TestShareLifeCycle(t *testing.T) {
 	w.equal("state", s.State(w.now), ShareRevoked)
 
 	again := w.addGuest(nodeA, "bob")
-	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: w.folder}))
-	w.must(w.do(nodeA, FolderCmd{Op: FolderRestore, ID: w.folder}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderRemove, ID: w.folder}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderRestore, ID: w.folder}))
 	w.equal("after the folder's removal", w.share(again.ID).State(w.now), ShareRevoked)
 }
 
@@ -102,22 +103,22 @@ func TestGuestsAndMembersStayApart(t *testing.T) {
 	for _, name := range []string{"bob", "b"} {
 		w.equal("name "+name, w.reason(w.do(nodeA, w.invitation(name))), ReasonNameTaken)
 	}
-	w.equal("a member's new name", string(w.do(nodeB, NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeB, Name: "bob"}}).Detail), "bob-2")
+	w.equal("a member's new name", string(w.do(nodeB, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: nodeB, Name: "bob"}}).Detail), "bob-2")
 
-	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeC}}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeC}}))
 	other := w.invitation("eve")
 	w.must(w.do(nodeA, other))
 	for _, n := range []id.Node{nodeA, nodeC, guest} {
 		w.equal("accept with a known key", w.reason(w.do(nodeA, acceptance(other, n))), ReasonKeyTaken)
 	}
 
-	w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: id.Digest{9}}))
-	record := NodeRecord{ID: guest, Name: "x"}
-	w.equal("admit", w.reason(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: id.Digest{9}, Record: record})), ReasonKeyTaken)
-	w.equal("replace", w.reason(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: nodeB, Record: record})), ReasonKeyTaken)
+	w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: id.Digest{9}}))
+	record := command.NodeRecord{ID: guest, Name: "x"}
+	w.equal("admit", w.reason(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: id.Digest{9}, Record: record})), ReasonKeyTaken)
+	w.equal("replace", w.reason(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: nodeB, Record: record})), ReasonKeyTaken)
 	record.ID = id.Node{0x79}
-	w.equal("join with an invitation", w.reason(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: other.Invitation, Record: record})), ReasonUnknownInvite)
-	carried := CommitCmd{Folder: w.folder, Origin: OriginEdit, Portable: true, Changes: fresh(put("l", Base{}, link("/etc")))}
+	w.equal("join with an invitation", w.reason(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: other.Invitation, Record: record})), ReasonUnknownInvite)
+	carried := command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Portable: true, Changes: fresh(put("l", command.Base{}, link("/etc")))}
 	w.equal("a guest's carried commit", w.do(nodeA, carried.Signed(key)).Kind, Refused)
 }
 
@@ -125,22 +126,22 @@ func TestSharesAreSuspended(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	created, changed, untouched := w.addGuest(nodeB, "x"), w.addGuest(nodeA, "y"), w.addGuest(nodeA, "z")
-	w.must(w.do(nodeB, ShareCmd{Op: ShareSet, ID: changed.ID, Set: SetQuota, Quota: 1}))
+	w.must(w.do(nodeB, command.ShareCmd{Op: command.ShareSet, ID: changed.ID, Set: command.SetQuota, Quota: 1}))
 	newKey := id.Node{0xbb}
-	w.must(w.do(nodeA, NodeCmd{Op: NodeReplace, Old: nodeB, Record: NodeRecord{ID: newKey}}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeReplace, Old: nodeB, Record: command.NodeRecord{ID: newKey}}))
 	w.equal("after a rejoin", w.share(created.ID).State(w.now), ShareActive)
 
-	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: newKey}}))
-	for _, i := range []ShareID{created.ID, changed.ID} {
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: newKey}}))
+	for _, i := range []command.ShareID{created.ID, changed.ID} {
 		w.equal("state", w.share(i).State(w.now), ShareSuspended)
 		w.equal("cause", w.share(i).SuspendedFor, "b")
 	}
 	w.equal("another member's", w.share(untouched.ID).State(w.now), ShareActive)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareSet, ID: created.ID, Resume: true}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareSet, ID: created.ID, Resume: true}))
 	w.equal("resumed", w.share(created.ID).State(w.now), ShareActive)
 
-	w.must(w.propose(Envelope{Node: nodeA}, RecoverCmd{Recoveries: 1}))
-	for _, i := range []ShareID{created.ID, untouched.ID} {
+	w.must(w.propose(Envelope{Node: nodeA}, command.RecoverCmd{Recoveries: 1}))
+	for _, i := range []command.ShareID{created.ID, untouched.ID} {
 		w.equal("state", w.share(i).State(w.now), ShareSuspended)
 		w.equal("cause", w.share(i).SuspendedFor, "")
 	}
@@ -149,15 +150,17 @@ func TestSharesAreSuspended(t *testing.T) {
 func TestDeparturesMakeSaltsStale(t *testing.T) {
 	t.Parallel()
 	recoverA := func(w *world) {
-		w.must(w.propose(Envelope{Node: nodeA}, RecoverCmd{Recoveries: 1}))
+		w.must(w.propose(Envelope{Node: nodeA}, command.RecoverCmd{Recoveries: 1}))
 		w.start(nodeA, 10)
 	}
 	for name, depart := range map[string]func(*world){
-		"removal":  func(w *world) { w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeB}})) },
+		"removal": func(w *world) {
+			w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeB}}))
+		},
 		"new key":  func(w *world) { w.must(w.replace(nodeA, nodeB, id.Node{0xbb})) },
 		"recovery": recoverA,
 		"removal of all others": func(w *world) {
-			w.ok(w.m.RemoveOthers(NodeRecord{ID: nodeA, Name: "a"}))
+			w.ok(w.m.RemoveOthers(command.NodeRecord{ID: nodeA, Name: "a"}))
 			recoverA(w)
 		},
 	} {
@@ -165,7 +168,7 @@ func TestDeparturesMakeSaltsStale(t *testing.T) {
 			w := newWorld(t)
 			salted, unsalted := w.addGuest(nodeA, "x").ID, w.addGuest(nodeA, "y").ID
 			salt := func(n id.Node, b byte) OutcomeKind {
-				return w.do(n, ShareCmd{Op: ShareSalt, ID: salted, Salt: id.Digest{b}}).Kind
+				return w.do(n, command.ShareCmd{Op: command.ShareSalt, ID: salted, Salt: id.Digest{b}}).Kind
 			}
 			w.equal("no salt", salt(nodeB, 0), Refused)
 			w.equal("first salt", salt(nodeB, 1), Accepted)
@@ -187,14 +190,14 @@ func TestShareLimit(t *testing.T) {
 	w := newWorld(t)
 	tx := newTxn(w.db, maxBatch)
 	for i := range MaxShares - 1 {
-		tx.putShare(Share{ID: ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i)})
+		tx.putShare(Share{ID: command.ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i)})
 	}
 	tx.endEntry(w.index)
 	w.ok(tx.flush())
 	last := w.invitation("last")
 	w.must(w.do(nodeA, last))
 	w.equal("one too many", w.do(nodeA, w.invitation("more")).Kind, Refused)
-	w.must(w.do(nodeA, ShareCmd{Op: ShareRevoke, ID: last.ID}))
+	w.must(w.do(nodeA, command.ShareCmd{Op: command.ShareRevoke, ID: last.ID}))
 	w.must(w.do(nodeA, w.invitation("more")))
 }
 
@@ -202,12 +205,12 @@ func TestShareLimit(t *testing.T) {
 func TestGoldenShares(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, put("f", command.Base{}, file("one")))
 	s, base := w.addGuest(nodeB, "bob"), w.head()
 	w.commit(nodeA, put("f", base, file("two")))
 	w.must(w.save(s, put("f", base, file("three"))))
-	w.must(w.do(nodeC, ShareCmd{Op: ShareSet, ID: s.ID, Set: SetQuota | SetExpires, Quota: 9, Expires: w.now.Add(time.Hour)}))
-	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeB}}))
+	w.must(w.do(nodeC, command.ShareCmd{Op: command.ShareSet, ID: s.ID, Set: command.SetQuota | command.SetExpires, Quota: 9, Expires: w.now.Add(time.Hour)}))
+	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeRemove, Record: command.NodeRecord{ID: nodeB}}))
 	var lines []string
 	for line := range strings.Lines(string(dump(t, w.db))) {
 		for _, kind := range []byte{'A', keyCommit, keyCommitID, keyGuests, keyShare, keyUsage} {

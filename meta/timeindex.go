@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // timeFanout is the branching factor of the time index. Commit times can go backwards when the
@@ -46,7 +47,7 @@ func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, e
 		if err == nil && !ok {
 			err = fmt.Errorf("%w: header of revision %s is missing", ErrCorrupt, r)
 		}
-		return timeRange{nanos(c.Time), nanos(c.Time), nanos(c.SavedAt())}, err
+		return timeRange{wire.Nanos(c.Time), wire.Nanos(c.Time), wire.Nanos(c.SavedAt())}, err
 	}
 	b, ok, err := d.r.Get(timeKey(f, level, r))
 	if err != nil {
@@ -94,7 +95,7 @@ func (v *View) RevisionAt(f id.Folder, t time.Time) (r id.Revision, later []id.R
 	if r, err = v.NewestUntil(f, t); err != nil || r == 0 {
 		return 0, nil, err
 	}
-	after := func(s timeRange) bool { return fromNanos(s.last).After(t) }
+	after := func(s timeRange) bool { return wire.FromNanos(s.last).After(t) }
 	for next := r - 1; next > 0 && len(later) < maxCandidates; next-- {
 		if next, err = v.d.searchTimes(f, next, after); err != nil || next == 0 {
 			break
@@ -116,8 +117,8 @@ func (v *View) CommitsBetween(f id.Folder, newest, oldest id.Revision, since, un
 		return err
 	}
 	within := func(s timeRange) bool {
-		tooEarly := !since.IsZero() && fromNanos(s.last).Before(since)
-		tooLate := !until.IsZero() && fromNanos(s.first).After(until)
+		tooEarly := !since.IsZero() && wire.FromNanos(s.last).Before(since)
+		tooLate := !until.IsZero() && wire.FromNanos(s.first).After(until)
 		return !tooEarly && !tooLate
 	}
 	for r := min(newest, head); ; r-- {
@@ -136,7 +137,7 @@ func (v *View) NewestUntil(f id.Folder, t time.Time) (id.Revision, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.d.searchTimes(f, head, func(s timeRange) bool { return !fromNanos(s.first).After(t) })
+	return v.d.searchTimes(f, head, func(s timeRange) bool { return !wire.FromNanos(s.first).After(t) })
 }
 
 // NewestSaved is like NewestUntil for Commit.SavedAt.
@@ -145,7 +146,7 @@ func (v *View) NewestSaved(f id.Folder, t time.Time) (id.Revision, error) {
 	if err != nil {
 		return 0, err
 	}
-	return v.d.searchTimes(f, head, func(s timeRange) bool { return !fromNanos(s.saved).After(t) })
+	return v.d.searchTimes(f, head, func(s timeRange) bool { return !wire.FromNanos(s.saved).After(t) })
 }
 
 // OldestSince returns the oldest revision committed at or after t, or 0 if there is none.
@@ -161,7 +162,7 @@ func (v *View) OldestSince(f id.Folder, t time.Time) (id.Revision, error) {
 			if err != nil {
 				return 0, err
 			}
-			if !fromNanos(s.last).Before(t) {
+			if !wire.FromNanos(s.last).Before(t) {
 				break
 			}
 			step = size

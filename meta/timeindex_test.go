@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestRevisionAt(t *testing.T) {
@@ -18,7 +19,7 @@ func TestRevisionAt(t *testing.T) {
 	start := w.now
 	for i, at := range []time.Duration{10, 20, 90, 40, 50} {
 		w.now = start.Add(at * time.Second)
-		w.commit(nodeA, put(id.Path(fmt.Sprint(i)), Base{}, dir()))
+		w.commit(nodeA, put(id.Path(fmt.Sprint(i)), command.Base{}, dir()))
 	}
 	v := w.m.View()
 	defer v.Close()

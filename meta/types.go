@@ -4,62 +4,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
-
-// Base names a revision. Hash is the first eight bytes of its hash, because revision numbers can
-// be reused after a cluster recovery.
-type Base struct {
-	Revision id.Revision
-	Hash     [8]byte
-}
-
-// IsNone reports whether b is the zero Base.
-func (b Base) IsNone() bool { return b == Base{} }
-
-// Origin records why a commit was made. The values are part of the stored format.
-type Origin uint8
-
-// Commit origins.
-const (
-	OriginEdit     Origin = 1
-	OriginRollback Origin = 2
-	OriginResolve  Origin = 3
-	OriginMerge    Origin = 4
-	OriginImport   Origin = 5
-	// OriginForget marks a commit whose deletes untrack paths without removing any files.
-	OriginForget Origin = 6
-	// OriginTransaction marks a commit that is applied exactly, or refused with ReasonStale.
-	OriginTransaction Origin = 7
-	// OriginUndo marks the commit of a CommitCmd that has Undoes. It is not valid in a command.
-	OriginUndo Origin = 8
-)
-
-// Restores reports whether a commit of this origin brings back what history already had.
-func (o Origin) Restores() bool { return o == OriginRollback || o == OriginUndo }
-
-// String returns the name used by `lockstep log --json`.
-func (o Origin) String() string {
-	switch o {
-	case OriginEdit:
-		return "edit"
-	case OriginRollback:
-		return "rollback"
-	case OriginResolve:
-		return "resolve"
-	case OriginMerge:
-		return "merge"
-	case OriginImport:
-		return "import"
-	case OriginTransaction:
-		return "transaction"
-	case OriginForget:
-		return "forget"
-	case OriginUndo:
-		return "undo"
-	}
-	return "unknown"
-}
 
 // Commit is the header of one revision of a folder. Headers are never pruned.
 type Commit struct {
@@ -71,9 +18,9 @@ type Commit struct {
 	// Carrier is the member that proposed the commit, or zero if that is the author.
 	Carrier id.Node
 	// ID is that of the command, if it was Portable. It is not hashed.
-	ID       CommitID
+	ID       command.CommitID
 	Sequence id.Sequence // in the folder's lane of the Proposer; 0 for a guest's save
-	Origin   Origin
+	Origin   command.Origin
 	Message  string
 	// Target is the revision that a rollback restored, or that an undo took back.
 	Target id.Revision
@@ -88,7 +35,7 @@ type Commit struct {
 }
 
 // Base returns a Base that refers to this revision.
-func (c Commit) Base() Base { return Base{Revision: c.Revision, Hash: c.Hash.Prefix()} }
+func (c Commit) Base() command.Base { return command.Base{Revision: c.Revision, Hash: c.Hash.Prefix()} }
 
 // Version is the state that one revision gave to one path.
 type Version struct {
@@ -112,37 +59,6 @@ type Version struct {
 	// hidden version is stored under the name that the conflict copy would have had. Its Entry
 	// is Absent, so no node writes it to disk. Lost is Absent in all other versions.
 	Lost entry.Entry
-}
-
-// ConflictKind identifies the operations that conflicted. The values are part of the stored
-// format.
-type ConflictKind uint8
-
-// Conflict kinds. ConflictKinds is a conflict between file types, such as a file and a
-// directory.
-const (
-	ConflictEditEdit     ConflictKind = 1
-	ConflictEditDelete   ConflictKind = 2
-	ConflictCreateCreate ConflictKind = 3
-	ConflictRenameRename ConflictKind = 4
-	ConflictKinds        ConflictKind = 5
-)
-
-// String returns the name used by `lockstep conflicts --json`.
-func (k ConflictKind) String() string {
-	switch k {
-	case ConflictEditEdit:
-		return "edit/edit"
-	case ConflictEditDelete:
-		return "edit/delete"
-	case ConflictCreateCreate:
-		return "create/create"
-	case ConflictRenameRename:
-		return "rename/rename"
-	case ConflictKinds:
-		return "kind"
-	}
-	return "unknown"
 }
 
 // ConflictState is the resolution state of a conflict. The values are part of the stored
@@ -179,7 +95,7 @@ type Conflict struct {
 	Path       id.Path
 	CopyPath   id.Path // path of the conflict copy; empty if there is none
 	Hidden     bool    // the copy exists only in history; see Version.Lost
-	Kind       ConflictKind
+	Kind       command.ConflictKind
 	State      ConflictState
 	Base       id.Revision // 0 if there is no common ancestor
 	Winner     id.Revision
@@ -227,41 +143,6 @@ type Outcome struct {
 	Detail []byte
 }
 
-// Role is the Raft role requested for a member. The values are part of the stored format.
-type Role uint8
-
-// Member roles. RoleAuto lets the leader decide.
-const (
-	RoleAuto    Role = 0
-	RoleVoter   Role = 1
-	RoleLearner Role = 2
-)
-
-// String returns "auto", "voter" or "learner".
-func (r Role) String() string {
-	switch r {
-	case RoleAuto:
-		return "auto"
-	case RoleVoter:
-		return "voter"
-	case RoleLearner:
-		return "learner"
-	}
-	return "unknown"
-}
-
-// Vote returns the role as a value of the vote setting: "auto", "always" or "never".
-func (r Role) Vote() string {
-	switch r {
-	case RoleVoter:
-		return "always"
-	case RoleLearner:
-		return "never"
-	default:
-		return r.String()
-	}
-}
-
 // ClusterInfo holds the cluster-wide state.
 type ClusterInfo struct {
 	ID id.Cluster // zero until ClusterCmd is applied
@@ -291,23 +172,10 @@ type Folder struct {
 // Destroyed reports whether the folder is removed for good. Until then its content must be kept.
 func (f Folder) Destroyed() bool { return f.Removed && !f.Restorable }
 
-// NodeRecord is the replicated record of a cluster member.
-type NodeRecord struct {
-	ID      id.Node
-	Name    string // unique; duplicates get a suffix such as "-2"
-	Address string // host:port that peers dial
-	Role    Role
-	// AdmittedBy is the member that admitted this node, and Signature is that member's
-	// signature over the node and cluster IDs. A copy has none. They are only a record, and grant nothing.
-	AdmittedBy id.Node
-	Signature  []byte
-	Added      time.Time
-}
-
 // Invite is a single-use permission to join.
 type Invite struct {
 	Hash    id.Digest // hash of the invite's secret
-	Role    Role
+	Role    command.Role
 	Expires time.Time
 	Added   time.Time
 	AddedBy id.Node
@@ -337,15 +205,6 @@ type Tag struct {
 	Revision id.Revision
 	Time     time.Time
 	Node     id.Node
-}
-
-// Body is an encoded command, split into parts that each fit in a log entry. It is the form in
-// which proposals are queued and sent to the leader.
-type Body struct {
-	Parts [][]byte
-	// Hash is the hash of the concatenated parts. It distinguishes a retry from a reused
-	// sequence number.
-	Hash id.Digest
 }
 
 // Envelope identifies a proposal's author and its position in a lane.

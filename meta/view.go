@@ -9,8 +9,10 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // View is a read-only snapshot of the state at one applied index. It is safe for concurrent use
@@ -74,8 +76,8 @@ func (v *View) Cluster() (ClusterInfo, error) {
 	if ok, err := v.d.row([]byte{keyCluster}, w); err != nil || !ok {
 		return ClusterInfo{}, err
 	}
-	c, err := getFixed[id.Cluster](w.ID)
-	return ClusterInfo{ID: c, Recoveries: w.Recoveries, Created: fromNanos(w.Created)}, err
+	c, err := wire.GetFixed[id.Cluster](w.ID)
+	return ClusterInfo{ID: c, Recoveries: w.Recoveries, Created: wire.FromNanos(w.Created)}, err
 }
 
 // Folders returns all folders, including removed ones, sorted by ID.
@@ -205,9 +207,9 @@ func (v *View) Outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool,
 }
 
 // Nodes returns the members, sorted by ID.
-func (v *View) Nodes() ([]NodeRecord, error) { return v.d.nodes() }
+func (v *View) Nodes() ([]command.NodeRecord, error) { return v.d.nodes() }
 
-func (d reader) nodes() (out []NodeRecord, err error) {
+func (d reader) nodes() (out []command.NodeRecord, err error) {
 	err = d.prefix([]byte{keyNode}, func(_, b []byte) error {
 		r, err := decodeNode(b)
 		out = append(out, r)
@@ -228,10 +230,10 @@ func (d reader) invites() (out []Invite, err error) {
 }
 
 // Node returns the record of node n and reports whether n is a member.
-func (v *View) Node(n id.Node) (NodeRecord, bool, error) { return v.d.node(n) }
+func (v *View) Node(n id.Node) (command.NodeRecord, bool, error) { return v.d.node(n) }
 
 // LostNodes returns the members that were removed by a recovery and have not rejoined.
-func (v *View) LostNodes() (out []NodeRecord, err error) {
+func (v *View) LostNodes() (out []command.NodeRecord, err error) {
 	err = v.d.prefix([]byte{keyLost}, func(_, b []byte) error {
 		r, err := decodeNode(b)
 		out = append(out, r)
@@ -309,7 +311,7 @@ func (v *View) FormerNodes() (map[id.Node]bool, error) {
 		former[inv.UsedBy] = true
 	}
 	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
-		n, err := getFixed[id.Node](key[1:])
+		n, err := wire.GetFixed[id.Node](key[1:])
 		if err != nil {
 			return err
 		}
@@ -366,8 +368,8 @@ func decodeTag(f id.Folder, name string, b []byte) (Tag, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Tag{}, err
 	}
-	n, err := getFixed[id.Node](w.Node)
-	return Tag{Folder: f, Name: name, Revision: id.Revision(w.Revision), Time: fromNanos(w.Time), Node: n}, err
+	n, err := wire.GetFixed[id.Node](w.Node)
+	return Tag{Folder: f, Name: name, Revision: id.Revision(w.Revision), Time: wire.FromNanos(w.Time), Node: n}, err
 }
 
 // Tag returns the named tag and reports whether it exists.

@@ -5,14 +5,15 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/command"
 )
 
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	ch, cancel := w.m.Watch()
-	w.commit(nodeA, put("a", Base{}, dir()))
-	w.commit(nodeA, put("b", Base{}, dir()))
+	w.commit(nodeA, put("a", command.Base{}, dir()))
+	w.commit(nodeA, put("b", command.Base{}, dir()))
 	<-ch
 	select {
 	case <-ch:
@@ -20,7 +21,7 @@ func TestWatch(t *testing.T) {
 	default:
 	}
 	cancel()
-	w.commit(nodeA, put("c", Base{}, dir()))
+	w.commit(nodeA, put("c", command.Base{}, dir()))
 	select {
 	case <-ch:
 		t.Error("got a signal after cancel")
@@ -32,10 +33,10 @@ func TestWatch(t *testing.T) {
 func TestViewIsFrozen(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("a", Base{}, dir()))
+	w.commit(nodeA, put("a", command.Base{}, dir()))
 	v := w.m.View()
 	defer v.Close()
-	w.commit(nodeA, put("b", Base{}, dir()))
+	w.commit(nodeA, put("b", command.Base{}, dir()))
 	n := 0
 	if err := v.Tree(w.folder, "", 99, func(Version) error { n++; return nil }); err != nil || n != 1 {
 		t.Error(n, err)
@@ -50,7 +51,7 @@ func TestLongHistory(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i := range 60 {
-		w.commit(nodeA, put("a", w.head(), file(fmt.Sprint("c", i))), put(id.Path(fmt.Sprint("b", i)), Base{}, dir()))
+		w.commit(nodeA, put("a", w.head(), file(fmt.Sprint("c", i))), put(id.Path(fmt.Sprint("b", i)), command.Base{}, dir()))
 	}
 	for _, r := range []id.Revision{1, 30, 60} {
 		v := w.m.View()
@@ -71,7 +72,7 @@ func TestLongHistory(t *testing.T) {
 func TestRowsWritten(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("d/a", Base{}, file("one")), put("d/e/b", Base{}, file("one")))
+	w.commit(nodeA, put("d/a", command.Base{}, file("one")), put("d/e/b", command.Base{}, file("one")))
 	rows := func(o op) int {
 		before := len(rowsOf(w, w.db, "verA"))
 		w.commit(nodeA, o)

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/test/pathedit"
+	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
 )
@@ -61,15 +62,15 @@ func newWorld(t testing.TB) *world {
 	}
 	w := &world{t: t, db: db, m: m, seqs: make(map[id.Node]map[id.Folder]id.Sequence), session: make(map[id.Node]id.Session),
 		now: time.Unix(1_800_000_000, 0).UTC(), folder: id.Folder{0xf0}}
-	w.propose(Envelope{Node: nodeA, Session: id.Session{1}}, ClusterCmd{ID: id.Cluster{0xcc}, First: NodeRecord{ID: nodeA, Name: "a", Address: "a:1"}})
+	w.propose(Envelope{Node: nodeA, Session: id.Session{1}}, command.ClusterCmd{ID: id.Cluster{0xcc}, First: command.NodeRecord{ID: nodeA, Name: "a", Address: "a:1"}})
 	w.start(nodeA, 1)
 	for i, n := range []id.Node{nodeB, nodeC} {
 		h := id.Digest{byte(i + 1)}
-		w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: h, Expires: w.now.Add(time.Hour)}))
-		w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: h, Record: NodeRecord{ID: n, Name: string('b' + rune(i))}}))
+		w.must(w.do(nodeA, command.InviteCmd{Op: command.InviteAdd, Hash: h, Expires: w.now.Add(time.Hour)}))
+		w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeAdmit, Invite: h, Record: command.NodeRecord{ID: n, Name: string('b' + rune(i))}}))
 		w.start(n, byte(i+2))
 	}
-	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: w.folder, Name: "docs"}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderCreate, ID: w.folder, Name: "docs"}))
 	return w
 }
 
@@ -77,20 +78,20 @@ func newWorld(t testing.TB) *world {
 func (w *world) start(n id.Node, s byte) {
 	w.t.Helper()
 	w.session[n] = id.Session{s}
-	w.must(w.propose(Envelope{Node: n, Session: w.session[n]}, Session{}))
+	w.must(w.propose(Envelope{Node: n, Session: w.session[n]}, command.Session{}))
 }
 
 // propose appends a command with the given envelope to the log and applies it.
-func (w *world) propose(env Envelope, c Command) Outcome {
+func (w *world) propose(env Envelope, c command.Command) Outcome {
 	w.t.Helper()
-	b, err := EncodeCommand(c)
+	b, err := command.Encode(c)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return w.proposeBody(env, b)
 }
 
-func (w *world) proposeBody(env Envelope, b Body) Outcome {
+func (w *world) proposeBody(env Envelope, b command.Body) Outcome {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
 	entries, err := LogEntries(env, b, w.now)
@@ -121,19 +122,19 @@ func (w *world) next(n id.Node, lane id.Folder) Envelope {
 }
 
 // do proposes c as node n, with the next sequence number of the appropriate lane.
-func (w *world) do(n id.Node, c Command) Outcome {
+func (w *world) do(n id.Node, c command.Command) Outcome {
 	w.t.Helper()
 	var lane id.Folder
 	switch c := c.(type) {
-	case CommitCmd:
+	case command.CommitCmd:
 		lane = c.Folder
-	case RollbackCmd:
+	case command.RollbackCmd:
 		lane = c.Folder
-	case ResolveCmd:
+	case command.ResolveCmd:
 		lane = c.Folder
-	case TagCmd:
+	case command.TagCmd:
 		lane = c.Folder
-	case PruneCmd:
+	case command.PruneCmd:
 		lane = c.Folder
 	}
 	return w.propose(w.next(n, lane), c)
@@ -164,13 +165,13 @@ func (w *world) equal(what string, got, want any) {
 }
 
 func (w *world) setConflicts(mode string) {
-	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{optionConflicts: mode}}))
+	w.must(w.do(nodeA, command.FolderCmd{Op: command.FolderSet, ID: w.folder, Options: map[string]string{optionConflicts: mode}}))
 }
 
 // commit proposes operations as node n.
 func (w *world) commit(n id.Node, ops ...op) Outcome {
 	w.t.Helper()
-	return w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: w.changes(ops...)}))
+	return w.must(w.do(n, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: w.changes(ops...)}))
 }
 
 // changes performs operations on the revision of the first one's base, or else on the head.
@@ -210,7 +211,7 @@ func (w *world) versionKey(p id.Path, r id.Revision) []byte {
 }
 
 // head returns a Base for the folder's head.
-func (w *world) head() Base {
+func (w *world) head() command.Base {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -219,13 +220,13 @@ func (w *world) head() Base {
 		w.t.Fatal(err)
 	}
 	if c.Revision == 0 {
-		return Base{}
+		return command.Base{}
 	}
 	return c.Base()
 }
 
 // at returns a Base for revision r.
-func (w *world) at(r id.Revision) Base {
+func (w *world) at(r id.Revision) command.Base {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -256,21 +257,21 @@ func link(to string) entry.Entry {
 // op is an operation on a path by a node that has synced revision Base.
 type op struct {
 	Path, From id.Path
-	Base       Base
+	Base       command.Base
 	Entry      entry.Entry
 }
 
 // put writes e to p. Without a base, it always creates a new entry.
-func put(p id.Path, b Base, e entry.Entry) op { return op{Path: p, Base: b, Entry: e} }
+func put(p id.Path, b command.Base, e entry.Entry) op { return op{Path: p, Base: b, Entry: e} }
 
-func chmod(p id.Path, b Base, e entry.Entry, mode uint32) op {
+func chmod(p id.Path, b command.Base, e entry.Entry, mode uint32) op {
 	e.Mode = mode
 	return put(p, b, e)
 }
 
-func del(p id.Path, b Base) op { return op{Path: p, Base: b} }
+func del(p id.Path, b command.Base) op { return op{Path: p, Base: b} }
 
-func mv(from, to id.Path, b Base) op { return op{Path: to, From: from, Base: b} }
+func mv(from, to id.Path, b command.Base) op { return op{Path: to, From: from, Base: b} }
 
 // texts maps the hashes of common test contents back to their text.
 var texts = func() map[id.Digest]string {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/network/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // Limits of version 1. The other end refuses what exceeds them.
@@ -61,7 +61,7 @@ var handle = func() *codec.MsgpackHandle {
 	h.Canonical = true
 	h.WriteExt = true // distinguishes strings from bytes, and selects the standard timestamps
 	h.ErrorIfNoArrayExpand = true
-	h.MaxInitLen = maxSave // meta.Prescan checks the lengths; growing in steps would take quadratic time
+	h.MaxInitLen = maxSave // wire.Prescan checks the lengths; growing in steps would take quadratic time
 	h.MaxDepth = 16
 	return h
 }()
@@ -76,7 +76,7 @@ func encode(message any) []byte {
 // decode fills message from all of b, in which no list may be longer than maxList. The result does not alias b.
 func decode(b []byte, message any, maxList int) (err error) {
 	malformed := fmt.Errorf("%w: %T", ErrMalformed, message)
-	if meta.Prescan(b, maxList) != nil {
+	if wire.Prescan(b, maxList) != nil {
 		return malformed
 	}
 	defer func() {

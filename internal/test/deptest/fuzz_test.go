@@ -34,7 +34,7 @@ var notFuzzed = map[string]string{
 	"daemon/manager.ParseRelative":        "it parses a command-line argument",
 	"daemon/status/doctor.parseMountLine": "its input comes from the kernel",
 	"internal/bench.parseSockets":         "it reads the output of ss in the benchmark",
-	"daemon/folder/push/propose.Decode":   "it only wraps a decoder that package meta fuzzes",
+	"daemon/folder/push/propose.Decode":   "it only wraps a decoder that package command fuzzes",
 	"internal/failpoint.parseAction":      "a variable that only tests set",
 }
 

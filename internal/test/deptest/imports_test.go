@@ -39,6 +39,11 @@ var layers = []rule{
 		reason: "a snapshot is only a directory of files"},
 	{prefix: "meta/raftnode/raftnet", forbid: []string{"meta/raftnode", "meta/store"},
 		reason: "messages are checked without the node's state"},
+	{prefix: "meta/command", tests: true, forbid: []string{"meta"},
+		allow:  []string{"meta/entry", "meta/history", "meta/wire"},
+		reason: "commands are defined apart from the state machine that applies them"},
+	{prefix: "meta/wire", tests: true, forbid: []string{"meta"}, allow: []string{"meta/history"},
+		reason: "the encoding must not depend on what it encodes"},
 	{prefix: "chunks", tests: true, forbid: []string{"meta", "watcher", "daemon", "cli"},
 		reason: "the chunk store only maps hashes to content"},
 	{prefix: "watcher", tests: true, forbid: []string{"meta", "chunks", "daemon", "cli"},
@@ -92,6 +97,7 @@ var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "T
 // clockless packages may use time values but must not read the clock.
 var clockless = map[string]string{
 	"meta":           "reading a clock would make replicas diverge",
+	"meta/command":   "a command must encode and decode alike on every node",
 	"meta/retention": "the caller supplies a trusted time",
 }
 

@@ -1,31 +1,26 @@
-package meta
+package wire
 
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// maxElements limits the length of an array or map in a command. Without it, a few compressed
-// kilobytes could make the decoder allocate 16 million structs.
-const maxElements = 1 << 18
-
-// Prescan guards a msgpack decoder of another package against input that would make it allocate
-// far more than the input's size. limit applies to each array, and to the keys and values of each map.
-func Prescan(b []byte, limit int) error { return prescan(b, limit) }
-
-// prescan checks, without decoding b, that it contains all the data that its msgpack headers
-// declare, and that no array or map has more than limit elements.
-func prescan(b []byte, limit int) error {
+// Prescan checks, without decoding b, that it contains all the data that its msgpack headers
+// declare, and that no array or map has more than limit elements. A map has two for each entry. This guards
+// a decoder against input that would make it allocate far more than the input's size.
+func Prescan(b []byte, limit int) error {
 	for left := 1; left > 0; left-- {
 		if len(b) == 0 {
-			return fmt.Errorf("%w: truncated msgpack value", ErrCorrupt)
+			return fmt.Errorf("%w: truncated msgpack value", history.ErrCorrupt)
 		}
 		head, payload, elements := valueHeader(b)
 		if elements > uint64(limit) {
-			return fmt.Errorf("%w: list of %d elements", ErrCorrupt, elements)
+			return fmt.Errorf("%w: list of %d elements", history.ErrCorrupt, elements)
 		}
 		if uint64(len(b)) < uint64(head)+payload {
-			return fmt.Errorf("%w: truncated msgpack value", ErrCorrupt)
+			return fmt.Errorf("%w: truncated msgpack value", history.ErrCorrupt)
 		}
 		b = b[uint64(head)+payload:]
 		left += int(elements)

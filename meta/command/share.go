@@ -1,0 +1,176 @@
+package command
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/wire"
+)
+
+// ShareID identifies a share. Its creator chooses it at random.
+type ShareID [16]byte
+
+// ShareKind says how a share is used. The values are part of the stored format.
+type ShareKind uint8
+
+// Kinds of share. Logins and links are active at once, and the guest protocol never accepts them.
+const (
+	ShareWithGuest ShareKind = 0
+	// ShareLogin is a name and a password for WebDAV.
+	ShareLogin ShareKind = 1
+	// ShareLink is a secret URL for one file or directory.
+	ShareLink ShareKind = 2
+)
+
+// ShareOp is the operation of a ShareCmd. The values are part of the stored format.
+type ShareOp uint8
+
+// Share operations. Each comment names the fields that the operation reads.
+const (
+	ShareAdd    ShareOp = 1 // ID, Folder, Name, Invitation, the settings, Kind, and the fields for that kind
+	ShareAccept ShareOp = 2 // Invitation, Guest, Salt
+	ShareSet    ShareOp = 3 // ID, Resume, and the settings that Set names
+	ShareRevoke ShareOp = 4 // ID
+	ShareSalt   ShareOp = 5 // ID, Salt
+)
+
+// ShareFields is a set of a share's settings. The values are part of the stored format.
+type ShareFields uint8
+
+// The settings that ShareSet can change.
+const (
+	SetWrite ShareFields = 1 << iota
+	SetQuota
+	SetExpires
+	SetAllowHooks
+)
+
+// ShareCmd creates, accepts, changes or revokes a share. It is proposed in the cluster lane. Repeating
+// one is harmless. Outcome.Detail is the ID of the share, unless the command is refused.
+type ShareCmd struct {
+	Op         ShareOp
+	ID         ShareID
+	Folder     id.Folder
+	Name       string
+	Invitation id.Digest
+	Guest      id.Node
+	Set        ShareFields
+	Write      bool
+	AllowHooks bool
+	Quota      int64
+	// Expires is zero for never. A time after the year 2262 counts as that year.
+	Expires time.Time
+	// Resume ends a suspension.
+	Resume bool
+	// These are as in Share. A login or link also needs Guest.
+	Kind       ShareKind
+	UploadOnly bool
+	Root       entry.ID
+	Revision   id.Revision
+	Salt       id.Digest
+}
+
+func (ShareCmd) isCommand() {}
+
+type wireShareCmd struct {
+	Op         uint8  `codec:"o"`
+	ID         []byte `codec:"i,omitempty"`
+	Folder     []byte `codec:"f,omitempty"`
+	Name       string `codec:"n,omitempty"`
+	Invitation []byte `codec:"h,omitempty"`
+	Guest      []byte `codec:"g,omitempty"`
+	Set        uint8  `codec:"s,omitempty"`
+	Write      bool   `codec:"w,omitempty"`
+	Quota      int64  `codec:"q,omitempty"`
+	Expires    int64  `codec:"e,omitempty"`
+	Resume     bool   `codec:"r,omitempty"`
+	Kind       uint8  `codec:"k,omitempty"`
+	UploadOnly bool   `codec:"u,omitempty"`
+	Root       []byte `codec:"t,omitempty"`
+	Revision   uint64 `codec:"v,omitempty"`
+	AllowHooks bool   `codec:"a,omitempty"`
+	Salt       []byte `codec:"x,omitempty"`
+}
+
+func toWireShareCmd(c ShareCmd) *wireShareCmd {
+	if last := time.Unix(0, math.MaxInt64); c.Expires.After(last) {
+		c.Expires = last
+	}
+	return &wireShareCmd{
+		Op: uint8(c.Op), ID: wire.PutFixed(c.ID), Folder: wire.PutFixed(c.Folder), Name: c.Name,
+		Invitation: wire.PutFixed(c.Invitation), Guest: wire.PutFixed(c.Guest),
+		Set: uint8(c.Set), Write: c.Write, Quota: c.Quota, Expires: wire.Nanos(c.Expires), Resume: c.Resume,
+		Kind: uint8(c.Kind), UploadOnly: c.UploadOnly, Root: wire.PutFixed(c.Root), Revision: uint64(c.Revision),
+		AllowHooks: c.AllowHooks, Salt: wire.PutFixed(c.Salt),
+	}
+}
+
+func fromWireShareCmd(w *wireShareCmd) (ShareCmd, error) {
+	c := ShareCmd{
+		Op: ShareOp(w.Op), Name: w.Name, Set: ShareFields(w.Set),
+		Write: w.Write, Quota: w.Quota, Expires: wire.FromNanos(w.Expires), Resume: w.Resume,
+		Kind: ShareKind(w.Kind), UploadOnly: w.UploadOnly, Revision: id.Revision(w.Revision), AllowHooks: w.AllowHooks,
+	}
+	var errs [6]error
+	c.ID, errs[0] = wire.GetFixed[ShareID](w.ID)
+	c.Folder, errs[1] = wire.GetFixed[id.Folder](w.Folder)
+	c.Invitation, errs[2] = wire.GetFixed[id.Digest](w.Invitation)
+	c.Guest, errs[3] = wire.GetFixed[id.Node](w.Guest)
+	c.Root, errs[4] = wire.GetFixed[entry.ID](w.Root)
+	c.Salt, errs[5] = wire.GetFixed[id.Digest](w.Salt)
+	return c, errors.Join(errs[:]...)
+}
+
+// GuestCommitCmd commits a guest's save. A member proposes it in its own cluster lane. The revision's
+// author is the guest, its carrier is the member, and its Sequence is 0. A repeat through any member is
+// Unchanged, even after the share has ended.
+//
+// The state machine trusts the proposer in two things only: Charge, and that the guest has uploaded or
+// can see the content of each New that is not the SameContent as its Old. Such content must be complete
+// and stored. Everything else in Changes may be hostile.
+type GuestCommitCmd struct {
+	Share ShareID
+	Guest id.Node
+	Save  [16]byte
+	// Changes is as in a CommitCmd. Modes, owners, extended attributes, Saved, HideCopy and the manifests
+	// of old and of unchanged content are ignored. An entry keeps its attributes, but a file that gets
+	// other content stops being executable.
+	Changes []entry.Change
+	// Charge is added to Share.Used. It is in bytes, and includes GuestChangeOverhead for each change. It is
+	// raised if the folder's files grow by more, as they do through a conflict copy.
+	Charge int64
+	// CheckNames also refuses sidecars of databases and, unless the share allows them, hooks. Every proposer
+	// sets it. It is false only in entries from before those rules, which must keep their effect.
+	CheckNames bool
+}
+
+func (GuestCommitCmd) isCommand() {}
+
+type wireGuestCommit struct {
+	Share      []byte `codec:"s"`
+	Guest      []byte `codec:"g"`
+	Save       []byte `codec:"i,omitempty"`
+	Changes    []byte `codec:"c"` // see history.AppendChange
+	Charge     int64  `codec:"q,omitempty"`
+	CheckNames bool   `codec:"n,omitempty"`
+}
+
+func toWireGuestCommit(c GuestCommitCmd) *wireGuestCommit {
+	return &wireGuestCommit{
+		Share: wire.PutFixed(c.Share), Guest: wire.PutFixed(c.Guest), Save: wire.PutFixed(c.Save),
+		Changes: encodeChanges(c.Changes), Charge: c.Charge, CheckNames: c.CheckNames,
+	}
+}
+
+func fromWireGuestCommit(w *wireGuestCommit) (GuestCommitCmd, error) {
+	c := GuestCommitCmd{Charge: w.Charge, CheckNames: w.CheckNames}
+	var errs [4]error
+	c.Share, errs[0] = wire.GetFixed[ShareID](w.Share)
+	c.Guest, errs[1] = wire.GetFixed[id.Node](w.Guest)
+	c.Save, errs[2] = wire.GetFixed[[16]byte](w.Save)
+	c.Changes, errs[3] = decodeChanges(w.Changes)
+	return c, errors.Join(errs[:]...)
+}
