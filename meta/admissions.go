@@ -37,7 +37,7 @@ type Uninvited struct {
 
 // Uninvited returns the admissions of copies and the replacements of keys, including those of machines that
 // have been removed since. A hostile member can falsify them.
-func (v *View) Uninvited() (out []Uninvited, err error) {
+func (v MemberView) Uninvited() (out []Uninvited, err error) {
 	invites, err := v.Invites()
 	if err != nil {
 		return nil, err
@@ -60,13 +60,13 @@ func (v *View) Uninvited() (out []Uninvited, err error) {
 		if err != nil {
 			return err
 		}
-		former, err := v.d.formerIDs(n)
+		former, err := v.formerIDs(n)
 		if err != nil {
 			return err
 		}
 		// The keys are ordered from the newest, and each but the oldest has replaced the next.
 		for _, k := range append([]id.Node{n}, former...)[:len(former)] {
-			record, _, err := v.Node(k)
+			record, _, err := v.Get(k)
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func byPrefix(latest map[id.Node]id.Node) map[sponsorPrefix]id.Node {
 
 // Admissions returns the last admission of each current or former member that used an invite,
 // oldest first. A hostile member can falsify them.
-func (v *View) Admissions() ([]Admission, error) {
+func (v MemberView) Admissions() ([]Admission, error) {
 	invites, err := v.Invites()
 	if err != nil {
 		return nil, err
@@ -120,13 +120,13 @@ func (v *View) Admissions() ([]Admission, error) {
 }
 
 // latestIDs maps each ID that a member is known to have had to its last one.
-func (v *View) latestIDs(invites []Invite) (map[id.Node]id.Node, error) {
+func (v MemberView) latestIDs(invites []Invite) (map[id.Node]id.Node, error) {
 	latest := make(map[id.Node]id.Node)
 	for _, inv := range invites {
 		latest[inv.AddedBy] = inv.AddedBy
 		latest[inv.UsedBy] = inv.UsedBy
 	}
-	members, err := v.Nodes()
+	members, err := v.All()
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (v *View) latestIDs(invites []Invite) (map[id.Node]id.Node, error) {
 		if err != nil {
 			return err
 		}
-		former, err := v.d.formerIDs(n)
+		former, err := v.formerIDs(n)
 		for _, old := range append(former, n) {
 			latest[old] = n
 		}

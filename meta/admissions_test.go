@@ -32,7 +32,7 @@ func TestAdmittedThrough(t *testing.T) {
 
 	v := w.m.View()
 	defer v.Close()
-	all, err := v.Admissions()
+	all, err := v.Members().Admissions()
 	w.ok(err)
 	through := func(n, trusted id.Node) (nodes []id.Node) {
 		for _, a := range AdmittedThrough(all, n, trusted) {
@@ -42,7 +42,7 @@ func TestAdmittedThrough(t *testing.T) {
 	}
 	w.equal("admitted by b", through(b2, nodeA), []id.Node{middle, clone, last2})
 	w.equal("admitted by a, except through b", through(nodeA, b2), []id.Node{nodeC})
-	removal, _, err := v.Removal(b2)
+	removal, _, err := v.Members().Removal(b2)
 	w.ok(err)
 	w.equal("removal of b", removal, Removal{Name: "b", By: nodeC})
 }

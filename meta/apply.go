@@ -120,7 +120,7 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	if e.env.Sequence == 0 {
 		return t.unsequenced(e)
 	}
-	if _, ok, err := (reader{t}).node(e.env.Node); err != nil {
+	if _, ok, err := t.members().Get(e.env.Node); err != nil {
 		return o, false, err
 	} else if !ok {
 		return refuse(ReasonNotMember)

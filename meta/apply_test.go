@@ -143,7 +143,7 @@ func TestMultipartProposal(t *testing.T) {
 	}
 	v := w.m.View()
 	defer v.Close()
-	if tot, err := v.Totals(w.folder); err != nil || tot.Files != 8000 {
+	if tot, err := v.In(w.folder).Totals(); err != nil || tot.Files != 8000 {
 		t.Fatalf("%+v %v", tot, err)
 	}
 	n := 0
@@ -271,7 +271,7 @@ func TestForgetIsADeletion(t *testing.T) {
 	}
 	v := w.m.View()
 	defer v.Close()
-	c, ok, err := v.Commit(w.folder, out.Revision)
+	c, ok, err := v.In(w.folder).Commit(out.Revision)
 	if err != nil || !ok || c.Origin != command.OriginForget || c.Origin.String() != "forget" {
 		t.Errorf("Commit() = %+v, %v, %v; want OriginForget", c, ok, err)
 	}

@@ -104,15 +104,15 @@ type ChainCheck struct {
 
 // CheckChain recomputes the folder's hash chain from revision from to the head and calls fn
 // with the result for each revision.
-func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) error) error {
-	head, err := v.head(f)
+func (v *FolderView) CheckChain(from id.Revision, fn func(ChainCheck) error) error {
+	head, err := v.head()
 	if err != nil {
 		return err
 	}
 	var previous id.Digest
 	from = max(from, 1)
 	if from > 1 {
-		c, ok, err := v.d.commit(f, from-1)
+		c, ok, err := v.d.commit(v.folder, from-1)
 		if err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 		previous = c.Hash
 	}
 	for r := from; r <= head; r++ {
-		c, ok, err := v.d.commit(f, r)
+		c, ok, err := v.d.commit(v.folder, r)
 		if err != nil {
 			return err
 		}
@@ -146,14 +146,14 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 }
 
 // checkEffects verifies the versions created by c against c.Effects.
-func (v *View) checkEffects(c Commit) (fault string, headerOnly bool, err error) {
-	t := v.tree(c.Folder)
+func (v *FolderView) checkEffects(c Commit) (fault string, headerOnly bool, err error) {
+	t := v.tree()
 	sum, count := effectsHash(recordsOf(t, c.Revision))
 	switch err := t.Close(); {
 	case err != nil:
 		return "", false, err
 	case count < c.Changes+c.DirTimes:
-		if retained, _, _, err := v.Retained(c.Folder, c.Revision); err != nil || !retained {
+		if retained, _, _, err := v.Retained(c.Revision); err != nil || !retained {
 			return "", true, err
 		}
 		return "some of its file versions are missing", false, nil

@@ -36,7 +36,7 @@ func TestCheckChain(t *testing.T) {
 		"modified header": {func(w *world, set func(k, v []byte), _ func([]byte)) {
 			v := w.m.View()
 			defer v.Close()
-			c, _, err := v.Commit(w.folder, 2)
+			c, _, err := v.In(w.folder).Commit(2)
 			if err != nil {
 				w.t.Fatal(err)
 			}
@@ -58,7 +58,7 @@ func TestCheckChain(t *testing.T) {
 			defer v.Close()
 			for _, from := range []id.Revision{0, 2} {
 				var got []ChainCheck
-				if err := v.CheckChain(w.folder, from, func(c ChainCheck) error {
+				if err := v.In(w.folder).CheckChain(from, func(c ChainCheck) error {
 					if c.Fault != "" || c.HeaderOnly {
 						got = append(got, c)
 					}
@@ -87,8 +87,8 @@ func TestChainCoversConflicts(t *testing.T) {
 	records := func() id.Digest {
 		v := w.m.View()
 		defer v.Close()
-		c, err := v.Head(w.folder)
-		x, _, err2 := v.Conflict(w.folder, 1)
+		c, err := v.In(w.folder).Head()
+		x, _, err2 := v.In(w.folder).Conflict(1)
 		if err != nil || err2 != nil || c.Records != recordsHash(id.Digest{}, x) {
 			t.Errorf("%s %v %v", c.Records, err, err2)
 		}

@@ -74,7 +74,7 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 }
 
 func (t *txn) sessionCmd(e logEntry) (Outcome, error) {
-	if _, ok, err := (reader{t}).node(e.env.Node); err != nil {
+	if _, ok, err := t.members().Get(e.env.Node); err != nil {
 		return Outcome{}, err
 	} else if !ok {
 		return refused(ReasonNotMember), nil
@@ -148,7 +148,7 @@ func (t *txn) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 	if r.ID.IsZero() {
 		return refused("node ID is missing"), nil
 	}
-	old, member, err := reader{t}.node(r.ID)
+	old, member, err := t.members().Get(r.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -180,7 +180,7 @@ func (t *txn) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 
 // removeNode removes a member, or the record of a member lost in a recovery.
 func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
-	if r, lost, err := t.lostNode(n); err != nil {
+	if r, lost, err := t.members().lostNode(n); err != nil {
 		return Outcome{}, err
 	} else if lost {
 		t.recordRemoval(r, e.env.Node)
@@ -196,7 +196,7 @@ func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
 	if err := t.announce(e, Action{Kind: ActionNodeRemove, Node: n}); err != nil {
 		return Outcome{}, err
 	}
-	r, _, err := reader{t}.node(n)
+	r, _, err := t.members().Get(n)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -210,7 +210,7 @@ func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
 // deleteMember deletes a member's record, session and keepers. It also revokes its unused
 // invites, because whoever has the machine may have their tokens.
 func (t *txn) deleteMember(n id.Node) error {
-	invites, err := t.invites()
+	invites, err := t.members().Invites()
 	if err != nil {
 		return err
 	}
@@ -225,17 +225,9 @@ func (t *txn) deleteMember(n id.Node) error {
 	return t.dropKeepers(n)
 }
 
-// invites returns all invites, including those added earlier in the batch.
-func (t *txn) invites() ([]Invite, error) {
-	if err := t.flush(); err != nil {
-		return nil, err
-	}
-	return reader{t.db}.invites()
-}
-
 // otherNames returns the names of all members except n.
 func (t *txn) otherNames(n id.Node) (map[string]bool, error) {
-	all, err := t.nodes()
+	all, err := t.members().All()
 	if err != nil {
 		return nil, err
 	}
@@ -248,16 +240,8 @@ func (t *txn) otherNames(n id.Node) (map[string]bool, error) {
 	return out, nil
 }
 
-// nodes returns all members, including those added earlier in the batch.
-func (t *txn) nodes() ([]command.NodeRecord, error) {
-	if err := t.flush(); err != nil {
-		return nil, err
-	}
-	return reader{t.db}.nodes()
-}
-
 func (t *txn) admit(e logEntry, c command.NodeCmd, old command.NodeRecord, member bool) (Outcome, error) {
-	inv, ok, err := reader{t}.invite(c.Invite)
+	inv, ok, err := t.members().Invite(c.Invite)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -283,7 +267,7 @@ func (t *txn) admit(e logEntry, c command.NodeCmd, old command.NodeRecord, membe
 // readmit admits the new key of a removed machine, which continues the lanes of its key c.Old. That key is
 // not a member even for a moment, because a thief may have it too.
 func (t *txn) readmit(e logEntry, c command.NodeCmd, inv Invite) (Outcome, error) {
-	names, err := (&View{d: reader{t}}).MemberNames()
+	names, err := t.members().Names()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -302,10 +286,10 @@ func (t *txn) admitCopy(e logEntry, c command.NodeCmd, current command.NodeRecor
 	if member {
 		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, nil
 	}
-	if _, entitled, err := (reader{t}).node(c.Old); err != nil || !entitled {
+	if _, entitled, err := t.members().Get(c.Old); err != nil || !entitled {
 		return refused(ReasonSignerGone), err
 	}
-	if known, err := t.knowsKey(c.Record.ID); err != nil || known {
+	if known, err := t.members().KnowsKey(c.Record.ID); err != nil || known {
 		return refused(ReasonKeyTaken), err
 	}
 	// Used invites are the record of who was ever admitted, and by whom. So a copy gets one too.
@@ -321,7 +305,7 @@ func (t *txn) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outco
 	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
 	}
-	if all, err := t.nodes(); err != nil || len(all) >= maxMembers {
+	if all, err := t.members().All(); err != nil || len(all) >= maxMembers {
 		return refused("the cluster has reached its limit of %d members; remove one with `lockstep node rm`", len(all)), err
 	}
 	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
@@ -342,7 +326,7 @@ func (t *txn) freeName(n id.Node, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	shares, err := reader{t}.shares()
+	shares, err := t.shares().records()
 	if err != nil {
 		return "", err
 	}
@@ -389,7 +373,7 @@ func (t *txn) updateNode(r, old command.NodeRecord, member bool) (Outcome, error
 }
 
 func (t *txn) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
-	old, ok, err := reader{t}.invite(c.Hash)
+	old, ok, err := t.members().Invite(c.Hash)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -415,7 +399,7 @@ func (t *txn) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
 // replaceNode gives a member a new ID. The old ID is removed and the new one added in the same
 // entry, so the machine always has exactly one identity.
 func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, error) {
-	former, err := reader{t}.formerIDs(c.Record.ID)
+	former, err := t.members().formerIDs(c.Record.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -423,15 +407,15 @@ func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, 
 		if len(former) == 0 || former[0] != c.Old {
 			return refused("the node is already a member"), nil
 		}
-		current, _, err := reader{t}.node(c.Record.ID)
+		current, _, err := t.members().Get(c.Record.ID)
 		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, err
 	}
 	if c.Old == e.env.Node {
 		return refused("a node's replacement must be proposed by another member"), nil
 	}
-	old, ok, err := reader{t}.node(c.Old)
+	old, ok, err := t.members().Get(c.Old)
 	if err == nil && !ok {
-		old, ok, err = t.lostNode(c.Old)
+		old, ok, err = t.members().lostNode(c.Old)
 	}
 	if err != nil {
 		return Outcome{}, err
@@ -468,16 +452,6 @@ func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, 
 	return out, nil
 }
 
-// lostNode returns the record of a member that was removed by a recovery.
-func (t *txn) lostNode(n id.Node) (command.NodeRecord, bool, error) {
-	b, ok, err := t.Get(nodeKey(keyLost, n))
-	if err != nil || !ok {
-		return command.NodeRecord{}, false, err
-	}
-	r, err := decodeNode(b)
-	return r, err == nil, err
-}
-
 // replacementName returns a unique name for r, treating the name of the replaced node as free.
 func (t *txn) replacementName(old id.Node, r command.NodeRecord) (string, error) {
 	taken, err := t.otherNames(old)
@@ -489,7 +463,7 @@ func (t *txn) replacementName(old id.Node, r command.NodeRecord) (string, error)
 
 // transferIdentity moves the lanes, outcomes, shares and former IDs of a replaced node to its new ID.
 func (t *txn) transferIdentity(old, newID id.Node) error {
-	former, err := reader{t}.formerIDs(old)
+	former, err := t.members().formerIDs(old)
 	if err != nil {
 		return err
 	}
@@ -540,7 +514,7 @@ func (t *txn) allowsGap(n id.Node, l rowLane) (bool, error) {
 	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil || w.Recoveries > 0 {
 		return true, err
 	}
-	former, err := reader{t}.formerIDs(n)
+	former, err := t.members().formerIDs(n)
 	return len(former) > 0, err
 }
 
@@ -567,7 +541,7 @@ func (t *txn) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, error) {
 	if err := t.announce(e, Action{Kind: ActionRecover}); err != nil {
 		return Outcome{}, err
 	}
-	all, err := t.nodes()
+	all, err := t.members().All()
 	if err != nil {
 		return Outcome{}, err
 	}

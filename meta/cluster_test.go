@@ -32,9 +32,9 @@ func TestReplaceNode(t *testing.T) {
 		t.Errorf("repeated replacement: got %+v, want Unchanged", o)
 	}
 	v := w.m.View()
-	r, ok, err := v.Node(b2)
-	_, still, _ := v.Node(nodeB)
-	same, serr := v.SameNode(b2, nodeB)
+	r, ok, err := v.Members().Get(b2)
+	_, still, _ := v.Members().Get(nodeB)
+	same, serr := v.Members().SameNode(b2, nodeB)
 	if err != nil || serr != nil || !ok || still || r.Name != "b" || !same {
 		t.Errorf("new record %+v, old ID is a member: %v, SameNode: %v; errors: %v, %v", r, still, same, err, serr)
 	}
@@ -119,8 +119,8 @@ func TestRecover(t *testing.T) {
 		t.Errorf("duplicate recovery: got %+v, want Refused", o)
 	}
 	v := w.m.View()
-	all, err := v.Nodes()
-	lost, lerr := v.LostNodes()
+	all, err := v.Members().All()
+	lost, lerr := v.Members().Lost()
 	c, cerr := v.Cluster()
 	if err != nil || lerr != nil || cerr != nil || len(all) != 1 || all[0].ID != nodeA || len(lost) != 2 || c.Recoveries != 1 {
 		t.Errorf("members %+v, lost %+v, cluster %+v; %v %v %v", all, lost, c, err, lerr, cerr)
@@ -135,7 +135,7 @@ func TestRecover(t *testing.T) {
 	}
 	v = w.m.View()
 	defer v.Close()
-	if lost, err := v.LostNodes(); err != nil || len(lost) > 0 {
+	if lost, err := v.Members().Lost(); err != nil || len(lost) > 0 {
 		t.Errorf("LostNodes() = %+v, %v; want none", lost, err)
 	}
 }
@@ -174,7 +174,7 @@ func TestInvites(t *testing.T) {
 	}
 	w.must(w.do(nodeA, command.NodeCmd{Op: command.NodeUpdate, Record: command.NodeRecord{ID: id.Node{1}, Address: "y:2", Name: "b"}}))
 	v := w.m.View()
-	n, ok, err := v.Node(id.Node{1})
+	n, ok, err := v.Members().Get(id.Node{1})
 	if err != nil || !ok || n.Address != "y:2" || n.Name != "b-2" || n.Role != command.RoleLearner {
 		t.Errorf("%+v %v", n, err)
 	}
@@ -187,7 +187,7 @@ func TestInvites(t *testing.T) {
 		}
 	}
 	v = w.m.View()
-	if n, _, err := v.Node(id.Node{1}); err != nil || n.Name != "b-2" || n.Role != command.RoleAuto {
+	if n, _, err := v.Members().Get(id.Node{1}); err != nil || n.Name != "b-2" || n.Role != command.RoleAuto {
 		t.Errorf("after NodeSetRole: %+v, %v", n, err)
 	}
 	_ = v.Close()

@@ -148,7 +148,7 @@ func (c *commit) applyUndo(cmd command.CommitCmd) error {
 // merge applies a node's changes under the conflict rules.
 func (c *commit) merge(cmd command.CommitCmd) error {
 	if c.authorName == "" {
-		author, _, err := reader{c.t}.node(c.header.Node)
+		author, _, err := c.t.members().Get(c.header.Node)
 		if err != nil {
 			return err
 		}

@@ -12,13 +12,13 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// diff formats the result of View.Diff with one line per difference.
+// diff formats the result of FolderView.Diff with one line per difference.
 func (w *world) diff(root id.Path, oldRev, newRev id.Revision) string {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
 	var out []string
-	err := v.Diff(w.folder, root, oldRev, newRev, func(before, after Version) error {
+	err := v.In(w.folder).Diff(root, oldRev, newRev, func(before, after Version) error {
 		line := string(after.Path)
 		if before.Path != after.Path {
 			line = string(before.Path) + " -> " + line
@@ -102,7 +102,7 @@ func (w *world) entries(r id.Revision) map[id.Path]entry.Entry {
 	if r == 0 {
 		return out
 	}
-	if err := v.Tree(w.folder, "", r, func(x Version) error { out[x.Path] = x.Entry; return nil }); err != nil {
+	if err := v.In(w.folder).Tree("", r, func(x Version) error { out[x.Path] = x.Entry; return nil }); err != nil {
 		w.t.Fatal(err)
 	}
 	return out
@@ -117,7 +117,7 @@ func TestVersions(t *testing.T) {
 	v := w.m.View()
 	defer v.Close()
 	list := func(root id.Path, newest, oldest id.Revision) (got []string) {
-		if err := v.Log(w.folder, root, newest, oldest, command.MaxChanges, func(_, x Version) error {
+		if err := v.In(w.folder).Log(root, newest, oldest, command.MaxChanges, func(_, x Version) error {
 			got = append(got, fmt.Sprintf("%d %s %s", x.Revision, x.Path, show(x.Entry)))
 			return nil
 		}); err != nil {
@@ -165,7 +165,7 @@ func TestVersionsFarApart(t *testing.T) {
 			defer v.Close()
 			for _, oldest := range []id.Revision{1, 5} {
 				var got []id.Revision
-				err := v.Versions(w.folder, "d/f", id.Revision(n), oldest, func(x Version) error { got = append(got, x.Revision); return nil })
+				err := v.In(w.folder).Versions("d/f", id.Revision(n), oldest, func(x Version) error { got = append(got, x.Revision); return nil })
 				want := slices.DeleteFunc(slices.Clone(want), func(r id.Revision) bool { return r < oldest })
 				if err != nil || !slices.Equal(got, want) {
 					t.Errorf("from %d: %v (%v), want %v", oldest, got, err, want)
@@ -188,7 +188,7 @@ func BenchmarkVersionsFarApart(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				got := 0
-				if err := v.Versions(w.folder, "d/f", n, 2, func(Version) error { got++; return nil }); err != nil || got != len(want) {
+				if err := v.In(w.folder).Versions("d/f", n, 2, func(Version) error { got++; return nil }); err != nil || got != len(want) {
 					b.Fatal(got, err)
 				}
 			}

@@ -17,11 +17,11 @@ import (
 )
 
 // Conflicts calls fn for each of the folder's conflict records, oldest first.
-func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) (err error) {
-	t := v.paths(f)
+func (v *FolderView) Conflicts(fn func(Conflict) error) (err error) {
+	t := v.paths()
 	defer func() { err = closeTree(t.Tree, err) }()
-	return v.d.prefix(folderKey(keyConflict, f), func(k, b []byte) error {
-		x, err := decodeConflict(f, conflictNumber(k), b)
+	return v.d.prefix(folderKey(keyConflict, v.folder), func(k, b []byte) error {
+		x, err := decodeConflict(v.folder, conflictNumber(k), b)
 		if err != nil {
 			return err
 		}
@@ -37,12 +37,12 @@ func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) (err error) {
 func conflictNumber(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
 // Conflict returns conflict record n and reports whether it exists.
-func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) {
-	x, ok, err := v.d.conflict(f, n)
+func (v *FolderView) Conflict(n uint64) (Conflict, bool, error) {
+	x, ok, err := v.d.conflict(v.folder, n)
 	if !ok {
 		return x, false, err
 	}
-	t := v.paths(f)
+	t := v.paths()
 	x.setPaths(t)
 	return x, true, t.Close()
 }
@@ -77,7 +77,7 @@ type Sides struct {
 	Other Version
 }
 
-// side returns an entry's version at r, with a path and revision under which View.At finds it.
+// side returns an entry's version at r, with a path and revision under which FolderView.At finds it.
 func side(t history.Paths, i entry.ID, r id.Revision) Version {
 	x := t.Locate(i, r)
 	if byPath := t.Lookup(x.Path, r); byPath.Version == x.Version {
@@ -89,15 +89,15 @@ func side(t history.Paths, i entry.ID, r id.Revision) Version {
 }
 
 // Sides returns the versions involved in conflict x.
-func (v *View) Sides(x Conflict) (Sides, error) {
-	t, r := v.paths(x.Folder), x.revision()
+func (v *FolderView) Sides(x Conflict) (Sides, error) {
+	t, r := v.paths(), x.revision()
 	s := Sides{Base: side(t, x.ID, x.Base), Current: side(t, x.current(t.Tree, r).ID, r), Other: side(t, x.CopyID, r)}
 	return s, t.Close()
 }
 
 // OriginalSides returns the winning and losing versions as they were when the conflict occurred.
-func (v *View) OriginalSides(x Conflict) (winner, loser Version, err error) {
-	t := v.paths(x.Folder)
+func (v *FolderView) OriginalSides(x Conflict) (winner, loser Version, err error) {
+	t := v.paths()
 	return side(t, x.ID, x.Winner), side(t, x.CopyID, x.Loser), t.Close()
 }
 

@@ -72,8 +72,8 @@ func (w *world) describeConflict() string {
 	w.checkInvariants()
 	v := w.m.View()
 	defer v.Close()
-	x, _, err := v.Conflict(w.folder, 1)
-	s, errSides := v.Sides(x)
+	x, _, err := v.In(w.folder).Conflict(1)
+	s, errSides := v.In(x.Folder).Sides(x)
 	w.ok(err, errSides)
 	return fmt.Sprintf("%s %s: %s %s %s", cmp.Or(x.Resolution, x.State.String()), x.Path, show(s.Base.Entry), show(s.Current.Entry), show(s.Other.Entry))
 }

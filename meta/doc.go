@@ -3,7 +3,8 @@
 // and referenced by hash.
 //
 // A node encodes a command with [command.Encode]. The leader turns it into Raft log entries with
-// [LogEntries]. Every node applies those to its [Machine] and reads the result through a [View].
+// [LogEntries]. Every node applies those to its [Machine] and reads the result through a [View],
+// which is divided into a [FolderView], [MemberView], [ShareView] and [KeeperView].
 //
 // # Invariants
 //

@@ -16,7 +16,7 @@ type Erasure struct {
 	Folder id.Folder
 	// Path is that of the purge. It is empty for a destruction.
 	Path id.Path
-	// Number is the value of Folder.Purges afterwards. The first record of View.Purges has number 1.
+	// Number is the value of Folder.Purges afterwards. The first record of FolderView.Purges has number 1.
 	Number uint64
 	// Revision is the folder's head at the time of the purge.
 	Revision id.Revision
@@ -44,7 +44,7 @@ type Selection struct {
 // Select returns the versions of a plan that was made from v.
 func (v *View) Select(f id.Folder, plan PurgePlan) (Selection, error) {
 	s := Selection{Folder: f, Versions: make(map[VersionKey]bool, len(plan.Versions))}
-	t := v.paths(f)
+	t := v.In(f).paths()
 	for _, p := range plan.Versions {
 		s.Versions[keyOf(t.Tree.At(p.ID, p.Revision))] = true
 	}
@@ -58,7 +58,7 @@ func (v *View) AlsoPurged(current *View, e Erasure, planned Selection, fn func(V
 	if err != nil || !exists || f.Destroyed() {
 		return err
 	}
-	t := v.paths(e.Folder)
+	t := v.In(e.Folder).paths()
 	err = v.erasedVersions(current, e, planned.Versions, func(x history.Record) error {
 		if !planned.Versions[keyOf(x)] {
 			fn(keyOf(x), t.Locate(x.ID, x.Revision).Path)
@@ -130,7 +130,7 @@ func (m *Machine) Erase(s Selection) error {
 
 // findSelected returns the versions of s that have content in v.
 func (v *View) findSelected(s Selection) (found []history.Record, err error) {
-	t := v.paths(s.Folder)
+	t := v.In(s.Folder).paths()
 	for key := range s.Versions {
 		if x := t.Tree.At(key.ID, key.Revision); keyOf(x) == key && hasContent(x) {
 			found = append(found, x)
@@ -143,14 +143,14 @@ func (v *View) findSelected(s Selection) (found []history.Record, err error) {
 // but finds files in both states, because either may have pruned them or not know their later names.
 // Content that the current state retains for the same file is left out, unless it is planned to go.
 func (v *View) erasedVersions(current *View, e Erasure, planned map[VersionKey]bool, fn func(history.Record) error) error {
-	pruned, err := current.PrunedRanges(e.Folder)
+	pruned, err := current.In(e.Folder).PrunedRanges()
 	if err != nil {
 		return err
 	}
 	_, placesForgotten := prunedSet(pruned).find(e.Revision)
 	copies := map[entry.ID][]entry.ID{}
 	for _, state := range []*View{v, current} {
-		err := state.Conflicts(e.Folder, func(x Conflict) error {
+		err := state.In(e.Folder).Conflicts(func(x Conflict) error {
 			copies[x.ID] = append(copies[x.ID], x.CopyID)
 			return nil
 		})
@@ -158,8 +158,8 @@ func (v *View) erasedVersions(current *View, e Erasure, planned map[VersionKey]b
 			return err
 		}
 	}
-	then := v.paths(e.Folder)
-	now := current.paths(e.Folder)
+	then := v.In(e.Folder).paths()
+	now := current.In(e.Folder).paths()
 	seen := map[entry.ID]bool{entry.Root: true}
 	queue := slices.AppendSeq(slices.Collect(then.EverAt(e.Path)), now.EverAt(e.Path))
 	for ; len(queue) > 0 && then.Err() == nil; queue = queue[1:] {

@@ -12,8 +12,8 @@ import (
 // This file has what a member reads to feed a guest, apart from versions.
 
 // ConflictsDigest returns a value that changes whenever one of the folder's conflict records does.
-func (v *View) ConflictsDigest(f id.Folder) (id.Digest, error) {
-	s, err := v.d.state(f)
+func (v *FolderView) ConflictsDigest() (id.Digest, error) {
+	s, err := v.d.state(v.folder)
 	if err != nil {
 		return id.Digest{}, err
 	}
@@ -21,22 +21,22 @@ func (v *View) ConflictsDigest(f id.Folder) (id.Digest, error) {
 }
 
 // OpenConflictRecords returns the folder's open conflicts, oldest first. It does not set their paths.
-func (v *View) OpenConflictRecords(f id.Folder) ([]Conflict, error) { return v.d.openConflicts(f) }
+func (v *FolderView) OpenConflictRecords() ([]Conflict, error) { return v.d.openConflicts(v.folder) }
 
 // PurgedBy calls fn for the purged versions of the files that p covered, newest first for each file. If
 // such a file was already deleted and its last content has been pruned, fn gets its tombstone as well,
 // unless it has earlier content that is not purged.
-func (v *View) PurgedBy(f id.Folder, p Purge, fn func(history.Record)) error {
+func (v *FolderView) PurgedBy(p Purge, fn func(history.Record)) error {
 	copies := map[entry.ID][]entry.ID{}
-	err := v.d.prefix(folderKey(keyConflict, f), func(key, value []byte) error {
-		x, err := decodeConflict(f, conflictNumber(key), value)
+	err := v.d.prefix(folderKey(keyConflict, v.folder), func(key, value []byte) error {
+		x, err := decodeConflict(v.folder, conflictNumber(key), value)
 		copies[x.ID] = append(copies[x.ID], x.CopyID)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	t := v.paths(f)
+	t := v.paths()
 	_, next := t.Retained(p.Revision)
 	seen := map[entry.ID]bool{entry.Root: true}
 	for queue := slices.Collect(t.EverAt(p.Path)); len(queue) > 0; queue = queue[1:] {

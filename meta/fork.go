@@ -68,7 +68,7 @@ func (m *Machine) newFork(self id.Node) (*Fork, error) {
 
 // selectFolder prepares for the commits of a folder.
 func (f *Fork) selectFolder(folder id.Folder) error {
-	head, err := f.View().Head(folder)
+	head, err := f.View().In(folder).Head()
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (f *Fork) replay(q QueuedCommit) (commitResult, error) {
 	return result, nil
 }
 
-// View returns the state with the commits replayed so far, which View.HasCommit and View.Queued
+// View returns the state with the commits replayed so far, which FolderView.HasCommit and FolderView.Queued
 // include. The fork owns the view. It and its trees are valid until the next Replay or Close.
 func (f *Fork) View() *View {
 	if f.view == nil {

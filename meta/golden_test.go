@@ -54,7 +54,7 @@ func TestGoldenStore(t *testing.T) {
 	lines := strings.Split(strings.TrimSuffix(string(dump(t, w.db)), "\n"), "\n")
 	v := w.m.View()
 	defer v.Close()
-	if err := v.Commits(w.folder, 99, 1, func(c Commit) error {
+	if err := v.In(w.folder).Commits(99, 1, func(c Commit) error {
 		lines = append(lines, fmt.Sprintf("revision %s: effects %s hash %s", c.Revision, c.Effects, c.Hash))
 		return nil
 	}); err != nil {

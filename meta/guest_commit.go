@@ -49,7 +49,7 @@ const (
 )
 
 func (t *txn) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, error) {
-	s, ok, err := reader{t}.share(cmd.Share)
+	s, ok, err := t.shares().Get(cmd.Share)
 	if err != nil {
 		return Outcome{}, err
 	}

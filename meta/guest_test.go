@@ -48,9 +48,9 @@ func (w *world) save(s Share, ops ...op) Outcome {
 func (w *world) stored(p id.Path, r id.Revision) history.Record {
 	v := w.m.View()
 	defer v.Close()
-	x, _, err := v.At(w.folder, p, r)
+	x, _, err := v.In(w.folder).At(p, r)
 	w.ok(err)
-	return v.Entries(w.folder).At(x.ID, r)
+	return v.In(w.folder).Entries().At(x.ID, r)
 }
 
 func (w *world) current(p id.Path) history.Record { return w.stored(p, w.head().Revision) }
@@ -58,7 +58,7 @@ func (w *world) current(p id.Path) history.Record { return w.stored(p, w.head().
 func (w *world) sees(s Share, x history.Record) bool {
 	v := w.m.View()
 	defer v.Close()
-	_, ok, err := v.VisibleVersions(s).Find(x.ID, x.Version.Version)
+	_, ok, err := s.VisibleVersions(v.In(s.Folder).Entries()).Find(x.ID, x.Version.Version)
 	w.ok(err)
 	return ok
 }
@@ -79,14 +79,14 @@ func TestGuestSaveIsAppliedOnce(t *testing.T) {
 
 	v := w.m.View()
 	defer v.Close()
-	c, _, err := v.Commit(w.folder, 1)
+	c, _, err := v.In(w.folder).Commit(1)
 	w.ok(err)
 	w.equal("author and carrier", []id.Node{c.Node, c.Carrier}, []id.Node{s.Guest, nodeB})
-	late, err := v.LateRevisions(w.folder, 0)
+	late, err := v.In(w.folder).LateRevisions(0)
 	w.ok(err)
 	w.equal("saves by removed authors", len(late), 0)
 	for share, want := range map[Share]bool{s: true, {ID: command.ShareID{1}, Folder: w.folder}: false} {
-		known, err := v.HasGuestSave(share, cmd.Save)
+		known, err := v.Shares().HasGuestSave(share, cmd.Save)
 		w.ok(err)
 		w.equal("known", known, want)
 	}
@@ -172,7 +172,7 @@ func TestVersionFinderHasOneBudget(t *testing.T) {
 	oldest, newest := w.stored("f", 1).Version, w.current("f").Version
 	v := w.m.View()
 	defer v.Close()
-	finder := v.VisibleVersions(s)
+	finder := s.VisibleVersions(v.In(s.Folder).Entries())
 	finder.budget = 3 * versions
 	finds := func(version entry.VersionID) bool {
 		_, ok, err := finder.Find(newest.ID, version)
@@ -240,9 +240,9 @@ func TestGuestCannotReachThePast(t *testing.T) {
 	// The tombstone of a hidden copy is newer than the grant, but its value is not.
 	v := w.m.View()
 	defer v.Close()
-	conflict, _, err := v.Conflict(w.folder, 1)
+	conflict, _, err := v.In(w.folder).Conflict(1)
 	w.ok(err)
-	hidden := v.Entries(w.folder).Head(conflict.CopyID)
+	hidden := v.In(w.folder).Entries().Head(conflict.CopyID)
 	w.must(w.do(nodeA, command.ResolveCmd{Folder: w.folder, Conflict: 1, Keep: command.KeepWinner, Seen: w.head()}))
 	probe := entry.Change{ID: hidden.ID, Version: entry.VersionID{1}, Old: file("y").At(hidden.Location), New: hidden.Entry}
 	w.equal("probe a hidden copy", w.reason(w.saveChanges(s, probe)), ReasonNotVisible)
@@ -253,7 +253,7 @@ func TestGuestCannotReachThePast(t *testing.T) {
 	w.equal("a correct guess", guess.Kind, Accepted)
 	after := w.m.View()
 	defer after.Close()
-	conflict, _, err = after.Conflict(w.folder, 2)
+	conflict, _, err = after.In(w.folder).Conflict(2)
 	w.ok(err)
 	w.equal("base of the conflict", conflict.Base, id.Revision(0))
 }
@@ -306,7 +306,7 @@ func TestPruningKeepsWhatAGuestReplaced(t *testing.T) {
 		w.must(w.do(nodeA, command.PruneCmd{Folder: w.folder, Drop: []command.RevisionRange{{First: 1, Last: 2}}}))
 		v := w.m.View()
 		defer v.Close()
-		pruned, err := v.PrunedRanges(w.folder)
+		pruned, err := v.In(w.folder).PrunedRanges()
 		w.ok(err)
 		return pruned
 	}
@@ -368,7 +368,7 @@ func TestGuestForbiddenChanges(t *testing.T) {
 
 	v := w.m.View()
 	defer v.Close()
-	tree := v.Entries(w.folder)
+	tree := v.In(w.folder).Entries()
 	for p, want := range map[id.Path]bool{"bare": false, "bare/x/y": false, "half/refs": false, "half/x": true, "new/x": true} {
 		w.equal("may change "+string(p), s.Paths().MayChangeIn(tree, p, entry.Dir), want)
 	}
@@ -410,7 +410,7 @@ func TestRandomGuestSaves(t *testing.T) {
 	for round := range 300 {
 		v := w.m.View()
 		var pool []history.Record
-		for x := range v.Entries(w.folder).All() {
+		for x := range v.In(w.folder).Entries().All() {
 			pool = append(pool, x)
 		}
 		w.ok(v.Close())

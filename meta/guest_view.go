@@ -2,13 +2,11 @@ package meta
 
 import (
 	"cmp"
-	"encoding/binary"
 	"iter"
 	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -60,9 +58,9 @@ type VersionFinder struct {
 	budget int // versions to read
 }
 
-// VisibleVersions returns a finder, which is valid until the view is closed.
-func (v *View) VisibleVersions(s Share) *VersionFinder {
-	return &VersionFinder{tree: guestTree{Tree: v.Entries(s.Folder), share: s}, budget: maxGuestLookback}
+// VisibleVersions returns a finder, which is valid as long as t. t is the history of the share's folder.
+func (s Share) VisibleVersions(t *history.Tree) *VersionFinder {
+	return &VersionFinder{tree: guestTree{Tree: t, share: s}, budget: maxGuestLookback}
 }
 
 // Find returns a version of entry e that the guest may read. It is live or hidden, and may be purged.
@@ -162,27 +160,5 @@ func scopeToShare(s command.ShareID, domain string, chosen [16]byte) [16]byte {
 	return [16]byte(sum[:])
 }
 
-// HasGuestSave reports whether a save has been applied, even if it changed nothing.
-func (v *View) HasGuestSave(s Share, save [16]byte) (bool, error) {
-	return v.HasCommit(s.Folder, scopeToShare(s.ID, saveDomain, save))
-}
-
 // GuestRetention is how long the state before a guest's save is kept, whatever the folder's policy.
 const GuestRetention = 30 * 24 * time.Hour
-
-// RevisionsBeforeGuests returns the revisions that cannot be pruned at the given time, because a guest
-// made the next one within GuestRetention. The result is unsorted.
-func (v *View) RevisionsBeforeGuests(f id.Folder, now time.Time) ([]id.Revision, error) {
-	return v.d.revisionsBeforeGuests(f, now)
-}
-
-func (d reader) revisionsBeforeGuests(f id.Folder, now time.Time) (out []id.Revision, err error) {
-	from := guestRevisionKey(f, now.Add(-GuestRetention), 0)
-	err = d.each(from, kv.PrefixEnd(guestRevisionPrefix(f)), func(key, _ []byte) error {
-		if r := id.Revision(binary.BigEndian.Uint64(key[len(key)-8:])); r > 1 {
-			out = append(out, r-1)
-		}
-		return nil
-	})
-	return out, err
-}

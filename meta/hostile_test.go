@@ -110,7 +110,7 @@ func (h *hostile) command() command.Command {
 	}
 	v := h.w.m.View()
 	defer v.Close()
-	t := v.Entries(f)
+	t := v.In(f).Entries()
 	ids := []entry.ID{{1}, {2}, {3}, {h.byte(), 1}, {h.byte(), 2}}
 	for _, e := range t.ChangedSince(0) {
 		ids = append(ids, e)

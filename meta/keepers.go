@@ -30,29 +30,68 @@ func isWriterOnly(op command.KeeperOp) bool {
 	return op == command.KeeperOffer || op == command.KeeperAdvance || op == command.KeeperVoid || op == command.KeeperDrop
 }
 
-func keeperKey(f id.Folder, n id.Node) []byte { return append(folderKey(keyKeeper, f), n[:]...) }
+// KeeperView reads who stores the history of one folder. It is valid until its View is closed, and is safe for
+// concurrent use.
+type KeeperView struct {
+	d      reader
+	folder id.Folder
+}
 
-// Keepers returns the folder's keeper records, including inactive ones, sorted by ID.
-func (v *View) Keepers(f id.Folder) ([]command.Keeper, error) { return v.d.keepers(f) }
-
-func (d reader) keepers(f id.Folder) (out []command.Keeper, err error) {
-	err = d.prefix(folderKey(keyKeeper, f), func(_, b []byte) error {
+// All returns the folder's keeper records, including inactive ones, sorted by ID.
+func (v KeeperView) All() (out []command.Keeper, err error) {
+	err = v.d.prefix(folderKey(keyKeeper, v.folder), func(_, b []byte) error {
 		out = append(out, command.Keeper{})
 		return unpackRow(b, &out[len(out)-1])
 	})
 	return out, err
 }
 
+// Replication returns the replication state of the folder.
+func (v KeeperView) Replication() (Replication, error) {
+	r := Replication{Copies: DefaultCopies}
+	folder, _, err := v.d.folder(v.folder)
+	if err != nil {
+		return r, err
+	}
+	state, err := v.d.state(v.folder)
+	if err != nil {
+		return r, err
+	}
+	if folder.IsMirror() {
+		head := id.Revision(state.Revision)
+		owner := command.Keeper{ID: OwnerKeeper, Writer: OwnerKeeper, Offer: command.OfferFull, Active: true, Watermark: head}
+		return Replication{Copies: 1, Head: head, Keepers: []command.Keeper{owner}}, nil
+	}
+	keepers, err := v.All()
+	if err != nil {
+		return r, err
+	}
+	members, err := MemberView{v.d}.All()
+	if err != nil {
+		return r, err
+	}
+	r.Head = id.Revision(state.Revision)
+	r.Keepers = keepers
+	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
+		r.Copies = n
+	} else if len(members) == 1 && !slices.ContainsFunc(keepers, command.Keeper.IsBucket) {
+		r.Copies = 1
+	}
+	return r, nil
+}
+
+func keeperKey(f id.Folder, n id.Node) []byte { return append(folderKey(keyKeeper, f), n[:]...) }
+
 func (t *txn) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error) {
 	f, exists, err := reader{t}.folder(c.Folder)
 	if err != nil {
 		return Outcome{}, err
 	}
-	_, member, err := reader{t}.node(c.Keeper.ID)
+	_, member, err := t.members().Get(c.Keeper.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
-	r, err := reader{t}.replication(c.Folder)
+	r, err := KeeperView{reader{t}, c.Folder}.Replication()
 	if err != nil {
 		return Outcome{}, err
 	}

@@ -24,7 +24,7 @@ func (w *world) keeper(by id.Node, op command.KeeperOp, k command.Keeper) Outcom
 
 func (w *world) replication() Replication {
 	v := w.m.View()
-	r, err := v.Replication(w.folder)
+	r, err := v.Keepers(w.folder).Replication()
 	w.ok(err, v.Close())
 	return r
 }

@@ -106,7 +106,7 @@ func TestLargeFolderMemory(t *testing.T) {
 	}
 	v := w.m.View()
 	defer v.Close()
-	if tot, err := v.Totals(w.folder); err != nil || tot.Files != files || tot.Dirs != files/1000+1 {
+	if tot, err := v.In(w.folder).Totals(); err != nil || tot.Files != files || tot.Dirs != files/1000+1 {
 		t.Errorf("%+v %v", tot, err)
 	}
 }
@@ -119,7 +119,7 @@ func TestOverlyDeepTree(t *testing.T) {
 	w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginEdit, Changes: changes}))
 	v := w.m.View()
 	defer v.Close()
-	if p := v.Entries(w.folder).Path(changes[id.MaxPath].ID); p.Check() == nil || len(p) > id.MaxPath+id.MaxComponent {
+	if p := v.In(w.folder).Entries().Path(changes[id.MaxPath].ID); p.Check() == nil || len(p) > id.MaxPath+id.MaxComponent {
 		t.Errorf("the path has %d bytes, want slightly more than the limit", len(p))
 	}
 	w.equal("paths listed", len(w.entries(1)), id.MaxPath/2+1)

@@ -29,7 +29,7 @@ const (
 	// ReasonMirror refuses a command that only the owner can carry out.
 	ReasonMirror = "only the folder's owner can do that"
 	// ReasonOutOfPlace refuses a page that does not follow what the mirror has. The feed must be read
-	// again from View.MirrorCursor.
+	// again from FolderView.MirrorCursor.
 	ReasonOutOfPlace = "the page does not follow what this machine has"
 )
 
@@ -169,8 +169,8 @@ func (c *commit) checkOwnerAccepted(cmd command.CommitCmd) error {
 }
 
 // MirrorCursor returns the owner's revision that a mirror has reached. It is zero at first.
-func (v *View) MirrorCursor(f id.Folder) (command.Base, error) {
-	s, err := v.d.state(f)
+func (v *FolderView) MirrorCursor() (command.Base, error) {
+	s, err := v.d.state(v.folder)
 	if err != nil {
 		return command.Base{}, err
 	}
@@ -184,11 +184,11 @@ func (s *rowState) cursor() (command.Base, error) {
 
 // MirrorSource returns a version of a mirror whose content has the given whole-file hash and is not
 // purged. It prefers one that is at the head, since the owner may have pruned the others.
-func (v *View) MirrorSource(f id.Folder, content id.Digest) (entry.ID, entry.VersionID, bool, error) {
-	t := v.tree(f)
+func (v *FolderView) MirrorSource(content id.Digest) (entry.ID, entry.VersionID, bool, error) {
+	t := v.tree()
 	var best history.Record
 	errCurrent := errors.New("found a current version")
-	prefix := sourcePrefix(f, content)
+	prefix := sourcePrefix(v.folder, content)
 	err := v.d.prefix(prefix, func(key, _ []byte) error {
 		i, err := wire.GetFixed[entry.ID](key[len(prefix):])
 		if err != nil {

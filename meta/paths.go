@@ -11,25 +11,25 @@ import (
 
 // Entries returns the folder's entries at its head. The Tree is cheap to create, must be used by one
 // goroutine, and is closed with the View. Check its Err before acting on what it returned.
-func (v *View) Entries(f id.Folder) *history.Tree {
-	t := v.tree(f)
+func (v *FolderView) Entries() *history.Tree {
+	t := v.tree()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.trees = append(v.trees, t)
 	return t
 }
 
-func (v *View) tree(f id.Folder) *history.Tree {
-	head, err := v.head(f)
-	t := history.Open(v.snap, f, head)
+func (v *FolderView) tree() *history.Tree {
+	head, err := v.head()
+	t := history.Open(v.d.r, v.folder, head)
 	t.Fail(err)
 	return t
 }
 
 // paths opens the folder's history. Closing it returns any error.
-func (v *View) paths(f id.Folder) history.Paths {
-	pruned, err := v.pruned(f)
-	t := history.Paths{Tree: v.tree(f), Retained: pruned.nearest}
+func (v *FolderView) paths() history.Paths {
+	pruned, err := v.pruned()
+	t := history.Paths{Tree: v.tree(), Retained: pruned.nearest}
 	t.Fail(err)
 	return t
 }
@@ -77,23 +77,23 @@ func drainPairs(t history.Paths, pairs iter.Seq2[history.Item, history.Item], fn
 
 // At returns the newest version of p at or before r, which may be a tombstone. It reports false
 // if there is no such version or if it has been pruned.
-func (v *View) At(f id.Folder, p id.Path, r id.Revision) (Version, bool, error) {
-	t := v.paths(f)
+func (v *FolderView) At(p id.Path, r id.Revision) (Version, bool, error) {
+	t := v.paths()
 	x := t.Lookup(p, r)
 	return versionOf(x), x.Revision != 0, t.Close()
 }
 
-// Paths looks up many paths in one folder, faster than repeated calls to View.At. It is not safe
+// Paths looks up many paths in one folder, faster than repeated calls to FolderView.At. It is not safe
 // for concurrent use and must be closed before its View.
 type Paths struct{ t history.Paths }
 
 // Paths returns a reader of the folder's versions.
-func (v *View) Paths(f id.Folder) (*Paths, error) {
-	t := v.paths(f)
+func (v *FolderView) Paths() (*Paths, error) {
+	t := v.paths()
 	return &Paths{t}, t.Err()
 }
 
-// At is like View.At.
+// At is like FolderView.At.
 func (x *Paths) At(p id.Path, r id.Revision) (Version, bool, error) {
 	item := x.t.Lookup(p, r)
 	return versionOf(item), item.Revision != 0, x.t.Err()
@@ -103,15 +103,15 @@ func (x *Paths) At(p id.Path, r id.Revision) (Version, bool, error) {
 func (x *Paths) Close() error { return x.t.Close() }
 
 // PathOf returns the path of the version at p.
-func (v *View) PathOf(f id.Folder, p Position) (id.Path, error) {
-	t := v.paths(f)
+func (v *FolderView) PathOf(p Position) (id.Path, error) {
+	t := v.paths()
 	x := t.Locate(p.ID, p.Revision)
 	return x.Path, t.Close()
 }
 
 // PathAt returns the path at oldRev of the entry that is at p at newRev, or "" if it had none.
-func (v *View) PathAt(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
-	t := v.paths(f)
+func (v *FolderView) PathAt(p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
+	t := v.paths()
 	now := t.Lookup(p, newRev)
 	if then := t.Locate(now.ID, oldRev); now.IsLive() && then.IsLive() {
 		before = then.Path
@@ -121,47 +121,47 @@ func (v *View) PathAt(f id.Folder, p id.Path, oldRev, newRev id.Revision) (befor
 
 // Tree calls fn for each entry at or below root that exists at the retained revision r, in byte
 // order of paths. An empty root means the whole folder.
-func (v *View) Tree(f id.Folder, root id.Path, r id.Revision, fn func(Version) error) error {
-	return v.Compare(f, root, 0, r, func(_, x Version) error { return fn(x) })
+func (v *FolderView) Tree(root id.Path, r id.Revision, fn func(Version) error) error {
+	return v.Compare(root, 0, r, func(_, x Version) error { return fn(x) })
 }
 
-// ListRange selects the paths that View.List visits.
+// ListRange selects the paths that FolderView.List visits.
 type ListRange = history.Range
 
 // List calls fn for each path in the range, including tombstones; see [history.Paths.List].
-func (v *View) List(f id.Folder, in ListRange, r id.Revision, fn func(Version) error) error {
-	t := v.paths(f)
+func (v *FolderView) List(in ListRange, r id.Revision, fn func(Version) error) error {
+	t := v.paths()
 	return drain(t, t.List(in, r), func(x history.Item) error { return fn(versionOf(x)) })
 }
 
 // History calls fn for each retained version of p, newest first, whichever entry it belongs to. To
 // follow moves, use Lineage.
-func (v *View) History(f id.Folder, p id.Path, fn func(Version) error) error {
-	return v.HistoryUpTo(f, p, ^id.Revision(0), fn)
+func (v *FolderView) History(p id.Path, fn func(Version) error) error {
+	return v.HistoryUpTo(p, ^id.Revision(0), fn)
 }
 
 // HistoryUpTo is like History but starts at revision newest.
-func (v *View) HistoryUpTo(f id.Folder, p id.Path, newest id.Revision, fn func(Version) error) error {
-	t := v.paths(f)
+func (v *FolderView) HistoryUpTo(p id.Path, newest id.Revision, fn func(Version) error) error {
+	t := v.paths()
 	return drain(t, t.History(p, newest), func(x history.Item) error { return fn(versionOf(x)) })
 }
 
 // Lineage calls fn with p and its earlier paths, newest first, each with the inclusive range of
 // revisions in which it applies; see [history.Paths.Lineage].
-func (v *View) Lineage(
-	f id.Folder, p id.Path, isSave func(id.Revision) bool, fn func(p id.Path, newest, oldest id.Revision) error,
+func (v *FolderView) Lineage(
+	p id.Path, isSave func(id.Revision) bool, fn func(p id.Path, newest, oldest id.Revision) error,
 ) error {
-	t := v.paths(f)
+	t := v.paths()
 	return drain(t, t.Lineage(p, isSave), func(s history.Segment) error { return fn(s.Path, s.Last, s.First) })
 }
 
 // Log calls fn for each change at or below root, from revision newest down to oldest. It reads and
 // sorts up to group changes at a time; see [history.Paths.Changes]. It omits Commit.DirTimes.
-func (v *View) Log(f id.Folder, root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error) error {
-	t := v.paths(f)
+func (v *FolderView) Log(root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error) error {
+	t := v.paths()
 	return drainPairs(t, t.Changes(root, newest, oldest, group), func(before, after Version) error {
 		if after.Entry.Kind == entry.Dir && before.ID == after.ID && before.Path == after.Path && before.Entry.Equivalent(after.Entry) {
-			if c, _, err := v.d.commit(f, after.Revision); err != nil || c.DirTimes > 0 {
+			if c, _, err := v.d.commit(v.folder, after.Revision); err != nil || c.DirTimes > 0 {
 				return err
 			}
 		}
@@ -170,27 +170,27 @@ func (v *View) Log(f id.Folder, root id.Path, newest, oldest id.Revision, group 
 }
 
 // Versions is like Log, but reports only the new versions, in no particular order within a revision.
-func (v *View) Versions(f id.Folder, root id.Path, newest, oldest id.Revision, fn func(Version) error) error {
-	return v.Log(f, root, newest, oldest, 1, func(_, x Version) error { return fn(x) })
+func (v *FolderView) Versions(root id.Path, newest, oldest id.Revision, fn func(Version) error) error {
+	return v.Log(root, newest, oldest, 1, func(_, x Version) error { return fn(x) })
 }
 
 // Changes calls fn for each version created by revision r. They are in path order unless there are
 // more than MaxChanges.
-func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error {
-	return v.Log(f, "", r, r, command.MaxChanges, func(_, x Version) error { return fn(x) })
+func (v *FolderView) Changes(r id.Revision, fn func(Version) error) error {
+	return v.Log("", r, r, command.MaxChanges, func(_, x Version) error { return fn(x) })
 }
 
 // Compare calls fn, in byte order, for each path at or below root whose Entry differs between two
 // retained revisions; see [history.Paths.Compare]. An absent side has revision 0. The times of
 // directories are not compared.
-func (v *View) Compare(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
-	t := v.paths(f)
+func (v *FolderView) Compare(root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
+	t := v.paths()
 	return drainPairs(t, t.Compare(root, min(oldRev, newRev), newRev), skipEqual(fn))
 }
 
 // Diff is like Compare but reports a moved entry once, with both paths; see [history.Paths.Diff].
-func (v *View) Diff(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
-	t := v.paths(f)
+func (v *FolderView) Diff(root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
+	t := v.paths()
 	return drainPairs(t, t.Diff(root, min(oldRev, newRev), newRev), skipEqual(fn))
 }
 
@@ -230,7 +230,7 @@ func (v *View) ContentsAfterPrune(drop map[id.Folder][]command.RevisionRange, fn
 		if err != nil {
 			return err
 		}
-		t := v.paths(f.ID)
+		t := v.In(f.ID).paths()
 		var newer Position
 		err = drain(t, t.All(), func(x history.Record) error {
 			_, retained := pruned.nearest(x.Revision)

@@ -17,17 +17,17 @@ func (c Commit) Proposer() id.Node {
 	return c.Carrier
 }
 
-// HasCommit reports whether a Portable commit has been applied to folder f, even if it changed nothing.
+// HasCommit reports whether a Portable commit has been applied to the folder, even if it changed nothing.
 // Neither pruning nor a purge changes the answer.
-func (v *View) HasCommit(f id.Folder, c command.CommitID) (bool, error) {
-	_, ok, err := v.d.r.Get(commitIDKey(f, c))
+func (v *FolderView) HasCommit(c command.CommitID) (bool, error) {
+	_, ok, err := v.d.r.Get(commitIDKey(v.folder, c))
 	return ok, err
 }
 
-// LateRevisions returns the revisions of folder f after the given one whose author's key was no longer
+// LateRevisions returns the revisions of the folder after the given one whose author's key was no longer
 // that of a member when they were committed, oldest first.
-func (v *View) LateRevisions(f id.Folder, after id.Revision) (out []id.Revision, err error) {
-	err = v.d.each(lateKey(f, after+1), lateKey(f, ^id.Revision(0)), func(key, _ []byte) error {
+func (v *FolderView) LateRevisions(after id.Revision) (out []id.Revision, err error) {
+	err = v.d.each(lateKey(v.folder, after+1), lateKey(v.folder, ^id.Revision(0)), func(key, _ []byte) error {
 		out = append(out, id.Revision(binary.BigEndian.Uint64(key[len(key)-8:])))
 		return nil
 	})
@@ -109,7 +109,7 @@ func (c *commit) identify(cmd command.CommitCmd) (carriedAuthor, error) {
 	if err := cmd.Verify(); err != nil {
 		return carriedAuthor{}, refusef("%v", err)
 	}
-	author, err := c.t.authorOf(cmd)
+	author, err := c.t.members().authorOf(cmd)
 	if err != nil {
 		return carriedAuthor{}, err
 	}
@@ -130,20 +130,19 @@ type carriedAuthor struct {
 
 // authorOf refuses an author that has never been a member. It must not read the rows of removals, which
 // some nodes lack.
-func (t *txn) authorOf(cmd command.CommitCmd) (carriedAuthor, error) {
-	v := &View{d: reader{t}}
-	record, member, err := v.Node(cmd.Author)
+func (v MemberView) authorOf(cmd command.CommitCmd) (carriedAuthor, error) {
+	record, member, err := v.Get(cmd.Author)
 	if err != nil || member {
 		return carriedAuthor{name: record.Name}, err
 	}
-	names, err := v.MemberNames()
+	names, err := v.Names()
 	if err != nil {
 		return carriedAuthor{}, err
 	}
 	if name, ok := names[cmd.Author]; ok {
 		return carriedAuthor{name: name, former: true}, nil
 	}
-	former, err := v.FormerNodes()
+	former, err := v.Former()
 	if err != nil {
 		return carriedAuthor{}, err
 	}

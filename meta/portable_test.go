@@ -33,7 +33,7 @@ func (w *world) portable(ops ...op) command.CommitCmd {
 func (w *world) hasCommit(c command.CommitCmd) bool {
 	v := w.m.View()
 	defer v.Close()
-	known, err := v.HasCommit(w.folder, c.ID())
+	known, err := v.In(w.folder).HasCommit(c.ID())
 	w.ok(err)
 	return known
 }
@@ -49,7 +49,7 @@ func TestCarriedCommitIsAppliedOnce(t *testing.T) {
 	w.equal("outcome", w.do(nodeB, create.Signed(key)).Kind, Accepted)
 
 	v := w.m.View()
-	c, err := v.Head(w.folder)
+	c, err := v.In(w.folder).Head()
 	w.ok(err, v.Close())
 	w.equal("header", []any{c.Node, c.Carrier, c.ID, c.Saved.Equal(saved)}, []any{laptop, nodeB, create.ID(), true})
 
@@ -138,7 +138,7 @@ func TestConflictCopyIsNamedAfterAuthor(t *testing.T) {
 			w.wantTree("f: theirs", "f (conflict "+c.want+" r3): mine")
 			v := w.m.View()
 			defer v.Close()
-			late, err := v.LateRevisions(w.folder, 0)
+			late, err := v.In(w.folder).LateRevisions(0)
 			w.ok(err)
 			w.equal("late revisions", late, c.late)
 		})
@@ -162,7 +162,7 @@ func TestForkReplaysIncrementally(t *testing.T) {
 	defer func() { w.ok(fork.Close()) }()
 	replay := func(c command.CommitCmd) Replayed {
 		result, err := fork.Replay(QueuedCommit{CommitCmd: c})
-		w.ok(err, fork.View().Entries(w.folder).Err())
+		w.ok(err, fork.View().In(w.folder).Entries().Err())
 		return result
 	}
 	w.equal("in history", replay(create), Replayed{Known: true})
@@ -174,10 +174,10 @@ func TestForkReplaysIncrementally(t *testing.T) {
 		t.Errorf("got %+v, want the entry and its copy", conflict)
 	}
 
-	head, err := fork.View().Head(w.folder)
+	head, err := fork.View().In(w.folder).Head()
 	w.ok(err)
 	w.equal("head", []any{head.Revision, head.Node, head.Carrier}, []any{id.Revision(3), laptop, nodeB})
-	w.equal("queued", len(fork.View().Queued(w.folder)), 2)
+	w.equal("queued", len(fork.View().In(w.folder).Queued()), 2)
 	w.equal("reached history", w.hasCommit(mine), false)
 	w.wantTree("f: one")
 }

@@ -34,11 +34,11 @@ func (t *txn) prune(e logEntry, c command.PruneCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	beforeGuests, err := d.revisionsBeforeGuests(c.Folder, e.timestamp())
+	beforeGuests, err := ShareView{d}.RevisionsBeforeGuests(c.Folder, e.timestamp())
 	if err != nil {
 		return Outcome{}, err
 	}
-	linked, err := d.linkedRevisions(c.Folder, e.timestamp())
+	linked, err := ShareView{d}.LinkedRevisions(c.Folder, e.timestamp())
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -110,19 +110,19 @@ func (d reader) planPrune(c command.PruneCmd, s rowState) (before, after prunedS
 // ProtectedRevisions returns the revisions that cannot be pruned because tags or open conflicts
 // need them. The result is unsorted and may contain duplicates. The head is never pruned
 // either.
-func (v *View) ProtectedRevisions(f id.Folder) ([]id.Revision, error) {
-	s, err := v.d.state(f)
+func (v *FolderView) ProtectedRevisions() ([]id.Revision, error) {
+	s, err := v.d.state(v.folder)
 	if err != nil {
 		return nil, err
 	}
-	pruned, err := v.pruned(f)
+	pruned, err := v.pruned()
 	if err != nil {
 		return nil, err
 	}
-	return v.d.protectedRevisions(f, s, pruned)
+	return v.d.protectedRevisions(v.folder, s, pruned)
 }
 
-// protectedRevisions implements View.ProtectedRevisions. A needed revision that is already
+// protectedRevisions implements FolderView.ProtectedRevisions. A needed revision that is already
 // pruned is replaced by the next retained one, which is what keeps its remaining versions
 // alive.
 func (d reader) protectedRevisions(f id.Folder, s rowState, pruned prunedSet) (out []id.Revision, err error) {
@@ -258,13 +258,13 @@ func (d reader) unswept(f id.Folder) (sweepRange, error) {
 
 // Unswept reports whether the folder has a deferred sweep. If so, until is the value of
 // PruneCmd.SweepUntil that processes at most limit more versions. limit must be positive.
-func (v *View) Unswept(f id.Folder, limit uint64) (until Position, ok bool, err error) {
-	u, err := v.d.unswept(f)
+func (v *FolderView) Unswept(limit uint64) (until Position, ok bool, err error) {
+	u, err := v.d.unswept(v.folder)
 	if err != nil || u.empty() {
 		return until, false, err
 	}
 	until = u.end
-	t := v.tree(f)
+	t := v.tree()
 	for at := range t.Positions(u.from, u.end) {
 		if limit == 0 {
 			until = at

@@ -17,7 +17,7 @@ import (
 func (w *world) sweep(limit uint64) bool {
 	w.t.Helper()
 	v := w.m.View()
-	until, more, err := v.Unswept(w.folder, limit)
+	until, more, err := v.In(w.folder).Unswept(limit)
 	if err := errors.Join(err, v.Close()); err != nil {
 		w.t.Fatal(err)
 	}

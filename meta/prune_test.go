@@ -55,11 +55,11 @@ func (w *world) openSides() string {
 	v := w.m.View()
 	defer v.Close()
 	var out []string
-	if err := v.Conflicts(w.folder, func(x Conflict) error {
+	if err := v.In(w.folder).Conflicts(func(x Conflict) error {
 		if x.State != ConflictOpen {
 			return nil
 		}
-		s, err := v.Sides(x)
+		s, err := v.In(x.Folder).Sides(x)
 		out = append(out, fmt.Sprint(x.Number, s.Base.Entry, s.Current.Entry, s.Other.Entry))
 		return err
 	}); err != nil {
@@ -72,7 +72,7 @@ func (w *world) prunedRanges() []command.RevisionRange {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	d, err := v.PrunedRanges(w.folder)
+	d, err := v.In(w.folder).PrunedRanges()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -126,12 +126,12 @@ func TestPrune(t *testing.T) {
 	defer v.Close()
 	for r, want := range map[id.Revision][3]any{0: {true, id.Revision(0), id.Revision(0)}, 1: {true, id.Revision(1), id.Revision(1)},
 		3: {false, id.Revision(1), id.Revision(5)}, 6: {false, id.Revision(5), id.Revision(7)}, 7: {true, id.Revision(7), id.Revision(7)}} {
-		ok, before, after, err := v.Retained(w.folder, r)
+		ok, before, after, err := v.In(w.folder).Retained(r)
 		if err != nil || [3]any{ok, before, after} != want {
 			t.Errorf("Retained(%s) = %v, %s, %s, %v", r, ok, before, after, err)
 		}
 	}
-	if _, ok, err := v.At(w.folder, "f", 3); ok || err != nil {
+	if _, ok, err := v.In(w.folder).At("f", 3); ok || err != nil {
 		t.Errorf("At returned a version or an error for a pruned revision: %v", err)
 	}
 	for _, c := range []command.Command{command.TagCmd{Folder: w.folder, Name: "u", Revision: 3},

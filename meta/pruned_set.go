@@ -47,7 +47,7 @@ func (d prunedSet) firstNew(run command.RevisionRange) (first id.Revision, ok bo
 	return first, first <= run.Last
 }
 
-// NewlyPruned compares two results of View.PrunedRanges. It returns the revisions that are only in
+// NewlyPruned compares two results of FolderView.PrunedRanges. It returns the revisions that are only in
 // after, in ascending order.
 func NewlyPruned(before, after []command.RevisionRange) (added []command.RevisionRange) {
 	for _, run := range after {
@@ -181,27 +181,16 @@ func (d reader) pruned(f id.Folder) (before, after prunedSet, err error) {
 
 // PrunedRanges returns the folder's pruned revisions as sorted, non-adjacent ranges. Their
 // headers remain readable.
-func (v *View) PrunedRanges(f id.Folder) ([]command.RevisionRange, error) {
-	d, err := v.pruned(f)
+func (v *FolderView) PrunedRanges() ([]command.RevisionRange, error) {
+	d, err := v.pruned()
 	return slices.Clone(d), err
-}
-
-func (v *View) pruned(f id.Folder) (prunedSet, error) {
-	if d, ok := v.prunedSets.Load(f); ok {
-		return d.(prunedSet), nil
-	}
-	_, d, err := v.d.pruned(f)
-	if err == nil {
-		v.prunedSets.Store(f, d)
-	}
-	return d, err
 }
 
 // Retained reports whether revision r has not been pruned. If it has, before and after are the
 // nearest retained revisions. before is 0 if there is no earlier one; a later one always
 // exists.
-func (v *View) Retained(f id.Folder, r id.Revision) (ok bool, before, after id.Revision, err error) {
-	d, err := v.pruned(f)
+func (v *FolderView) Retained(r id.Revision) (ok bool, before, after id.Revision, err error) {
+	d, err := v.pruned()
 	if err != nil {
 		return false, 0, 0, err
 	}

@@ -81,8 +81,8 @@ func isCurrent(head entry.Version, x history.Record) bool {
 }
 
 // Purges returns the records of a folder's purges, oldest first.
-func (v *View) Purges(f id.Folder) (out []Purge, err error) {
-	err = v.d.prefix(folderKey(keyPurge, f), func(_, b []byte) error {
+func (v *FolderView) Purges() (out []Purge, err error) {
+	err = v.d.prefix(folderKey(keyPurge, v.folder), func(_, b []byte) error {
 		var w rowPurge
 		if err := unpackRow(b, &w); err != nil {
 			return err
@@ -111,17 +111,17 @@ type PurgePlan struct {
 
 // PlanPurge selects the versions of every file that has been at or below root, under any of its names,
 // and those of its conflict copies. root must not be empty.
-func (v *View) PlanPurge(f id.Folder, root id.Path) (PurgePlan, error) {
+func (v *FolderView) PlanPurge(root id.Path) (PurgePlan, error) {
 	plan := PurgePlan{Paths: map[id.Path]int{}, Contents: map[id.Digest]int64{}}
 	copies := map[entry.ID][]entry.ID{}
-	err := v.Conflicts(f, func(x Conflict) error {
+	err := v.Conflicts(func(x Conflict) error {
 		copies[x.ID] = append(copies[x.ID], x.CopyID)
 		return nil
 	})
 	if err != nil {
 		return plan, err
 	}
-	t, seen := v.paths(f), map[entry.ID]bool{entry.Root: true}
+	t, seen := v.paths(), map[entry.ID]bool{entry.Root: true}
 	for queue := slices.Collect(t.EverAt(root)); len(queue) > 0; queue = queue[1:] {
 		i := queue[0]
 		if seen[i] {

@@ -24,7 +24,7 @@ func (w *world) destroy(f id.Folder) Outcome {
 func (w *world) planPurge(p id.Path) PurgePlan {
 	v := w.m.View()
 	defer v.Close()
-	plan, err := v.PlanPurge(w.folder, p)
+	plan, err := v.In(w.folder).PlanPurge(p)
 	w.ok(err)
 	return plan
 }
@@ -40,10 +40,10 @@ func (w *world) wantRetained(want ...string) {
 	v := w.m.View()
 	defer v.Close()
 	var got []string
-	w.ok(v.Contents(w.folder, 0, w.head().Revision, func(c Content) error {
+	w.ok(v.In(w.folder).Contents(0, w.head().Revision, func(c Content) error {
 		got = append(got, texts[c.Hash])
 		return nil
-	}), v.CheckChain(w.folder, 1, func(c ChainCheck) error {
+	}), v.In(w.folder).CheckChain(1, func(c ChainCheck) error {
 		w.equal("chain fault", c.Fault, "")
 		return nil
 	}))

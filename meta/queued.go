@@ -50,9 +50,9 @@ func (v *View) IsProvisional(x Version) bool {
 	return ok && name == x.Path.Base()
 }
 
-// Queued returns the revisions that ViewWith or a Fork added to a folder, oldest first. The caller must not
+// Queued returns the revisions that ViewWith or a Fork added to the folder, oldest first. The caller must not
 // modify the result.
-func (v *View) Queued(f id.Folder) []Commit { return v.queued[f] }
+func (v *FolderView) Queued() []Commit { return v.queued }
 
 // SavedAt returns when the revision's changes were made. That is never later than their commit.
 func (c Commit) SavedAt() time.Time {

@@ -56,7 +56,7 @@ func (w *world) checkInvariants() snapshot {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	t, s := v.Entries(w.folder), snapshot{}
+	t, s := v.In(w.folder).Entries(), snapshot{}
 	var want Totals
 	var walk func(entry.ID, id.Path)
 	walk = func(dir entry.ID, p id.Path) {
@@ -77,18 +77,18 @@ func (w *world) checkInvariants() snapshot {
 		}
 	}
 	walk(entry.Root, "")
-	if got, err := v.Totals(w.folder); got != want || err != nil {
+	if got, err := v.In(w.folder).Totals(); got != want || err != nil {
 		w.t.Fatalf("Totals() = %+v, %v; want %+v", got, err, want)
 	}
-	open, err := v.OpenConflicts(w.folder)
-	w.ok(err, v.Conflicts(w.folder, func(x Conflict) error {
+	open, err := v.In(w.folder).OpenConflicts()
+	w.ok(err, v.In(w.folder).Conflicts(func(x Conflict) error {
 		if x.State == ConflictOpen {
 			if open--; x.Hidden != (t.Head(x.CopyID).State == entry.Hidden) || !x.Hidden && s[x.CopyPath].ID != x.CopyID {
 				return fmt.Errorf("open conflict without a copy: %+v", x)
 			}
 		}
 		return nil
-	}), v.CheckChain(w.folder, 1, func(c ChainCheck) error {
+	}), v.In(w.folder).CheckChain(1, func(c ChainCheck) error {
 		if c.Fault != "" {
 			return fmt.Errorf("%+v", c)
 		}
@@ -233,7 +233,7 @@ func TestPathQueriesProperty(t *testing.T) {
 		}
 		for r, s := range w.snapshots { // This includes the pruned revisions.
 			var changed []entry.ID
-			head := v.Entries(w.folder)
+			head := v.In(w.folder).Entries()
 			for _, e := range head.ChangedSince(id.Revision(r)) {
 				changed = append(changed, e)
 			}
@@ -248,12 +248,12 @@ func TestPathQueriesProperty(t *testing.T) {
 
 func (w *randomWorld) checkHistory(v *View, p id.Path) {
 	var log []Version
-	w.ok(v.History(w.folder, p, func(x Version) error { log = append(log, x); return nil }))
+	w.ok(v.In(w.folder).History(p, func(x Version) error { log = append(log, x); return nil }))
 	log = append(log, Version{})
 	retained := w.retained()
 	for n, s := range w.snapshots {
 		r, want := id.Revision(n), s[p].Entry.WithoutLocation()
-		x, ok, err := v.At(w.folder, p, r)
+		x, ok, err := v.In(w.folder).At(p, r)
 		if w.ok(err); ok || slices.Contains(retained, r) {
 			w.equal(fmt.Sprintf("At(%q, %d)", p, r), x.Entry, want)
 		}
@@ -265,7 +265,7 @@ func (w *randomWorld) checkHistory(v *View, p id.Path) {
 	// Lineage must lead to the current entry for as long as that has been live.
 	current := w.snapshots[retained[0]][p].ID
 	noSaves := func(id.Revision) bool { return false }
-	w.ok(v.Lineage(w.folder, p, noSaves, func(q id.Path, _, oldest id.Revision) error {
+	w.ok(v.In(w.folder).Lineage(p, noSaves, func(q id.Path, _, oldest id.Revision) error {
 		for ; retained[0] >= oldest && w.snapshots[retained[0]].pathOf(current) != ""; retained = retained[1:] {
 			w.equal("Lineage", q, w.snapshots[retained[0]].pathOf(current))
 		}
@@ -278,7 +278,7 @@ func (w *randomWorld) checkHistory(v *View, p id.Path) {
 func (w *randomWorld) checkLog(v *View, root id.Path) {
 	seen, revisions := map[entry.VersionID]bool{}, map[id.Revision]bool{}
 	pruned, retained := prunedSet(w.prunedRanges()), w.retained()
-	w.ok(v.Log(w.folder, root, retained[0], 1, command.MaxChanges, func(_, x Version) error {
+	w.ok(v.In(w.folder).Log(root, retained[0], 1, command.MaxChanges, func(_, x Version) error {
 		_, r := pruned.nearest(x.Revision)
 		if seen[x.VersionID], revisions[r] = true, true; r == x.Revision && x.Lost.Kind == entry.Absent {
 			w.equal("Log", x.Entry, w.snapshots[r][x.Path].Entry.WithoutLocation())
@@ -306,14 +306,14 @@ func (w *randomWorld) checkCompare(v *View, root id.Path, oldRev, newRev id.Revi
 			want = append(want, p, a[p], p, b[p])
 		}
 	}
-	w.ok(v.Compare(w.folder, root, oldRev, newRev, func(x, y Version) error {
+	w.ok(v.In(w.folder).Compare(root, oldRev, newRev, func(x, y Version) error {
 		got = append(got, x.Path, x.Entry, y.Path, y.Entry)
 		return nil
 	}))
 	w.equal("Compare", got, want)
 
 	patched, added := maps.Clone(a), map[id.Path]entry.Entry{}
-	w.ok(v.Diff(w.folder, "", oldRev, newRev, func(x, y Version) error {
+	w.ok(v.In(w.folder).Diff("", oldRev, newRev, func(x, y Version) error {
 		w.equal("old side of Diff", x.Entry, a[x.Path])
 		if delete(patched, x.Path); y.Entry.Kind != entry.Absent {
 			added[y.Path] = y.Entry
@@ -332,7 +332,7 @@ func (w *randomWorld) checkList(v *View, in ListRange, r id.Revision) {
 			want = append(want, p, w.snapshots[r][p].Entry.WithoutLocation())
 		}
 	}
-	w.ok(v.List(w.folder, in, r, func(x Version) error {
+	w.ok(v.In(w.folder).List(in, r, func(x Version) error {
 		if x.Revision != 0 && x.Lost.Kind == entry.Absent {
 			got = append(got, x.Path, x.Entry)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
@@ -56,40 +55,6 @@ func (d reader) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 	}
 	c, err := decodeCommit(f, r, b)
 	return c, err == nil, err
-}
-
-func (d reader) node(n id.Node) (command.NodeRecord, bool, error) {
-	b, ok, err := d.r.Get(nodeKey(keyNode, n))
-	if err != nil || !ok {
-		return command.NodeRecord{}, false, err
-	}
-	r, err := decodeNode(b)
-	return r, err == nil, err
-}
-
-// formerIDs returns the node's previous IDs, newest first.
-func (d reader) formerIDs(n id.Node) (out []id.Node, err error) {
-	w := new(rowFormerIDs)
-	if _, err := d.row(nodeKey(keyFormerIDs, n), w); err != nil {
-		return nil, err
-	}
-	for _, b := range w.Nodes {
-		x, err := wire.GetFixed[id.Node](b)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, x)
-	}
-	return out, nil
-}
-
-func (d reader) invite(h id.Digest) (Invite, bool, error) {
-	b, ok, err := d.r.Get(inviteKey(h))
-	if err != nil || !ok {
-		return Invite{}, false, err
-	}
-	i, err := decodeInvite(h, b)
-	return i, err == nil, err
 }
 
 func (d reader) session(n id.Node) (id.Session, error) {

@@ -22,7 +22,7 @@ type rowRemoval struct {
 
 // Removal returns the last removal of node n, which may have been admitted again since. Versions
 // up to 0.3.0 did not record removals.
-func (v *View) Removal(n id.Node) (Removal, bool, error) {
+func (v MemberView) Removal(n id.Node) (Removal, bool, error) {
 	row := new(rowRemoval)
 	found, err := v.d.row(nodeKey(keyRemoval, n), row)
 	if err != nil || !found {
@@ -45,9 +45,9 @@ func (m *Machine) RemoveOthers(self command.NodeRecord) error {
 		return fmt.Errorf("remove the other members: %s", reason)
 	}
 	v := m.View()
-	members, membersErr := v.Nodes()
-	lost, lostErr := v.LostNodes()
-	invites, invitesErr := v.Invites()
+	members, membersErr := v.Members().All()
+	lost, lostErr := v.Members().Lost()
+	invites, invitesErr := v.Members().Invites()
 	if err := errors.Join(membersErr, lostErr, invitesErr, v.Close()); err != nil {
 		return err
 	}

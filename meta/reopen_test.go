@@ -96,8 +96,8 @@ func TestOnlyNewCommandsReopen(t *testing.T) {
 		w := conflicted(t, "copy")
 		w.resolveFirst(command.KeepWinner)
 		v := w.m.View()
-		x, _, err := v.Conflict(w.folder, 1)
-		deleted := v.Entries(w.folder).Head(x.CopyID)
+		x, _, err := v.In(w.folder).Conflict(1)
+		deleted := v.In(w.folder).Entries().Head(x.CopyID)
 		w.ok(err, v.Close())
 		restore := entry.Change{ID: x.CopyID, Version: entry.VersionID{0xff}, Base: deleted.Version, New: deleted.Entry}
 		w.must(w.do(nodeA, command.CommitCmd{Folder: w.folder, Origin: command.OriginTransaction, Undoes: undoes, Changes: []entry.Change{restore}}))

@@ -32,42 +32,6 @@ type Replication struct {
 // it has sent.
 var OwnerKeeper = id.Node(id.Sum([]byte("lockstep owner of a mirror")))
 
-// Replication returns the replication state of folder f.
-func (v *View) Replication(f id.Folder) (Replication, error) { return v.d.replication(f) }
-
-func (d reader) replication(f id.Folder) (Replication, error) {
-	r := Replication{Copies: DefaultCopies}
-	folder, _, err := d.folder(f)
-	if err != nil {
-		return r, err
-	}
-	state, err := d.state(f)
-	if err != nil {
-		return r, err
-	}
-	if folder.IsMirror() {
-		head := id.Revision(state.Revision)
-		owner := command.Keeper{ID: OwnerKeeper, Writer: OwnerKeeper, Offer: command.OfferFull, Active: true, Watermark: head}
-		return Replication{Copies: 1, Head: head, Keepers: []command.Keeper{owner}}, nil
-	}
-	keepers, err := d.keepers(f)
-	if err != nil {
-		return r, err
-	}
-	members, err := d.nodes()
-	if err != nil {
-		return r, err
-	}
-	r.Head = id.Revision(state.Revision)
-	r.Keepers = keepers
-	if n, ok := ParseCopies(folder.Options[OptionCopies]); ok {
-		r.Copies = n
-	} else if len(members) == 1 && !slices.ContainsFunc(keepers, command.Keeper.IsBucket) {
-		r.Copies = 1
-	}
-	return r, nil
-}
-
 // ParseCopies parses a value of OptionCopies, and reports whether it is valid.
 func ParseCopies(s string) (n int, ok bool) {
 	n, err := strconv.Atoi(s)
@@ -141,16 +105,16 @@ type Content struct {
 // Contents calls fn, in order of position, for each retained version of a non-empty file that was
 // created in the revisions (after, upTo]. That includes hidden conflict copies. Several versions
 // may have the same content. Purged versions and destroyed folders are left out.
-func (v *View) Contents(f id.Folder, after, upTo id.Revision, fn func(Content) error) error {
-	return v.ContentsIn(f, command.SpanOf(after, upTo), fn)
+func (v *FolderView) Contents(after, upTo id.Revision, fn func(Content) error) error {
+	return v.ContentsIn(command.SpanOf(after, upTo), fn)
 }
 
 // ContentsIn is like Contents for the versions in s.
-func (v *View) ContentsIn(f id.Folder, s command.Span, fn func(Content) error) error {
-	if rec, _, err := v.Folder(f); err != nil || rec.Destroyed() {
+func (v *FolderView) ContentsIn(s command.Span, fn func(Content) error) error {
+	if rec, _, err := v.d.folder(v.folder); err != nil || rec.Destroyed() {
 		return err
 	}
-	t := v.tree(f)
+	t := v.tree()
 	for p := range t.Positions(s.First, Position{Revision: ^id.Revision(0)}) {
 		if !s.Contains(p) {
 			break
@@ -164,11 +128,11 @@ func (v *View) ContentsIn(f id.Folder, s command.Span, fn func(Content) error) e
 
 // EachContent is like Contents for all revisions, in no particular order. It is faster, because it
 // reads the versions in the order in which they are stored.
-func (v *View) EachContent(f id.Folder, fn func(Content) error) error {
-	if rec, _, err := v.Folder(f); err != nil || rec.Destroyed() {
+func (v *FolderView) EachContent(fn func(Content) error) error {
+	if rec, _, err := v.d.folder(v.folder); err != nil || rec.Destroyed() {
 		return err
 	}
-	t := v.tree(f)
+	t := v.tree()
 	for x := range t.All() {
 		if hasContent(x) {
 			t.Fail(fn(Content{Position{Revision: x.Revision, ID: x.ID}, x.Content}))

@@ -24,7 +24,7 @@ func TestRollbackReadsOnlyChangedPaths(t *testing.T) {
 		w.must(w.do(nodeB, command.RollbackCmd{Folder: w.folder, Path: p, Target: first.Revision, TargetHash: first.Hash}))
 		view := w.m.View()
 		defer view.Close()
-		if v, _, err := view.At(w.folder, "d/a", w.head().Revision); err != nil || v.Entry != file("one") {
+		if v, _, err := view.In(w.folder).At("d/a", w.head().Revision); err != nil || v.Entry != file("one") {
 			t.Errorf("%+v, %v", v, err)
 		}
 		w.commit(nodeA, put("d/a", w.head(), file("two")))

@@ -55,7 +55,7 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if !ok || folder.Removed {
 		return refused("unknown or removed folder"), nil
 	}
-	all, err := d.shares()
+	all, err := t.shares().records()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -73,7 +73,7 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 		}
 		count++
 	}
-	members, err := (&View{d: d}).MemberNames()
+	members, err := t.members().Names()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -119,7 +119,7 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 }
 
 func (t *txn) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
-	s, ok, err := reader{t}.shareOfKind(command.ShareWithGuest, invitationKey(c.Invitation))
+	s, ok, err := t.shares().shareOfKind(command.ShareWithGuest, invitationKey(c.Invitation))
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -134,7 +134,7 @@ func (t *txn) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	case state != ShareInvited:
 		return refused(ReasonShareEnded), nil
 	}
-	taken, err := t.knowsKey(c.Guest)
+	taken, err := t.members().KnowsKey(c.Guest)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -148,10 +148,8 @@ func (t *txn) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	return s.outcome(Accepted), nil
 }
 
-func (t *txn) knowsKey(n id.Node) (bool, error) { return (&View{d: reader{t}}).KnowsKey(n) }
-
 func (t *txn) changeShare(e logEntry, c command.ShareCmd) (Outcome, error) {
-	old, ok, err := reader{t}.share(c.ID)
+	old, ok, err := t.shares().Get(c.ID)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -207,7 +205,7 @@ func (s Share) withSettings(c command.ShareCmd) Share {
 // updateShares lets update modify each share that is not revoked. A log entry may call it only once,
 // because it does not see the entry's own writes.
 func (t *txn) updateShares(update func(*Share)) error {
-	all, err := reader{t}.shares()
+	all, err := t.shares().records()
 	if err != nil {
 		return err
 	}

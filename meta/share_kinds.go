@@ -20,38 +20,6 @@ func (s Share) hasLapsed(now time.Time) bool {
 	return s.Kind == command.ShareLink && !s.Expires.IsZero() && !now.Before(s.Expires.Add(LinkGrace))
 }
 
-// ShareOfSecret returns the share, in any state, that has the given kind and a secret with the hash h.
-func (v *View) ShareOfSecret(kind command.ShareKind, h id.Digest) (Share, bool, error) {
-	return v.d.shareOfKind(kind, invitationKey(h))
-}
-
-// shareOfKind is like indexedShare, but ignores shares of other kinds.
-func (d reader) shareOfKind(kind command.ShareKind, key []byte) (Share, bool, error) {
-	s, ok, err := d.indexedShare(key)
-	if err != nil || !ok || s.Kind != kind {
-		return Share{}, false, err
-	}
-	return s, true, nil
-}
-
-// LinkedRevisions returns the revisions that cannot be pruned at the given time, because links name them.
-// The result is unsorted.
-func (v *View) LinkedRevisions(f id.Folder, now time.Time) ([]id.Revision, error) {
-	return v.d.linkedRevisions(f, now)
-}
-
-func (d reader) linkedRevisions(f id.Folder, now time.Time) ([]id.Revision, error) {
-	all, err := d.shares()
-	var out []id.Revision
-	for _, s := range all {
-		s.Suspended = false // It can be resumed.
-		if s.Folder == f && s.Revision != 0 && s.State(now) == ShareActive {
-			out = append(out, s.Revision)
-		}
-	}
-	return out, err
-}
-
 // checkKind returns the reason to refuse a ShareAdd for the fields that depend on its kind, or "".
 func (t *txn) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
 	isNarrowed := c.Root != entry.Root || c.Revision != 0
@@ -69,7 +37,7 @@ func (t *txn) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
 	case c.Guest.IsZero():
 		return "a login or a link needs a key", nil
 	}
-	taken, err := t.knowsKey(c.Guest)
+	taken, err := t.members().KnowsKey(c.Guest)
 	if err != nil || taken {
 		return ReasonKeyTaken, err
 	}
@@ -114,14 +82,6 @@ func (d reader) isPruned(f id.Folder, r id.Revision) (bool, error) {
 	pruned, _, err := d.pruned(f)
 	_, found := pruned.find(r)
 	return found, err
-}
-
-// Authored reports whether a login, link or guest wrote the version x, which is from its folder.
-func (v *View) Authored(s Share, x history.Record) (bool, error) { return v.d.authored(s, x) }
-
-func (d reader) authored(s Share, x history.Record) (bool, error) {
-	c, ok, err := d.commit(s.Folder, x.Revision)
-	return ok && c.Node == s.Guest, err
 }
 
 // Contains reports whether the directory dir is the share's Root, or is below it. head returns an entry's
@@ -180,7 +140,7 @@ func (g *guestSave) isUpload(old history.Record, v entry.Version, arriving map[e
 	if !old.IsLive() || old.Kind != entry.File {
 		return false
 	}
-	own, err := reader{g.c.t}.authored(g.tree.share, old)
+	own, err := g.c.t.shares().Authored(g.tree.share, old)
 	g.c.base.Fail(err)
 	if !own || v.IsLive() {
 		return own

@@ -40,14 +40,14 @@ func TestSecretsWorkOnlyForTheirKind(t *testing.T) {
 	for _, s := range shares {
 		w.equal("state", s.State(w.now.Add(2*InvitationLifetime)), ShareActive)
 		for _, other := range shares {
-			_, ok, err := v.ShareOfSecret(other.Kind, s.Invitation)
+			_, ok, err := v.Shares().OfSecret(other.Kind, s.Invitation)
 			w.ok(err)
 			w.equal("found by its secret", ok, other.Kind == s.Kind)
 		}
 	}
 	for _, s := range shares[1:] {
-		_, byKey, _ := v.ShareOfGuest(s.Guest)
-		_, bySecret, _ := v.ShareOfInvitation(s.Invitation)
+		_, byKey, _ := v.Shares().OfGuest(s.Guest)
+		_, bySecret, _ := v.Shares().OfInvitation(s.Invitation)
 		w.equal("found as a guest", byKey || bySecret, false)
 		w.equal("accept", w.reason(w.do(nodeA, command.ShareCmd{Op: command.ShareAccept, Invitation: s.Invitation, Guest: s.Guest})), ReasonUnknownInvite)
 	}

@@ -30,7 +30,7 @@ func (t *txn) updateSharesOnDeparture(update func(*Share)) error {
 
 // saltShare leaves ChangedBy alone, because it grants nothing.
 func (t *txn) saltShare(c command.ShareCmd) (Outcome, error) {
-	s, ok, err := reader{t}.share(c.ID)
+	s, ok, err := t.shares().Get(c.ID)
 	switch {
 	case err != nil:
 		return Outcome{}, err

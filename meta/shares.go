@@ -2,7 +2,6 @@ package meta
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -167,101 +166,4 @@ func decodeShare(i command.ShareID, b []byte) (Share, error) {
 	s.Root, errs[5] = wire.GetFixed[entry.ID](w.Root)
 	s.Salt, errs[6] = wire.GetFixed[id.Digest](w.Salt)
 	return s, errors.Join(errs[:]...)
-}
-
-// shares returns all shares, without Used.
-func (d reader) shares() (out []Share, err error) {
-	err = d.prefix([]byte{keyShare}, func(key, b []byte) error {
-		i, err := wire.GetFixed[command.ShareID](key[1:])
-		if err != nil {
-			return err
-		}
-		s, err := decodeShare(i, b)
-		out = append(out, s)
-		return err
-	})
-	return out, err
-}
-
-func (d reader) usage(i command.ShareID) (int64, error) {
-	var w rowUsage
-	_, err := d.row(shareKey(keyUsage, i), &w)
-	return w.Used, err
-}
-
-func (d reader) share(i command.ShareID) (Share, bool, error) {
-	b, ok, err := d.r.Get(shareKey(keyShare, i))
-	if err != nil || !ok {
-		return Share{}, false, err
-	}
-	s, err := decodeShare(i, b)
-	if err != nil {
-		return Share{}, false, err
-	}
-	s.Used, err = d.usage(i)
-	return s, err == nil, err
-}
-
-// indexedShare returns the share that a guestKey or an invitationKey leads to.
-func (d reader) indexedShare(key []byte) (Share, bool, error) {
-	b, ok, err := d.r.Get(key)
-	if err != nil || !ok {
-		return Share{}, false, err
-	}
-	i, err := wire.GetFixed[command.ShareID](b)
-	if err != nil {
-		return Share{}, false, err
-	}
-	s, ok, err := d.share(i)
-	if err == nil && !ok {
-		err = fmt.Errorf("%w: share %x is missing", ErrCorrupt, i)
-	}
-	return s, ok, err
-}
-
-func (d reader) isGuest(n id.Node) (bool, error) {
-	_, ok, err := d.r.Get(guestKey(n))
-	return ok, err
-}
-
-// Shares returns the shares of all folders, including revoked ones, sorted by ID.
-func (v *View) Shares() ([]Share, error) {
-	all, err := v.d.shares()
-	if err != nil {
-		return nil, err
-	}
-	for i := range all {
-		if all[i].Used, err = v.d.usage(all[i].ID); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
-}
-
-// Share returns a share in any state, and reports whether it exists.
-func (v *View) Share(i command.ShareID) (Share, bool, error) { return v.d.share(i) }
-
-// ShareOfGuest returns the share, in any state, that was accepted with the given key. It never returns
-// a login or a link.
-func (v *View) ShareOfGuest(n id.Node) (Share, bool, error) {
-	return v.d.shareOfKind(command.ShareWithGuest, guestKey(n))
-}
-
-// ShareOfInvitation is ShareOfSecret for a guest.
-func (v *View) ShareOfInvitation(h id.Digest) (Share, bool, error) {
-	return v.ShareOfSecret(command.ShareWithGuest, h)
-}
-
-// IsGuest reports whether n has ever accepted a share, or stands for a login or a link. Such a key is never a member's.
-func (v *View) IsGuest(n id.Node) (bool, error) { return v.d.isGuest(n) }
-
-// addGuestNames adds the names of all current and former guests to names.
-func (v *View) addGuestNames(names map[id.Node]string) error {
-	all, err := v.d.shares()
-	for _, s := range all {
-		if !s.Guest.IsZero() {
-			names[s.Guest] = s.Name
-		}
-	}
-	return err
 }

@@ -35,7 +35,7 @@ func (w *world) share(i command.ShareID) Share {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	s, _, err := v.Share(i)
+	s, _, err := v.Shares().Get(i)
 	w.ok(err)
 	return s
 }
@@ -71,7 +71,7 @@ func TestShareLifeCycle(t *testing.T) {
 	names, err := v.NodeNames()
 	w.ok(err)
 	w.equal("name of a former guest", names[guest], "bob")
-	s, _, err := v.ShareOfGuest(guest)
+	s, _, err := v.Shares().OfGuest(guest)
 	w.ok(err)
 	w.equal("state", s.State(w.now), ShareRevoked)
 

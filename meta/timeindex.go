@@ -85,19 +85,29 @@ func (d reader) searchTimes(f id.Folder, r id.Revision, mayMatch func(timeRange)
 	return 0, nil
 }
 
+// TimeIndex finds a folder's revisions by time. It is valid until its View is closed, and is safe for concurrent use.
+type TimeIndex struct {
+	d      reader
+	folder id.Folder
+	head   func() (id.Revision, error)
+}
+
+// Times returns the index of the folder's revisions by time.
+func (v *FolderView) Times() TimeIndex { return TimeIndex{d: v.d, folder: v.folder, head: v.head} }
+
 // maxCandidates bounds the revisions that RevisionAt lists.
 const maxCandidates = 1000
 
 // RevisionAt returns the newest revision committed at or before t, or 0 if there is none. Clock
 // skew can give older revisions a time after t, which makes t ambiguous. The newest 1000 such
 // revisions are returned in later, oldest first, so that the user can choose.
-func (v *View) RevisionAt(f id.Folder, t time.Time) (r id.Revision, later []id.Revision, err error) {
-	if r, err = v.NewestUntil(f, t); err != nil || r == 0 {
+func (v TimeIndex) RevisionAt(t time.Time) (r id.Revision, later []id.Revision, err error) {
+	if r, err = v.NewestUntil(t); err != nil || r == 0 {
 		return 0, nil, err
 	}
 	after := func(s timeRange) bool { return wire.FromNanos(s.last).After(t) }
 	for next := r - 1; next > 0 && len(later) < maxCandidates; next-- {
-		if next, err = v.d.searchTimes(f, next, after); err != nil || next == 0 {
+		if next, err = v.d.searchTimes(v.folder, next, after); err != nil || next == 0 {
 			break
 		}
 		later = append(later, next)
@@ -108,11 +118,11 @@ func (v *View) RevisionAt(f id.Folder, t time.Time) (r id.Revision, later []id.R
 
 // CommitsBetween is like Commits but uses the time index to visit only commits with times in
 // [since, until]. A zero time leaves that end unbounded.
-func (v *View) CommitsBetween(f id.Folder, newest, oldest id.Revision, since, until time.Time, fn func(Commit) error) error {
+func (v *FolderView) CommitsBetween(newest, oldest id.Revision, since, until time.Time, fn func(Commit) error) error {
 	if since.IsZero() && until.IsZero() {
-		return v.Commits(f, newest, oldest, fn)
+		return v.Commits(newest, oldest, fn)
 	}
-	head, err := v.head(f)
+	head, err := v.head()
 	if err != nil {
 		return err
 	}
@@ -122,43 +132,43 @@ func (v *View) CommitsBetween(f id.Folder, newest, oldest id.Revision, since, un
 		return !tooEarly && !tooLate
 	}
 	for r := min(newest, head); ; r-- {
-		if r, err = v.d.searchTimes(f, r, within); err != nil || r < max(oldest, 1) {
+		if r, err = v.d.searchTimes(v.folder, r, within); err != nil || r < max(oldest, 1) {
 			return err
 		}
-		if err := v.Commits(f, r, r, fn); err != nil {
+		if err := v.Commits(r, r, fn); err != nil {
 			return err
 		}
 	}
 }
 
 // NewestUntil returns the newest revision committed at or before t, or 0 if there is none.
-func (v *View) NewestUntil(f id.Folder, t time.Time) (id.Revision, error) {
-	head, err := v.head(f)
+func (v TimeIndex) NewestUntil(t time.Time) (id.Revision, error) {
+	head, err := v.head()
 	if err != nil {
 		return 0, err
 	}
-	return v.d.searchTimes(f, head, func(s timeRange) bool { return !wire.FromNanos(s.first).After(t) })
+	return v.d.searchTimes(v.folder, head, func(s timeRange) bool { return !wire.FromNanos(s.first).After(t) })
 }
 
 // NewestSaved is like NewestUntil for Commit.SavedAt.
-func (v *View) NewestSaved(f id.Folder, t time.Time) (id.Revision, error) {
-	head, err := v.head(f)
+func (v TimeIndex) NewestSaved(t time.Time) (id.Revision, error) {
+	head, err := v.head()
 	if err != nil {
 		return 0, err
 	}
-	return v.d.searchTimes(f, head, func(s timeRange) bool { return !wire.FromNanos(s.saved).After(t) })
+	return v.d.searchTimes(v.folder, head, func(s timeRange) bool { return !wire.FromNanos(s.saved).After(t) })
 }
 
 // OldestSince returns the oldest revision committed at or after t, or 0 if there is none.
-func (v *View) OldestSince(f id.Folder, t time.Time) (id.Revision, error) {
-	head, err := v.head(f)
+func (v TimeIndex) OldestSince(t time.Time) (id.Revision, error) {
+	head, err := v.head()
 	if err != nil {
 		return 0, err
 	}
 	for r := id.Revision(1); r <= head; {
 		step := id.Revision(0)
 		for level, size := byte(0), id.Revision(1); (r-1)%size == 0 && r-1+size <= head; level, size = level+1, size*timeFanout {
-			s, err := v.d.blockTimes(f, level, r-1+size)
+			s, err := v.d.blockTimes(v.folder, level, r-1+size)
 			if err != nil {
 				return 0, err
 			}

@@ -28,7 +28,7 @@ func TestRevisionAt(t *testing.T) {
 		want  id.Revision
 		later int
 	}{{5, 0, 0}, {15, 1, 0}, {30, 2, 0}, {45, 4, 1}, {60, 5, 1}, {99, 5, 0}} {
-		r, later, err := v.RevisionAt(w.folder, start.Add(tc.at*time.Second))
+		r, later, err := v.In(w.folder).Times().RevisionAt(start.Add(tc.at * time.Second))
 		if err != nil || r != tc.want || len(later) != tc.later {
 			t.Errorf("%d: %s %v %v", tc.at, r, later, err)
 		}
@@ -57,7 +57,7 @@ func TestRevisionAtProperty(t *testing.T) {
 			}
 		}
 		defer v.Close()
-		got, later, err := v.RevisionAt(f, at)
+		got, later, err := v.In(f).Times().RevisionAt(at)
 		if err != nil || got != want || !slices.Equal(later, wantLater) {
 			r.Fatalf("at %v: %s and %d more, %v, want %s and %d", at, got, len(later), err, want, len(wantLater))
 		}
@@ -73,7 +73,7 @@ func TestRevisionAtProperty(t *testing.T) {
 				stamped = append(stamped, id.Revision(i))
 			}
 		}
-		err = v.CommitsBetween(f, id.Revision(n), 1, at, until, func(c Commit) error {
+		err = v.In(f).CommitsBetween(id.Revision(n), 1, at, until, func(c Commit) error {
 			listed = append(listed, c.Revision)
 			return nil
 		})
@@ -84,11 +84,11 @@ func TestRevisionAtProperty(t *testing.T) {
 		// Check OldestSince and NewestUntil.
 		first := id.Revision(slices.IndexFunc(times[1:], func(x time.Time) bool { return !x.Before(at) }) + 1)
 		count.n = 0
-		if oldest, err := v.OldestSince(f, at); err != nil || oldest != first || count.n > 500 {
+		if oldest, err := v.In(f).Times().OldestSince(at); err != nil || oldest != first || count.n > 500 {
 			r.Fatalf("OldestSince(%v) = %v, %v after %d reads; want %v", at, oldest, err, count.n, first)
 		}
 		count.n = 0
-		if newest, err := v.NewestUntil(f, at); err != nil || newest != want || count.n > 500 {
+		if newest, err := v.In(f).Times().NewestUntil(at); err != nil || newest != want || count.n > 500 {
 			r.Fatalf("NewestUntil(%v) = %v, %v after %d reads; want %v", at, newest, err, count.n, want)
 		}
 	})
@@ -106,7 +106,7 @@ func TestCommitsBetweenUsesIndex(t *testing.T) {
 	for _, first := range []int{100, 2500, 4995} {
 		n := 0
 		count.n = 0
-		err := v.CommitsBetween(f, 5000, 1, times[first], times[first+4], func(Commit) error { n++; return nil })
+		err := v.In(f).CommitsBetween(5000, 1, times[first], times[first+4], func(Commit) error { n++; return nil })
 		if err != nil || n != 5 || count.n > 500 {
 			t.Errorf("from %d: %d commits, %d reads, %v", first, n, count.n, err)
 		}

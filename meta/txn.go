@@ -66,6 +66,10 @@ func (t *txn) Iter(lo, hi []byte) (*kv.Iter, error) {
 	return t.db.Iter(lo, hi)
 }
 
+// members and shares return views that read through Get and Iter. So their lists lack the current entry's writes.
+func (t *txn) members() MemberView { return MemberView{reader{t}} }
+func (t *txn) shares() ShareView   { return ShareView{reader{t}} }
+
 func (t *txn) set(key, value []byte) {
 	if i, ok := t.pendingIndex[string(key)]; ok {
 		t.pending[i].value = value

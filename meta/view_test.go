@@ -38,10 +38,10 @@ func TestViewIsFrozen(t *testing.T) {
 	defer v.Close()
 	w.commit(nodeA, put("b", command.Base{}, dir()))
 	n := 0
-	if err := v.Tree(w.folder, "", 99, func(Version) error { n++; return nil }); err != nil || n != 1 {
+	if err := v.In(w.folder).Tree("", 99, func(Version) error { n++; return nil }); err != nil || n != 1 {
 		t.Error(n, err)
 	}
-	if _, ok, err := v.At(w.folder, "b", 99); ok || err != nil {
+	if _, ok, err := v.In(w.folder).At("b", 99); ok || err != nil {
 		t.Error(ok, err)
 	}
 }
@@ -56,7 +56,7 @@ func TestLongHistory(t *testing.T) {
 	for _, r := range []id.Revision{1, 30, 60} {
 		v := w.m.View()
 		n := 0
-		if err := v.Tree(w.folder, "", r, func(x Version) error {
+		if err := v.In(w.folder).Tree("", r, func(x Version) error {
 			if n++; n == 1 && show(x.Entry) != fmt.Sprint("c", r-1) {
 				t.Errorf("revision %d: %s", r, show(x.Entry))
 			}

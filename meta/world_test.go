@@ -205,7 +205,7 @@ func perform(e *pathedit.Editor, ops []op) []entry.Change {
 func (w *world) versionKey(p id.Path, r id.Revision) []byte {
 	v := w.m.View()
 	defer v.Close()
-	x, _, err := v.At(w.folder, p, r)
+	x, _, err := v.In(w.folder).At(p, r)
 	w.ok(err)
 	return appendUint64(append(folderKey('v', w.folder), x.ID[:]...), ^uint64(x.Revision))
 }
@@ -215,7 +215,7 @@ func (w *world) head() command.Base {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	c, err := v.Head(w.folder)
+	c, err := v.In(w.folder).Head()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func (w *world) at(r id.Revision) command.Base {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	c, ok, err := v.Commit(w.folder, r)
+	c, ok, err := v.In(w.folder).Commit(r)
 	if err != nil || !ok && r != 0 {
 		w.t.Fatalf("commit %d: %v %v", r, ok, err)
 	}
@@ -313,7 +313,7 @@ func (w *world) treeAt(r id.Revision) string {
 	v := w.m.View()
 	defer v.Close()
 	var out []string
-	err := v.Tree(w.folder, "", r, func(x Version) error {
+	err := v.In(w.folder).Tree("", r, func(x Version) error {
 		out = append(out, string(x.Path)+": "+show(x.Entry))
 		return nil
 	})
@@ -336,7 +336,7 @@ func (w *world) wantConflicts(lines ...string) {
 	v := w.m.View()
 	defer v.Close()
 	var got []string
-	err := v.Conflicts(w.folder, func(c Conflict) error {
+	err := v.In(w.folder).Conflicts(func(c Conflict) error {
 		got = append(got, strings.TrimSpace(fmt.Sprintf("%s %s %s %s", c.Kind, c.State, c.Path, c.CopyPath)))
 		return nil
 	})

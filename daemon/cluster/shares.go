@@ -19,7 +19,7 @@ type Share struct {
 func Shares(m *meta.Machine) ([]Share, error) {
 	v := m.View()
 	defer v.Close()
-	all, err := v.Shares()
+	all, err := v.Shares().All()
 	if err != nil {
 		return nil, err
 	}

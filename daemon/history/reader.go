@@ -93,7 +93,7 @@ func (s liveSource) unavailable(v *meta.View, f meta.Folder, c meta.Commit, err 
 	if isGuest || carriedByPeer {
 		author = c.Proposer() // A carrier stores what it carries.
 	}
-	keepers, _ := v.Keepers(f.ID) // on error, fall back to a less specific hint
+	keepers, _ := v.Keepers(f.ID).All() // on error, fall back to a less specific hint
 	var offline []string
 	for _, k := range keepers {
 		if k.Watermark > 0 && k.Writer != author && !s.peers.Online(k.Writer) {

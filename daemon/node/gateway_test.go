@@ -40,7 +40,7 @@ func (f *accessFixture) isKept() bool {
 	f.must(err)
 	head, err := v.Head(folder.ID)
 	f.must(err)
-	keepers, err := v.Keepers(folder.ID)
+	keepers, err := v.Keepers(folder.ID).All()
 	f.must(err)
 	return len(keepers) == 1 && keepers[0].Active && keepers[0].Watermark == head.Revision
 }

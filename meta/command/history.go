@@ -110,7 +110,7 @@ func fromWireTag(w *wireTag) (c TagCmd, err error) {
 type RevisionRange struct{ First, Last id.Revision }
 
 // PruneCmd prunes revisions from a folder's history, leaving only their headers. It skips the
-// head, the revisions needed by tags and open conflicts, View.RevisionsBeforeGuests and View.LinkedRevisions. It is
+// head, the revisions needed by tags and open conflicts, ShareView.RevisionsBeforeGuests and ShareView.LinkedRevisions. It is
 // proposed in the folder's lane.
 //
 // Applying it takes time proportional to the number of versions created between each pruned
@@ -125,7 +125,7 @@ type PruneCmd struct {
 	// delete, because one revision can have too many for a single entry.
 	DeferSweep bool
 	// SweepUntil continues a deferred sweep up to, but not including, this position; see
-	// View.Unswept.
+	// FolderView.Unswept.
 	SweepUntil history.Position
 }
 

@@ -51,7 +51,7 @@ func (w *Workspace) IsForeign(e entry.ID) bool {
 
 // beforeGuests returns a revision that precedes all saves by guests. found is false if there are none.
 func (w *Workspace) beforeGuests(v *meta.View) (first id.Revision, found bool, err error) {
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	for _, s := range shares {
 		if s.Folder != w.ID || s.Used == 0 {
 			continue

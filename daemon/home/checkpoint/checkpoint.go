@@ -151,7 +151,7 @@ func keptFolders(v *meta.View, self id.Node) (map[id.Folder]Position, error) {
 	}
 	kept := map[id.Folder]Position{}
 	for _, f := range all {
-		keepers, err := v.Keepers(f.ID)
+		keepers, err := v.Keepers(f.ID).All()
 		if err != nil {
 			return nil, err
 		}

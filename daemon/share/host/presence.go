@@ -232,7 +232,7 @@ func (p *presence) save() {
 func (p *presence) withoutRevoked(contacts map[shareTag]contact) map[shareTag]contact {
 	v := p.opts.Machine.View()
 	defer v.Close()
-	shares, _ := v.Shares() // failures of the store are reported elsewhere
+	shares, _ := v.Shares().All() // failures of the store are reported elsewhere
 	kept := make(map[shareTag]contact)
 	for _, share := range shares {
 		if c, ok := contacts[tagOf(share.ID)]; ok && !share.Revoked {

@@ -42,7 +42,7 @@ func (s *Server) prove(_ context.Context, caller id.Node, challenge protocol.Pro
 	if err := s.checkServing(v); err != nil {
 		return protocol.Proof{}, err
 	}
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	if err != nil {
 		return protocol.Proof{}, err
 	}

@@ -49,7 +49,7 @@ func (a alert) outcome(v *meta.View) (reason.Code, error) {
 	case reason.AccessAdded:
 		return "", nil
 	case reason.FolderShared, reason.LoginAdded, reason.LinkAdded:
-		shares, err := v.Shares()
+		shares, err := v.Shares().All()
 		stillShared := slices.ContainsFunc(shares, func(s meta.Share) bool {
 			return s.Folder == f.ID && s.Name == a.Cause.Detail && !s.Revoked
 		})

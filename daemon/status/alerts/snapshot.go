@@ -56,7 +56,7 @@ func takeInventory(v *meta.View) (inventory, error) {
 			out.members = append(out.members, member)
 		}
 	}
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	if err != nil {
 		return out, err
 	}
@@ -118,7 +118,7 @@ func (before inventory) losses(v *meta.View, now time.Time, mustKeep func(id.Fol
 			add(id.Folder{}, machineRemoved(member.Name, removal.By == member.ID))
 		}
 	}
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	failures = append(failures, err)
 	for _, share := range shares {
 		if before.shares == nil || before.shares[share.ID] {

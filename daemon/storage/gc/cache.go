@@ -109,7 +109,7 @@ func (c *Collector) sourceFolders(v *meta.View) ([]id.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	if err != nil {
 		return nil, err
 	}

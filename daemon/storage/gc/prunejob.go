@@ -163,7 +163,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 		h.Pins = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name})
 		tagged[t.Revision] = true
 	}
-	keepers, err := v.Keepers(f)
+	keepers, err := v.Keepers(f).All()
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 
 // guestNumbers gives a positive number to each current or former guest of f.
 func guestNumbers(v *meta.View, f id.Folder) (map[id.Node]int, error) {
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	numbers := make(map[id.Node]int)
 	for i, s := range shares {
 		if s.Folder == f && !s.Guest.IsZero() {

@@ -138,7 +138,7 @@ func (s *Service) recordedBuckets(v *meta.View) (map[id.Node]store, error) {
 	}
 	buckets := map[id.Node]store{}
 	for _, f := range folders {
-		keepers, err := v.Keepers(f.ID)
+		keepers, err := v.Keepers(f.ID).All()
 		if err != nil {
 			return nil, err
 		}

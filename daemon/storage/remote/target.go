@@ -45,7 +45,7 @@ func summarize(v *meta.View) (s summary, err error) {
 		return summary{}, err
 	}
 	fmt.Fprintln(records, names) // Maps are printed in key order.
-	shares, err := v.Shares()
+	shares, err := v.Shares().All()
 	if err != nil {
 		return summary{}, err
 	}

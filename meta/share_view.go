@@ -1,0 +1,165 @@
+package meta
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/command"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/wire"
+)
+
+// ShareView reads the records of shares, and what their guests have saved. It is valid until its View is closed,
+// and is safe for concurrent use.
+type ShareView struct{ d reader }
+
+// All returns the shares of all folders, including revoked ones, sorted by ID.
+func (v ShareView) All() ([]Share, error) {
+	all, err := v.records()
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		if all[i].Used, err = v.usage(all[i].ID); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// records returns all shares, without Used.
+func (v ShareView) records() (out []Share, err error) {
+	err = v.d.prefix([]byte{keyShare}, func(key, b []byte) error {
+		i, err := wire.GetFixed[command.ShareID](key[1:])
+		if err != nil {
+			return err
+		}
+		s, err := decodeShare(i, b)
+		out = append(out, s)
+		return err
+	})
+	return out, err
+}
+
+func (v ShareView) usage(i command.ShareID) (int64, error) {
+	var w rowUsage
+	_, err := v.d.row(shareKey(keyUsage, i), &w)
+	return w.Used, err
+}
+
+// Get returns a share in any state, and reports whether it exists.
+func (v ShareView) Get(i command.ShareID) (Share, bool, error) {
+	b, ok, err := v.d.r.Get(shareKey(keyShare, i))
+	if err != nil || !ok {
+		return Share{}, false, err
+	}
+	s, err := decodeShare(i, b)
+	if err != nil {
+		return Share{}, false, err
+	}
+	s.Used, err = v.usage(i)
+	return s, err == nil, err
+}
+
+// OfGuest returns the share, in any state, that was accepted with the given key. It never returns
+// a login or a link.
+func (v ShareView) OfGuest(n id.Node) (Share, bool, error) {
+	return v.shareOfKind(command.ShareWithGuest, guestKey(n))
+}
+
+// OfInvitation is OfSecret for a guest.
+func (v ShareView) OfInvitation(h id.Digest) (Share, bool, error) {
+	return v.OfSecret(command.ShareWithGuest, h)
+}
+
+// OfSecret returns the share, in any state, that has the given kind and a secret with the hash h.
+func (v ShareView) OfSecret(kind command.ShareKind, h id.Digest) (Share, bool, error) {
+	return v.shareOfKind(kind, invitationKey(h))
+}
+
+// shareOfKind is like indexedShare, but ignores shares of other kinds.
+func (v ShareView) shareOfKind(kind command.ShareKind, key []byte) (Share, bool, error) {
+	s, ok, err := v.indexedShare(key)
+	if err != nil || !ok || s.Kind != kind {
+		return Share{}, false, err
+	}
+	return s, true, nil
+}
+
+// indexedShare returns the share that a guestKey or an invitationKey leads to.
+func (v ShareView) indexedShare(key []byte) (Share, bool, error) {
+	b, ok, err := v.d.r.Get(key)
+	if err != nil || !ok {
+		return Share{}, false, err
+	}
+	i, err := wire.GetFixed[command.ShareID](b)
+	if err != nil {
+		return Share{}, false, err
+	}
+	s, ok, err := v.Get(i)
+	if err == nil && !ok {
+		err = fmt.Errorf("%w: share %x is missing", ErrCorrupt, i)
+	}
+	return s, ok, err
+}
+
+// IsGuest reports whether n has ever accepted a share, or stands for a login or a link. Such a key is never a member's.
+func (v ShareView) IsGuest(n id.Node) (bool, error) { return v.d.isGuest(n) }
+
+func (d reader) isGuest(n id.Node) (bool, error) {
+	_, ok, err := d.r.Get(guestKey(n))
+	return ok, err
+}
+
+// addGuestNames adds the names of all current and former guests to names.
+func (v ShareView) addGuestNames(names map[id.Node]string) error {
+	all, err := v.records()
+	for _, s := range all {
+		if !s.Guest.IsZero() {
+			names[s.Guest] = s.Name
+		}
+	}
+	return err
+}
+
+// LinkedRevisions returns the revisions that cannot be pruned at the given time, because links name them.
+// The result is unsorted.
+func (v ShareView) LinkedRevisions(f id.Folder, now time.Time) ([]id.Revision, error) {
+	all, err := v.records()
+	var out []id.Revision
+	for _, s := range all {
+		s.Suspended = false // It can be resumed.
+		if s.Folder == f && s.Revision != 0 && s.State(now) == ShareActive {
+			out = append(out, s.Revision)
+		}
+	}
+	return out, err
+}
+
+// RevisionsBeforeGuests returns the revisions that cannot be pruned at the given time, because a guest
+// made the next one within GuestRetention. The result is unsorted.
+func (v ShareView) RevisionsBeforeGuests(f id.Folder, now time.Time) (out []id.Revision, err error) {
+	from := guestRevisionKey(f, now.Add(-GuestRetention), 0)
+	err = v.d.each(from, kv.PrefixEnd(guestRevisionPrefix(f)), func(key, _ []byte) error {
+		if r := id.Revision(binary.BigEndian.Uint64(key[len(key)-8:])); r > 1 {
+			out = append(out, r-1)
+		}
+		return nil
+	})
+	return out, err
+}
+
+// Authored reports whether a login, link or guest wrote the version x, which is from its folder.
+func (v ShareView) Authored(s Share, x history.Record) (bool, error) {
+	c, ok, err := v.d.commit(s.Folder, x.Revision)
+	return ok && c.Node == s.Guest, err
+}
+
+// HasGuestSave reports whether a save has been applied, even if it changed nothing.
+func (v ShareView) HasGuestSave(s Share, save [16]byte) (bool, error) {
+	_, ok, err := v.d.r.Get(commitIDKey(s.Folder, scopeToShare(s.ID, saveDomain, save)))
+	return ok, err
+}
