@@ -121,20 +121,28 @@ func (m *Machine) announce(a Action) error {
 	return nil
 }
 
+// announcer tells the observers about the actions of log entries.
+type announcer struct {
+	txn *txn
+	// observe, if set, receives the actions of the current entry, which has the given index.
+	observe func(Action) error
+	index   uint64
+}
+
 // announce reports that entry e is about to carry out a. The entry must be past its last reason for
 // a refusal, and must not have written to the batch or the store yet.
-func (t *txn) announce(e logEntry, a Action) error {
-	if t.observe == nil {
+func (n *announcer) announce(e logEntry, a Action) error {
+	if n.observe == nil {
 		return nil
 	}
-	if err := t.flush(); err != nil {
+	if err := n.txn.flush(); err != nil {
 		return err
 	}
-	a.Index = t.index
+	a.Index = n.index
 	a.Time = e.timestamp()
 	a.Proposal = e.hash
 	a.Author = e.env.Node
-	return t.observe(a)
+	return n.observe(a)
 }
 
 // folderActions returns the actions in a change of a folder's record.
@@ -157,12 +165,4 @@ func folderActions(op command.FolderOp, old, next Folder) []Action {
 	compare(ActionRetention, OptionRetention)
 	compare(ActionCopies, OptionCopies)
 	return actions
-}
-
-// announceKeeperEnd announces the end of k's role, if it has one.
-func (t *txn) announceKeeperEnd(e logEntry, kind ActionKind, f id.Folder, k command.Keeper) error {
-	if !k.Active {
-		return nil
-	}
-	return t.announce(e, Action{Kind: kind, Folder: f, Node: k.ID, NodeName: k.Name})
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/command"
 	"github.com/lockstep-sync/lockstep/meta/history"
-	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
 // ErrCorrupt is returned for data that is invalid in every version of the format.
@@ -60,9 +59,9 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 	db, release := m.dbs.Acquire()
 	defer release()
 	t := newTxn(db, m.limit)
-	t.afterPruneBatch = m.AfterPruneBatch
+	a := newApplier(t, m.AfterPruneBatch)
 	if len(m.observers) > 0 {
-		t.observe = m.announce
+		a.actions.observe = m.announce
 	}
 	var results []result
 	err := func() error {
@@ -71,8 +70,8 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 				continue
 			}
 			if len(e.Data) != 0 {
-				t.index = e.Index
-				o, done, err := t.applyEntry(e.Data)
+				a.actions.index = e.Index
+				o, done, err := a.applyEntry(e.Data)
 				if err != nil {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)
 				}
@@ -108,44 +107,54 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 	return nil
 }
 
+// applier applies log entries to a txn. It passes each command to the writer of the state that it changes.
+type applier struct {
+	txn       *txn
+	actions   *announcer
+	lanes     laneWriter
+	members   memberWriter
+	shares    shareWriter
+	keepers   keeperWriter
+	folders   folderWriter
+	revisions revisionWriter
+	eraser    eraser
+}
+
+// newApplier connects the writers. afterPruneBatch may be nil.
+func newApplier(t *txn, afterPruneBatch func() error) *applier {
+	actions := &announcer{txn: t}
+	a := &applier{txn: t, actions: actions}
+	a.lanes = laneWriter{txn: t}
+	a.keepers = keeperWriter{txn: t, actions: actions}
+	a.eraser = eraser{txn: t, actions: actions, afterPruneBatch: afterPruneBatch}
+	a.revisions = revisionWriter{txn: t, eraser: a.eraser}
+	a.shares = shareWriter{txn: t, actions: actions, revisions: a.revisions}
+	a.folders = folderWriter{txn: t, actions: actions, shares: a.shares}
+	a.members = memberWriter{txn: t, actions: actions, lanes: a.lanes, shares: a.shares, keepers: a.keepers}
+	return a
+}
+
 // applyEntry applies one log entry. done reports whether the entry completed a proposal.
-func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
+func (a *applier) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	e, err := decodeLogEntry(data)
 	if err != nil {
 		return o, false, badEntry(err)
 	}
-	refuse := func(reason string) (Outcome, bool, error) {
+	if e.env.Sequence == 0 {
+		return a.unsequenced(e)
+	}
+	lane, reason, err := a.lanes.open(e.env)
+	if err != nil {
+		return o, false, err
+	}
+	if reason != "" {
+		// This refusal is not stored and does not use up the sequence number, so the proposal can be sent again.
 		return Outcome{Sequence: e.env.Sequence, Entry: e.hash, Kind: Refused, Reason: reason}, true, nil
 	}
-	if e.env.Sequence == 0 {
-		return t.unsequenced(e)
+	if uint64(e.env.Sequence) <= lane.Last {
+		return a.lanes.duplicate(e, lane)
 	}
-	if _, ok, err := t.members().Get(e.env.Node); err != nil {
-		return o, false, err
-	} else if !ok {
-		return refuse(ReasonNotMember)
-	}
-	s, err := reader{t}.session(e.env.Node)
-	if err != nil {
-		return o, false, err
-	}
-	if s.IsZero() || s != e.env.Session {
-		return refuse(ReasonFenced)
-	}
-	lane, err := reader{t}.lane(e.env.Node, e.env.Lane)
-	if err != nil {
-		return o, false, err
-	}
-	switch seq := uint64(e.env.Sequence); {
-	case seq <= lane.Last:
-		return t.duplicate(e, lane)
-	case seq > lane.Last+1:
-		if ok, err := t.allowsGap(e.env.Node, lane); err != nil || !ok {
-			out, done, _ := refuse(ReasonGap)
-			return out, done, err
-		}
-	}
-	body, complete, err := t.assemble(e, &lane)
+	body, complete, err := a.lanes.assemble(e, &lane)
 	if err != nil || !complete {
 		return o, false, err
 	}
@@ -153,17 +162,43 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	if err != nil {
 		return o, false, err
 	}
-	out, err := t.execute(e, c, &lane)
+	o, err = a.execute(e, c, &lane)
+	if err != nil {
+		return Outcome{}, false, err
+	}
+	// The lane advances even if the command itself was refused, or the proposals behind it could never be applied.
+	o.Sequence = e.env.Sequence
+	o.Entry = e.hash
+	a.lanes.advance(e.env, lane, o)
+	return o, true, nil
+}
+
+// unsequenced applies an entry with sequence number 0, which must be a ClusterCmd, Session or
+// RecoverCmd.
+func (a *applier) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
+	if e.parts != 1 {
+		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, e.part == e.parts-1, nil
+	}
+	c, err := e.decode(e.data)
 	if err != nil {
 		return o, false, err
 	}
-	out.Sequence = e.env.Sequence
+	var out Outcome
+	switch c := c.(type) {
+	case command.ClusterCmd:
+		out, err = a.members.clusterCmd(e, c)
+	case command.Session:
+		out, err = a.lanes.sessionCmd(e)
+	case command.RecoverCmd:
+		out, err = a.members.recoverCmd(e, c)
+	default:
+		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, true, nil
+	}
 	out.Entry = e.hash
-	lane.Last = uint64(e.env.Sequence)
-	lane.AllowGap = false
-	t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(&lane))
-	t.set(outcomeKey(e.env.Node, e.env.Lane, e.env.Sequence), packRow(out.row()))
-	return out, true, nil
+	if err == nil && out.Kind != Refused {
+		a.txn.set(outcomeKey(e.env.Node, id.Folder{}, 0), packRow(out.row()))
+	}
+	return out, true, err
 }
 
 // decode decodes the complete body of e. Its errors wrap ErrBadEntry.
@@ -202,76 +237,3 @@ const (
 	ReasonUsedInvite    = "the invite was used"
 	ReasonExpiredInvite = "the invite has expired"
 )
-
-// duplicate returns the outcome for a sequence number that has already been applied.
-func (t *txn) duplicate(e logEntry, lane rowLane) (Outcome, bool, error) {
-	refused := Outcome{Sequence: e.env.Sequence, Entry: e.hash, Kind: Refused}
-	if uint64(e.env.Sequence) < lane.First {
-		refused.Reason = ReasonForgotten
-		return refused, true, nil
-	}
-	o, ok, err := reader{t}.outcome(e.env.Node, e.env.Lane, e.env.Sequence)
-	switch {
-	case err != nil:
-		return refused, false, err
-	case !ok:
-		refused.Reason = ReasonForgotten
-		return refused, true, nil
-	case o.Entry != e.hash:
-		refused.Reason = ReasonReused
-		return refused, true, nil
-	}
-	return o, true, nil
-}
-
-// assemble stores one part of a body and returns the whole body once the last part arrives. The
-// first part of a different body or session discards the stored parts. Duplicate and
-// out-of-order parts are ignored.
-func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, complete bool, err error) {
-	if e.parts == 1 {
-		t.dropParts(e, lane)
-		return e.data, true, nil
-	}
-	same := lane.PartSeq == uint64(e.env.Sequence) && lane.PartCount == e.parts && string(lane.PartHash) == string(e.hash[:]) &&
-		string(lane.PartSession) == string(e.env.Session[:])
-	switch {
-	case e.part == 0 && !same:
-		t.dropParts(e, lane)
-		lane.PartSeq = uint64(e.env.Sequence)
-		lane.PartHash = wire.PutFixed(e.hash)
-		lane.PartCount = e.parts
-		lane.PartSession = wire.PutFixed(e.env.Session)
-	case !same || e.part != lane.PartNext:
-		return nil, false, nil // a duplicate, or part of a proposal that will be resent
-	}
-	if e.part < e.parts-1 {
-		t.set(partKey(e.env.Node, e.env.Lane, e.part), e.data)
-		lane.PartNext = e.part + 1
-		t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(lane))
-		return nil, false, nil
-	}
-	for i := range e.parts - 1 {
-		p, ok, err := t.Get(partKey(e.env.Node, e.env.Lane, i))
-		if err != nil {
-			return nil, false, err
-		}
-		if !ok {
-			return nil, false, fmt.Errorf("%w: part %d of a proposal is missing", ErrCorrupt, i)
-		}
-		body = append(body, p...)
-	}
-	t.dropParts(e, lane)
-	return append(body, e.data...), true, nil
-}
-
-// dropParts discards the lane's incomplete body.
-func (t *txn) dropParts(e logEntry, lane *rowLane) {
-	for i := range lane.PartNext {
-		t.delete(partKey(e.env.Node, e.env.Lane, i))
-	}
-	lane.PartSeq = 0
-	lane.PartHash = nil
-	lane.PartNext = 0
-	lane.PartCount = 0
-	lane.PartSession = nil
-}

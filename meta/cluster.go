@@ -1,9 +1,7 @@
 package meta
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -45,65 +43,19 @@ const OptionRetention = "retention"
 
 var acceptedOutcome = Outcome{Kind: Accepted}
 
-// unsequenced applies an entry with sequence number 0, which must be a ClusterCmd, Session or
-// RecoverCmd.
-func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
-	if e.parts != 1 {
-		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, e.part == e.parts-1, nil
-	}
-	c, err := e.decode(e.data)
-	if err != nil {
-		return o, false, err
-	}
-	var out Outcome
-	switch c := c.(type) {
-	case command.ClusterCmd:
-		out, err = t.clusterCmd(e, c)
-	case command.Session:
-		out, err = t.sessionCmd(e)
-	case command.RecoverCmd:
-		out, err = t.recoverCmd(e, c)
-	default:
-		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, true, nil
-	}
-	out.Entry = e.hash
-	if err == nil && out.Kind != Refused {
-		t.set(outcomeKey(e.env.Node, id.Folder{}, 0), packRow(out.row()))
-	}
-	return out, true, err
+// memberWriter changes the cluster's record, the members and the invites. When a key stops being a member's, it has
+// the other writers hand over or end what the key owned.
+type memberWriter struct {
+	txn     *txn
+	actions *announcer
+	lanes   laneWriter
+	shares  shareWriter
+	keepers keeperWriter
 }
 
-func (t *txn) sessionCmd(e logEntry) (Outcome, error) {
-	if _, ok, err := t.members().Get(e.env.Node); err != nil {
-		return Outcome{}, err
-	} else if !ok {
-		return refused(ReasonNotMember), nil
-	}
-	if e.env.Session.IsZero() {
-		return refused("session ID is missing"), nil
-	}
-	prev, session := new(rowSession), wire.PutFixed(e.env.Session)
-	if _, err := (reader{t}).row(nodeKey(keySession, e.env.Node), prev); err != nil {
-		return Outcome{}, err
-	}
-	if !bytes.Equal(prev.Session, session) {
-		if slices.ContainsFunc(prev.Ended, func(s []byte) bool { return bytes.Equal(s, session) }) {
-			return refused(ReasonFenced), nil // a delayed message must not fence a newer session
-		}
-		next := &rowSession{Session: session}
-		if len(prev.Session) > 0 {
-			next.Ended = append([][]byte{prev.Session}, prev.Ended[:min(len(prev.Ended), maxEnded-1)]...)
-		}
-		t.set(nodeKey(keySession, e.env.Node), packRow(next))
-	}
-	out := acceptedOutcome
-	out.Detail = wire.PutFixed(e.env.Session)
-	return out, nil
-}
-
-func (t *txn) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, error) {
+func (w memberWriter) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, error) {
 	prev := new(rowCluster)
-	if _, err := (reader{t}).row([]byte{keyCluster}, prev); err != nil {
+	if _, err := (reader{w.txn}).row([]byte{keyCluster}, prev); err != nil {
 		return Outcome{}, err
 	} else if len(prev.ID) != 0 { // an earlier RecoverCmd may have created the row without an ID
 		return refused("the cluster already exists"), nil
@@ -117,15 +69,15 @@ func (t *txn) clusterCmd(e logEntry, c command.ClusterCmd) (Outcome, error) {
 	first := c.First
 	first.Added = e.timestamp()
 	first.AdmittedBy = first.ID
-	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: wire.PutFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries}))
-	t.putNode(first)
+	w.txn.set([]byte{keyCluster}, packRow(&rowCluster{ID: wire.PutFixed(c.ID), Reserved: reservedValue, Created: e.time, Recoveries: prev.Recoveries}))
+	w.putNode(first)
 	out := acceptedOutcome
 	out.Detail = []byte(first.Name)
 	return out, nil
 }
 
-func (t *txn) putNode(r command.NodeRecord) {
-	t.set(nodeKey(keyNode, r.ID), packNode(r))
+func (w memberWriter) putNode(r command.NodeRecord) {
+	w.txn.set(nodeKey(keyNode, r.ID), packNode(r))
 }
 
 // checkNode returns the reason why r is invalid, or "".
@@ -143,91 +95,91 @@ func checkNode(r command.NodeRecord) string {
 	return ""
 }
 
-func (t *txn) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
+func (w memberWriter) nodeCmd(e logEntry, c command.NodeCmd) (Outcome, error) {
 	r := c.Record
 	if r.ID.IsZero() {
 		return refused("node ID is missing"), nil
 	}
-	old, member, err := t.members().Get(r.ID)
+	old, member, err := w.txn.members().Get(r.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if guest, err := (reader{t}).isGuest(r.ID); err != nil || guest {
+	if guest, err := (reader{w.txn}).isGuest(r.ID); err != nil || guest {
 		return refused(ReasonKeyTaken), err
 	}
 	switch c.Op {
 	case command.NodeAdmit:
-		return t.admit(e, c, old, member)
+		return w.admit(e, c, old, member)
 	case command.NodeAdmitCopy:
-		return t.admitCopy(e, c, old, member)
+		return w.admitCopy(e, c, old, member)
 	case command.NodeUpdate:
-		return t.updateNode(r, old, member)
+		return w.updateNode(r, old, member)
 	case command.NodeSetRole:
 		old.Role = r.Role
-		return t.updateNode(command.NodeRecord{}, old, member)
+		return w.updateNode(command.NodeRecord{}, old, member)
 	case command.NodeRemove:
 		if c.Limit != 0 {
-			if n, err := (reader{t}).proposals(r.ID); err != nil || n >= c.Limit {
+			if n, err := (reader{w.txn}).proposals(r.ID); err != nil || n >= c.Limit {
 				return refused(ReasonProposedSince), err
 			}
 		}
-		return t.removeNode(e, r.ID, member)
+		return w.removeNode(e, r.ID, member)
 	case command.NodeReplace:
-		return t.replaceNode(e, c, member)
+		return w.replaceNode(e, c, member)
 	}
 	return refused("unknown node operation %d", c.Op), nil
 }
 
 // removeNode removes a member, or the record of a member lost in a recovery.
-func (t *txn) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
-	if r, lost, err := t.members().lostNode(n); err != nil {
+func (w memberWriter) removeNode(e logEntry, n id.Node, member bool) (Outcome, error) {
+	if r, lost, err := w.txn.members().lostNode(n); err != nil {
 		return Outcome{}, err
 	} else if lost {
-		t.recordRemoval(r, e.env.Node)
-		t.delete(nodeKey(keyLost, n)) // the node can no longer rejoin
+		w.recordRemoval(r, e.env.Node)
+		w.txn.delete(nodeKey(keyLost, n)) // the node can no longer rejoin
 		return acceptedOutcome, nil
 	}
 	if !member {
 		return refused("no such node"), nil
 	}
-	if others, err := t.otherNames(n); err != nil || len(others) == 0 {
+	if others, err := w.otherNames(n); err != nil || len(others) == 0 {
 		return refused("the last node cannot be removed"), err
 	}
-	if err := t.announce(e, Action{Kind: ActionNodeRemove, Node: n}); err != nil {
+	if err := w.actions.announce(e, Action{Kind: ActionNodeRemove, Node: n}); err != nil {
 		return Outcome{}, err
 	}
-	r, _, err := t.members().Get(n)
+	r, _, err := w.txn.members().Get(n)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := t.suspendSharesOf(r); err != nil {
+	if err := w.shares.suspendSharesOf(r); err != nil {
 		return Outcome{}, err
 	}
-	t.recordRemoval(r, e.env.Node)
-	return acceptedOutcome, t.deleteMember(n)
+	w.recordRemoval(r, e.env.Node)
+	return acceptedOutcome, w.deleteMember(n)
 }
 
 // deleteMember deletes a member's record, session and keepers. It also revokes its unused
 // invites, because whoever has the machine may have their tokens.
-func (t *txn) deleteMember(n id.Node) error {
-	invites, err := t.members().Invites()
+func (w memberWriter) deleteMember(n id.Node) error {
+	invites, err := w.txn.members().Invites()
 	if err != nil {
 		return err
 	}
 	for _, inv := range invites {
 		if inv.AddedBy == n && inv.UsedBy.IsZero() && !inv.Revoked {
 			inv.Revoked = true
-			t.set(inviteKey(inv.Hash), packRow(inv.row()))
+			w.txn.set(inviteKey(inv.Hash), packRow(inv.row()))
 		}
 	}
-	t.delete(nodeKey(keyNode, n))
-	t.delete(nodeKey(keySession, n))
-	return t.dropKeepers(n)
+	w.txn.delete(nodeKey(keyNode, n))
+	w.txn.delete(nodeKey(keySession, n))
+	return w.keepers.dropKeepers(n)
 }
 
 // otherNames returns the names of all members except n.
-func (t *txn) otherNames(n id.Node) (map[string]bool, error) {
-	all, err := t.members().All()
+func (w memberWriter) otherNames(n id.Node) (map[string]bool, error) {
+	all, err := w.txn.members().All()
 	if err != nil {
 		return nil, err
 	}
@@ -240,8 +192,8 @@ func (t *txn) otherNames(n id.Node) (map[string]bool, error) {
 	return out, nil
 }
 
-func (t *txn) admit(e logEntry, c command.NodeCmd, old command.NodeRecord, member bool) (Outcome, error) {
-	inv, ok, err := t.members().Invite(c.Invite)
+func (w memberWriter) admit(e logEntry, c command.NodeCmd, old command.NodeRecord, member bool) (Outcome, error) {
+	inv, ok, err := w.txn.members().Invite(c.Invite)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -259,61 +211,61 @@ func (t *txn) admit(e logEntry, c command.NodeCmd, old command.NodeRecord, membe
 		return refused("the node is already a member"), nil
 	}
 	if !c.Old.IsZero() {
-		return t.readmit(e, c, inv)
+		return w.readmit(e, c, inv)
 	}
-	return t.addMember(e, c.Record, inv)
+	return w.addMember(e, c.Record, inv)
 }
 
 // readmit admits the new key of a removed machine, which continues the lanes of its key c.Old. That key is
 // not a member even for a moment, because a thief may have it too.
-func (t *txn) readmit(e logEntry, c command.NodeCmd, inv Invite) (Outcome, error) {
-	names, err := t.members().Names()
+func (w memberWriter) readmit(e logEntry, c command.NodeCmd, inv Invite) (Outcome, error) {
+	names, err := w.txn.members().Names()
 	if err != nil {
 		return Outcome{}, err
 	}
 	if _, inUse := names[c.Old]; inUse || c.Old == c.Record.ID {
 		return refused("the old key has not been removed"), nil
 	}
-	out, err := t.addMember(e, c.Record, inv)
+	out, err := w.addMember(e, c.Record, inv)
 	if err != nil || out.Kind == Refused {
 		return out, err
 	}
-	return out, t.transferIdentity(c.Old, c.Record.ID)
+	return out, w.transferIdentity(c.Old, c.Record.ID)
 }
 
 // admitCopy admits a new key on the word of the member c.Old.
-func (t *txn) admitCopy(e logEntry, c command.NodeCmd, current command.NodeRecord, member bool) (Outcome, error) {
+func (w memberWriter) admitCopy(e logEntry, c command.NodeCmd, current command.NodeRecord, member bool) (Outcome, error) {
 	if member {
 		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, nil
 	}
-	if _, entitled, err := t.members().Get(c.Old); err != nil || !entitled {
+	if _, entitled, err := w.txn.members().Get(c.Old); err != nil || !entitled {
 		return refused(ReasonSignerGone), err
 	}
-	if known, err := t.members().KnowsKey(c.Record.ID); err != nil || known {
+	if known, err := w.txn.members().KnowsKey(c.Record.ID); err != nil || known {
 		return refused(ReasonKeyTaken), err
 	}
 	// Used invites are the record of who was ever admitted, and by whom. So a copy gets one too.
 	now := e.timestamp()
 	hash := inviteOnBehalf(c.Old, id.Sum(c.Record.ID[:]))
-	return t.addMember(e, c.Record, Invite{Hash: hash, Added: now, AddedBy: c.Old, Expires: now})
+	return w.addMember(e, c.Record, Invite{Hash: hash, Added: now, AddedBy: c.Old, Expires: now})
 }
 
 // addMember admits r, and stores inv as used by it.
-func (t *txn) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outcome, err error) {
+func (w memberWriter) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outcome, err error) {
 	r.Role = inv.Role
 	r.Added = e.timestamp()
 	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
 	}
-	if all, err := t.members().All(); err != nil || len(all) >= maxMembers {
+	if all, err := w.txn.members().All(); err != nil || len(all) >= maxMembers {
 		return refused("the cluster has reached its limit of %d members; remove one with `lockstep node rm`", len(all)), err
 	}
-	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
+	if r.Name, err = w.freeName(r.ID, r.Name); err != nil {
 		return Outcome{}, err
 	}
 	inv.UsedBy = r.ID
-	t.set(inviteKey(inv.Hash), packRow(inv.row()))
-	t.putNode(r)
+	w.txn.set(inviteKey(inv.Hash), packRow(inv.row()))
+	w.putNode(r)
 	out = acceptedOutcome
 	out.Detail = []byte(r.Name)
 	return out, nil
@@ -321,12 +273,12 @@ func (t *txn) addMember(e logEntry, r command.NodeRecord, inv Invite) (out Outco
 
 // freeName returns the first of name, name-2, name-3 and so on that no guest, and no member
 // other than n, uses.
-func (t *txn) freeName(n id.Node, name string) (string, error) {
-	taken, err := t.otherNames(n)
+func (w memberWriter) freeName(n id.Node, name string) (string, error) {
+	taken, err := w.otherNames(n)
 	if err != nil {
 		return "", err
 	}
-	shares, err := t.shares().records()
+	shares, err := w.txn.shares().records()
 	if err != nil {
 		return "", err
 	}
@@ -343,7 +295,7 @@ func (t *txn) freeName(n id.Node, name string) (string, error) {
 	return out, nil
 }
 
-func (t *txn) updateNode(r, old command.NodeRecord, member bool) (Outcome, error) {
+func (w memberWriter) updateNode(r, old command.NodeRecord, member bool) (Outcome, error) {
 	if !member {
 		return refused("no such node"), nil
 	}
@@ -362,18 +314,18 @@ func (t *txn) updateNode(r, old command.NodeRecord, member bool) (Outcome, error
 	}
 	if n.Name != old.Name {
 		var err error
-		if n.Name, err = t.freeName(n.ID, n.Name); err != nil {
+		if n.Name, err = w.freeName(n.ID, n.Name); err != nil {
 			return Outcome{}, err
 		}
 	}
 	out := acceptedOutcome
 	out.Detail = []byte(n.Name)
-	t.putNode(n)
+	w.putNode(n)
 	return out, nil
 }
 
-func (t *txn) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
-	old, ok, err := t.members().Invite(c.Hash)
+func (w memberWriter) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
+	old, ok, err := w.txn.members().Invite(c.Hash)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -383,14 +335,14 @@ func (t *txn) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
 			return refused("the invite is invalid or already exists"), nil
 		}
 		n := Invite{Hash: c.Hash, Role: c.Role, Expires: c.Expires, Added: e.timestamp(), AddedBy: e.env.Node}
-		t.set(inviteKey(c.Hash), packRow(n.row()))
+		w.txn.set(inviteKey(c.Hash), packRow(n.row()))
 		return acceptedOutcome, nil
 	case command.InviteRevoke:
 		if !ok {
 			return refused(ReasonUnknownInvite), nil
 		}
 		old.Revoked = true
-		t.set(inviteKey(c.Hash), packRow(old.row()))
+		w.txn.set(inviteKey(c.Hash), packRow(old.row()))
 		return acceptedOutcome, nil
 	}
 	return refused("unknown invite operation %d", c.Op), nil
@@ -398,8 +350,8 @@ func (t *txn) inviteCmd(e logEntry, c command.InviteCmd) (Outcome, error) {
 
 // replaceNode gives a member a new ID. The old ID is removed and the new one added in the same
 // entry, so the machine always has exactly one identity.
-func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, error) {
-	former, err := t.members().formerIDs(c.Record.ID)
+func (w memberWriter) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, error) {
+	former, err := w.txn.members().formerIDs(c.Record.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -407,15 +359,15 @@ func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, 
 		if len(former) == 0 || former[0] != c.Old {
 			return refused("the node is already a member"), nil
 		}
-		current, _, err := t.members().Get(c.Record.ID)
+		current, _, err := w.txn.members().Get(c.Record.ID)
 		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, err
 	}
 	if c.Old == e.env.Node {
 		return refused("a node's replacement must be proposed by another member"), nil
 	}
-	old, ok, err := t.members().Get(c.Old)
+	old, ok, err := w.txn.members().Get(c.Old)
 	if err == nil && !ok {
-		old, ok, err = t.members().lostNode(c.Old)
+		old, ok, err = w.txn.members().lostNode(c.Old)
 	}
 	if err != nil {
 		return Outcome{}, err
@@ -433,37 +385,37 @@ func (t *txn) replaceNode(e logEntry, c command.NodeCmd, member bool) (Outcome, 
 	if reason := checkNode(r); reason != "" {
 		return refused("%s", reason), nil
 	}
-	if err := t.announce(e, Action{Kind: ActionNodeReplace, Node: c.Old}); err != nil {
+	if err := w.actions.announce(e, Action{Kind: ActionNodeReplace, Node: c.Old}); err != nil {
 		return Outcome{}, err
 	}
-	if err := t.deleteMember(c.Old); err != nil {
+	if err := w.deleteMember(c.Old); err != nil {
 		return Outcome{}, err
 	}
-	t.delete(nodeKey(keyLost, c.Old))
-	if r.Name, err = t.replacementName(c.Old, r); err != nil {
+	w.txn.delete(nodeKey(keyLost, c.Old))
+	if r.Name, err = w.replacementName(c.Old, r); err != nil {
 		return Outcome{}, err
 	}
-	if err := t.transferIdentity(c.Old, r.ID); err != nil {
+	if err := w.transferIdentity(c.Old, r.ID); err != nil {
 		return Outcome{}, err
 	}
-	t.putNode(r)
+	w.putNode(r)
 	out := acceptedOutcome
 	out.Detail = []byte(r.Name)
 	return out, nil
 }
 
 // replacementName returns a unique name for r, treating the name of the replaced node as free.
-func (t *txn) replacementName(old id.Node, r command.NodeRecord) (string, error) {
-	taken, err := t.otherNames(old)
+func (w memberWriter) replacementName(old id.Node, r command.NodeRecord) (string, error) {
+	taken, err := w.otherNames(old)
 	if err != nil || !taken[r.Name] {
 		return r.Name, err
 	}
-	return t.freeName(r.ID, r.Name)
+	return w.freeName(r.ID, r.Name)
 }
 
 // transferIdentity moves the lanes, outcomes, shares and former IDs of a replaced node to its new ID.
-func (t *txn) transferIdentity(old, newID id.Node) error {
-	former, err := t.members().formerIDs(old)
+func (w memberWriter) transferIdentity(old, newID id.Node) error {
+	former, err := w.txn.members().formerIDs(old)
 	if err != nil {
 		return err
 	}
@@ -472,50 +424,14 @@ func (t *txn) transferIdentity(old, newID id.Node) error {
 	for _, n := range former {
 		row.Nodes = append(row.Nodes, wire.PutFixed(n))
 	}
-	t.set(nodeKey(keyFormerIDs, newID), packRow(row))
-	t.delete(nodeKey(keyFormerIDs, old))
+	w.txn.set(nodeKey(keyFormerIDs, newID), packRow(row))
+	w.txn.delete(nodeKey(keyFormerIDs, old))
 	for _, kind := range []byte{keyLane, keyOutcome, keyPart} {
-		if err := t.moveLanes(kind, old, newID); err != nil {
+		if err := w.lanes.moveLanes(kind, old, newID); err != nil {
 			return err
 		}
 	}
-	return t.transferShares(old, newID)
-}
-
-// moveLanes moves one kind of lane row to a new node ID. Incomplete bodies are discarded
-// because their session has ended, and each lane is allowed one sequence gap.
-func (t *txn) moveLanes(kind byte, old, newID id.Node) error {
-	prefix := nodeKey(kind, old)
-	return reader{t}.prefix(prefix, func(k, value []byte) error {
-		t.delete(k)
-		to := append(nodeKey(kind, newID), k[len(prefix):]...)
-		switch kind {
-		case keyOutcome:
-			t.set(to, bytes.Clone(value))
-		case keyLane:
-			l := new(rowLane)
-			if err := unpackRow(value, l); err != nil {
-				return err
-			}
-			t.set(to, packRow(&rowLane{Last: l.Last, First: l.First, AllowGap: true}))
-		}
-		return nil
-	})
-}
-
-// allowsGap reports whether the lane's next proposal may skip sequence numbers. The first
-// proposal after a node replacement or a recovery may, because a recovered history can be
-// missing the lane's latest proposals, or all of them.
-func (t *txn) allowsGap(n id.Node, l rowLane) (bool, error) {
-	if l.AllowGap || l.Last > 0 {
-		return l.AllowGap, nil
-	}
-	w := new(rowCluster)
-	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil || w.Recoveries > 0 {
-		return true, err
-	}
-	former, err := t.members().formerIDs(n)
-	return len(former) > 0, err
+	return w.shares.transferShares(old, newID)
 }
 
 // AddSuccessor adds a member to a copy of the state whose members have all lost their keys. It
@@ -530,18 +446,18 @@ func AddSuccessor(db *kv.DB, r command.NodeRecord) error {
 }
 
 // recoverCmd removes every member except the author and records them as lost. It suspends all shares.
-func (t *txn) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, error) {
-	w := new(rowCluster)
-	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
+func (w memberWriter) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, error) {
+	row := new(rowCluster)
+	if _, err := (reader{w.txn}).row([]byte{keyCluster}, row); err != nil {
 		return Outcome{}, err
 	}
-	if c.Recoveries != w.Recoveries+1 {
+	if c.Recoveries != row.Recoveries+1 {
 		return refused("this recovery has already been applied"), nil
 	}
-	if err := t.announce(e, Action{Kind: ActionRecover}); err != nil {
+	if err := w.actions.announce(e, Action{Kind: ActionRecover}); err != nil {
 		return Outcome{}, err
 	}
-	all, err := t.members().All()
+	all, err := w.txn.members().All()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -549,20 +465,20 @@ func (t *txn) recoverCmd(e logEntry, c command.RecoverCmd) (Outcome, error) {
 		if r.ID == e.env.Node {
 			continue
 		}
-		if err := t.deleteMember(r.ID); err != nil {
+		if err := w.deleteMember(r.ID); err != nil {
 			return Outcome{}, err
 		}
-		t.set(nodeKey(keyLost, r.ID), packNode(r))
+		w.txn.set(nodeKey(keyLost, r.ID), packNode(r))
 	}
-	if err := t.suspendAllShares(); err != nil {
+	if err := w.shares.suspendAllShares(); err != nil {
 		return Outcome{}, err
 	}
 	// Allow a gap in the author's own lanes. Its latest proposals may have been lost with the
 	// log.
-	if err := t.moveLanes(keyLane, e.env.Node, e.env.Node); err != nil {
+	if err := w.lanes.moveLanes(keyLane, e.env.Node, e.env.Node); err != nil {
 		return Outcome{}, err
 	}
-	w.Recoveries = c.Recoveries
-	t.set([]byte{keyCluster}, packRow(w))
-	return acceptedOutcome, t.dropKeepers(e.env.Node) // its packs may come from an older backup
+	row.Recoveries = c.Recoveries
+	w.txn.set([]byte{keyCluster}, packRow(row))
+	return acceptedOutcome, w.keepers.dropKeepers(e.env.Node) // its packs may come from an older backup
 }

@@ -53,9 +53,17 @@ type commit struct {
 	conflicts conflictTracker
 }
 
+// revisionWriter adds revisions to folders, along with their conflict records.
+type revisionWriter struct {
+	txn    *txn
+	eraser eraser // repeats the owner's purges in a mirror
+	// forked is true if txn writes to a Fork.
+	forked bool
+}
+
 // runCommit runs do as one commit. header supplies the folder, origin, message and target.
-func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outcome, error) {
-	f, ok, err := reader{t}.folder(header.Folder)
+func (w revisionWriter) runCommit(e logEntry, header Commit, do func(*commit) error) (Outcome, error) {
+	f, ok, err := reader{w.txn}.folder(header.Folder)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -68,11 +76,11 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 	case header.Origin < command.OriginEdit || header.Origin > command.OriginTransaction:
 		return refused("unknown origin %d", header.Origin), nil
 	}
-	s, err := reader{t}.state(f.ID)
+	s, err := reader{w.txn}.state(f.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := t.flush(); err != nil { // A Tree reads only the store.
+	if err := w.txn.flush(); err != nil { // A Tree reads only the store.
 		return Outcome{}, err
 	}
 	head := id.Revision(s.Revision)
@@ -80,7 +88,7 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 	header.Time = e.timestamp()
 	header.Node = e.env.Node
 	header.Sequence = e.env.Sequence
-	c := &commit{t: t, header: header, folder: f, state: s, head: head, base: history.Open(t.db, f.ID, head)}
+	c := &commit{t: w.txn, header: header, folder: f, state: s, head: head, base: history.Open(w.txn.db, f.ID, head)}
 	c.tree = c.base
 	c.conflicts.c = c
 
@@ -93,10 +101,10 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 	if !isRefusal(err) {
 		return out, err
 	}
-	if err := t.flush(); err != nil {
+	if err := w.txn.flush(); err != nil {
 		return Outcome{}, err
 	}
-	return refused("%v", err), dropUnfinished(t.db, f.ID)
+	return refused("%v", err), dropUnfinished(w.txn.db, f.ID)
 }
 
 // isRefusal reports whether err only refuses the command, and need not stop the state machine.
@@ -289,7 +297,7 @@ func (c *commit) finish() (Outcome, error) {
 	if h.Changes > 0 {
 		h.Hash = chainHash(previous, *h)
 		c.t.set(commitKey(h.Folder, h.Revision), packRow(h.row()))
-		if err := c.t.indexTime(h.Folder, h.Revision); err != nil {
+		if err := indexTime(c.t, h.Folder, h.Revision); err != nil {
 			return Outcome{}, err
 		}
 		c.state.Hash = wire.PutFixed(h.Hash)

@@ -148,13 +148,13 @@ func crash(t testing.TB, m *Machine, db *kv.DB, entries []IndexedEntry) {
 		if e.Index <= applied {
 			continue
 		}
-		if _, _, err := x.applyEntry(e.Data); err != nil {
+		if _, _, err := newApplier(x, nil).applyEntry(e.Data); err != nil {
 			t.Fatal(err)
 		}
 		x.endEntry(e.Index)
 	}
 	if last := entries[len(entries)-1]; last.Index > applied {
-		if _, _, err := x.applyEntry(last.Data); err != nil {
+		if _, _, err := newApplier(x, nil).applyEntry(last.Data); err != nil {
 			t.Fatal(err)
 		}
 	}

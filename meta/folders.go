@@ -11,14 +11,21 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
-func (t *txn) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error) {
+// folderWriter changes the records of folders, and their tags.
+type folderWriter struct {
+	txn     *txn
+	actions *announcer
+	shares  shareWriter // revokes those of a removed folder
+}
+
+func (w folderWriter) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error) {
 	if reason := checkOptions(c.Options); reason != "" {
 		return refused("%s", reason), nil
 	}
 	if c.Op != command.FolderCreate && c.Options[OptionMirror] != "" {
 		return refused("an existing folder cannot become a mirror"), nil
 	}
-	old, ok, err := reader{t}.folder(c.ID)
+	old, ok, err := reader{w.txn}.folder(c.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -56,7 +63,7 @@ func (t *txn) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error) {
 			return refused("the folder has been restored and removed again"), nil
 		}
 		n.Purges++
-		if err := (reader{t}).prefix(folderKey(keyKeeper, n.ID), func(k, _ []byte) error { t.delete(k); return nil }); err != nil {
+		if err := (reader{w.txn}).prefix(folderKey(keyKeeper, n.ID), func(k, _ []byte) error { w.txn.delete(k); return nil }); err != nil {
 			return Outcome{}, err
 		}
 		n.Restorable = false
@@ -70,27 +77,27 @@ func (t *txn) folderCmd(e logEntry, c command.FolderCmd) (Outcome, error) {
 	default:
 		return refused("unknown folder operation %d", c.Op), nil
 	}
-	if reason, err := t.checkFolderName(n, old); err != nil || reason != "" {
+	if reason, err := w.checkFolderName(n, old); err != nil || reason != "" {
 		return refused("%s", reason), err
 	}
 	n.Options = mergeOptions(old.Options, c.Options)
 	if len(n.Options) > maxOptions {
 		return refused("a folder can have at most %d options", maxOptions), nil
 	}
-	if ok, err := t.folderFits(n, old); err != nil || !ok {
+	if ok, err := w.folderFits(n, old); err != nil || !ok {
 		return refused("the cluster's folder records and options would exceed the limit of %d MiB", maxFoldersWeight>>20), err
 	}
 	for _, a := range folderActions(c.Op, old, n) {
-		if err := t.announce(e, a); err != nil {
+		if err := w.actions.announce(e, a); err != nil {
 			return Outcome{}, err
 		}
 	}
 	if c.Op == command.FolderRemove {
-		if err := t.revokeSharesOf(n.ID); err != nil {
+		if err := w.shares.revokeSharesOf(n.ID); err != nil {
 			return Outcome{}, err
 		}
 	}
-	t.set(folderKey(keyFolder, n.ID), packRow(n.row()))
+	w.txn.set(folderKey(keyFolder, n.ID), packRow(n.row()))
 	out := acceptedOutcome
 	out.Detail = wire.PutFixed(n.ID)
 	return out, nil
@@ -108,12 +115,12 @@ func (f Folder) weight() (sum int) {
 }
 
 // folderFits reports whether replacing old with n stays within maxFoldersWeight.
-func (t *txn) folderFits(n, old Folder) (bool, error) {
+func (w folderWriter) folderFits(n, old Folder) (bool, error) {
 	sum := n.weight() - old.weight()
 	if sum <= 0 {
 		return true, nil
 	}
-	all, err := reader{t}.folders()
+	all, err := reader{w.txn}.folders()
 	for _, f := range all {
 		sum += f.weight()
 	}
@@ -121,7 +128,7 @@ func (t *txn) folderFits(n, old Folder) (bool, error) {
 }
 
 // checkFolderName returns the reason why n.Name cannot be used, or "".
-func (t *txn) checkFolderName(n, old Folder) (string, error) {
+func (w folderWriter) checkFolderName(n, old Folder) (string, error) {
 	keepsName := n.Name == old.Name && n.ID == old.ID && !old.Removed
 	if n.Removed || keepsName {
 		return "", nil
@@ -129,10 +136,10 @@ func (t *txn) checkFolderName(n, old Folder) (string, error) {
 	if err := id.CheckName(n.Name); err != nil {
 		return err.Error(), nil
 	}
-	if err := t.flush(); err != nil {
+	if err := w.txn.flush(); err != nil {
 		return "", err
 	}
-	all, err := reader{t.db}.folders()
+	all, err := reader{w.txn.db}.folders()
 	if err != nil {
 		return "", err
 	}
@@ -182,4 +189,41 @@ func mergeOptions(old, updates map[string]string) map[string]string {
 		return nil
 	}
 	return out
+}
+
+// tag sets or removes a tag.
+func (w folderWriter) tag(e logEntry, c command.TagCmd) (Outcome, error) {
+	if err := id.CheckName(c.Name); err != nil {
+		return refused("tag: %v", err), nil
+	}
+	key := tagKey(c.Folder, c.Name)
+	if _, ok, err := w.txn.Get(key); err != nil {
+		return Outcome{}, err
+	} else if ok != c.Remove {
+		if ok {
+			return refused("tag %q already exists", c.Name), nil
+		}
+		return refused("tag %q does not exist", c.Name), nil
+	}
+	if c.Remove {
+		if err := w.actions.announce(e, Action{Kind: ActionTagRemove, Folder: c.Folder, Tag: c.Name}); err != nil {
+			return Outcome{}, err
+		}
+		w.txn.delete(key)
+		return Outcome{Kind: Accepted}, nil
+	}
+	s, err := reader{w.txn}.state(c.Folder)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if c.Revision == 0 || uint64(c.Revision) > s.Revision {
+		return refused("revision %s does not exist", c.Revision), nil
+	}
+	if _, pruned, err := (reader{w.txn}).pruned(c.Folder); err != nil {
+		return Outcome{}, err
+	} else if run, ok := pruned.find(c.Revision); ok {
+		return refused("%s", prunedRefusal(run, c.Revision)), nil
+	}
+	w.txn.set(key, packRow(&rowTag{Revision: uint64(c.Revision), Time: e.time, Node: wire.PutFixed(e.env.Node)}))
+	return Outcome{Kind: Accepted}, nil
 }

@@ -122,13 +122,12 @@ func (f *Fork) replay(q QueuedCommit) (commitResult, error) {
 	f.dropView()
 	folder := f.head.Folder
 	t := newTxn(f.rows, maxBatch)
-	t.forked = true
 	defer func() { t.batch.Discard() }()
 	e := logEntry{
 		env:  Envelope{Node: f.self, Lane: folder, Sequence: q.Sequence},
 		time: max(wire.Nanos(f.head.Time), wire.Nanos(q.Saved())),
 	}
-	result, err := t.commitCmd(e, q.CommitCmd)
+	result, err := revisionWriter{txn: t, forked: true}.commitCmd(e, q.CommitCmd)
 	if err != nil {
 		return result, err
 	}

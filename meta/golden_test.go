@@ -70,7 +70,7 @@ func TestGoldenTimes(t *testing.T) {
 	f, tx := id.Folder{1}, newTxn(db, maxBatch)
 	for i := range id.Revision(64) {
 		tx.set(commitKey(f, i+1), packRow(Commit{Time: time.Unix(int64(1_800_000_000+i%50), 7)}.row()))
-		if err := tx.indexTime(f, i+1); err != nil {
+		if err := indexTime(tx, f, i+1); err != nil {
 			t.Fatal(err)
 		}
 		tx.endEntry(uint64(i) + 1)

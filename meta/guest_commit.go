@@ -48,8 +48,8 @@ const (
 	maxGuestSteps = 16 * command.MaxChanges
 )
 
-func (t *txn) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, error) {
-	s, ok, err := t.shares().Get(cmd.Share)
+func (w shareWriter) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, error) {
+	s, ok, err := w.txn.shares().Get(cmd.Share)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -57,7 +57,7 @@ func (t *txn) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, erro
 		return refused(ReasonShareEnded), nil
 	}
 	header := Commit{Folder: s.Folder, Origin: command.OriginEdit, Carrier: e.env.Node, ID: scopeToShare(s.ID, saveDomain, cmd.Save)}
-	_, known, err := t.Get(commitIDKey(s.Folder, header.ID))
+	_, known, err := w.txn.Get(commitIDKey(s.Folder, header.ID))
 	overhead := int64(max(len(cmd.Changes), 1)) * leastChangeOverhead
 	charge := max(cmd.Charge, overhead)
 	switch {
@@ -77,7 +77,7 @@ func (t *txn) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, erro
 	paths := s.Paths()
 	paths.beforeNameChecks = !cmd.CheckNames
 	var save guestSave
-	out, err := t.runCommit(e, header, func(c *commit) error {
+	out, err := w.revisions.runCommit(e, header, func(c *commit) error {
 		lookback := maxGuestLookback / max(len(cmd.Changes), 256)
 		tree := &guestTree{Tree: c.base, share: s, lookback: lookback}
 		save = guestSave{c: c, tree: tree, paths: paths, least: overhead}
@@ -88,10 +88,10 @@ func (t *txn) guestCommit(e logEntry, cmd command.GuestCommitCmd) (Outcome, erro
 		return out, err
 	}
 	charge = max(charge, save.least)
-	t.set(commitIDKey(s.Folder, header.ID), []byte{})
-	t.set(shareKey(keyUsage, s.ID), packRow(&rowUsage{Used: s.Used + min(charge, math.MaxInt64-s.Used)}))
+	w.txn.set(commitIDKey(s.Folder, header.ID), []byte{})
+	w.txn.set(shareKey(keyUsage, s.ID), packRow(&rowUsage{Used: s.Used + min(charge, math.MaxInt64-s.Used)}))
 	if out.Revision != 0 {
-		t.set(guestRevisionKey(s.Folder, e.timestamp(), out.Revision), []byte{})
+		w.txn.set(guestRevisionKey(s.Folder, e.timestamp(), out.Revision), []byte{})
 	}
 	return out, nil
 }

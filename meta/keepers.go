@@ -82,16 +82,22 @@ func (v KeeperView) Replication() (Replication, error) {
 
 func keeperKey(f id.Folder, n id.Node) []byte { return append(folderKey(keyKeeper, f), n[:]...) }
 
-func (t *txn) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error) {
-	f, exists, err := reader{t}.folder(c.Folder)
+// keeperWriter changes the records of keepers.
+type keeperWriter struct {
+	txn     *txn
+	actions *announcer
+}
+
+func (w keeperWriter) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error) {
+	f, exists, err := reader{w.txn}.folder(c.Folder)
 	if err != nil {
 		return Outcome{}, err
 	}
-	_, member, err := t.members().Get(c.Keeper.ID)
+	_, member, err := w.txn.members().Get(c.Keeper.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
-	r, err := KeeperView{reader{t}, c.Folder}.Replication()
+	r, err := KeeperView{reader{w.txn}, c.Folder}.Replication()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -114,10 +120,10 @@ func (t *txn) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error) {
 		k.Writer = e.env.Node
 		c.Op = command.KeeperVoid
 	case c.Op == command.KeeperDrop:
-		if err := t.announceKeeperEnd(e, ActionKeeperDrop, c.Folder, k); err != nil {
+		if err := w.announceKeeperEnd(e, ActionKeeperDrop, c.Folder, k); err != nil {
 			return Outcome{}, err
 		}
-		t.delete(keeperKey(c.Folder, k.ID))
+		w.txn.delete(keeperKey(c.Folder, k.ID))
 		return acceptedOutcome, nil
 	}
 	old := k
@@ -125,11 +131,11 @@ func (t *txn) keeperCmd(e logEntry, c command.KeeperCmd) (Outcome, error) {
 		return refused("%s", reason), nil
 	}
 	if !k.Active {
-		if err := t.announceKeeperEnd(e, ActionKeeperResign, c.Folder, old); err != nil {
+		if err := w.announceKeeperEnd(e, ActionKeeperResign, c.Folder, old); err != nil {
 			return Outcome{}, err
 		}
 	}
-	t.set(keeperKey(c.Folder, k.ID), packRow(&k))
+	w.txn.set(keeperKey(c.Folder, k.ID), packRow(&k))
 	return acceptedOutcome, nil
 }
 
@@ -188,13 +194,21 @@ func hasValidMissing(k command.Keeper) bool {
 }
 
 // dropKeepers deletes the records that member n writes.
-func (t *txn) dropKeepers(n id.Node) error {
-	return reader{t}.prefix([]byte{keyKeeper}, func(key, b []byte) error {
+func (w keeperWriter) dropKeepers(n id.Node) error {
+	return reader{w.txn}.prefix([]byte{keyKeeper}, func(key, b []byte) error {
 		var k command.Keeper
 		err := unpackRow(b, &k)
 		if k.Writer == n {
-			t.delete(key)
+			w.txn.delete(key)
 		}
 		return err
 	})
+}
+
+// announceKeeperEnd announces the end of k's role, if it has one.
+func (w keeperWriter) announceKeeperEnd(e logEntry, kind ActionKind, f id.Folder, k command.Keeper) error {
+	if !k.Active {
+		return nil
+	}
+	return w.actions.announce(e, Action{Kind: kind, Folder: f, Node: k.ID, NodeName: k.Name})
 }

@@ -71,26 +71,26 @@ func CheckMirrored(x history.Record) error {
 }
 
 // mirrorCmd applies a MirrorCmd.
-func (t *txn) mirrorCmd(e logEntry, cmd command.MirrorCmd) (Outcome, error) {
-	f, ok, err := reader{t}.folder(cmd.Folder)
+func (w revisionWriter) mirrorCmd(e logEntry, cmd command.MirrorCmd) (Outcome, error) {
+	f, ok, err := reader{w.txn}.folder(cmd.Folder)
 	switch {
 	case err != nil:
 		return Outcome{}, err
 	case !ok || f.Removed || !f.IsMirror():
 		return refused("no such mirror"), nil
 	case !cmd.Refused.IsZero():
-		t.set(refusedKey(f.ID, cmd.Refused), []byte{})
+		w.txn.set(refusedKey(f.ID, cmd.Refused), []byte{})
 		return acceptedOutcome, nil
 	case len(cmd.Purged) > 0:
-		return t.purge(e, command.PurgeCmd{Folder: f.ID, Path: cmd.PurgedPath, Versions: cmd.Purged})
+		return w.eraser.purge(e, command.PurgeCmd{Folder: f.ID, Path: cmd.PurgedPath, Versions: cmd.Purged})
 	}
-	state, err := reader{t}.state(f.ID)
+	state, err := reader{w.txn}.state(f.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
-	m := mirror{t: t, folder: f, state: state, now: e.timestamp()}
+	m := mirror{t: w.txn, folder: f, state: state, now: e.timestamp()}
 	err = m.apply(cmd)
-	t.set(folderKey(keyState, f.ID), packRow(&m.state))
+	w.txn.set(folderKey(keyState, f.ID), packRow(&m.state))
 	if isRefusal(err) {
 		return refused("%v", err), nil
 	}
@@ -98,7 +98,7 @@ func (t *txn) mirrorCmd(e logEntry, cmd command.MirrorCmd) (Outcome, error) {
 }
 
 // isForOwner reports whether c concerns a mirror and can only be carried out by its owner.
-func (t *txn) isForOwner(c command.Command) (bool, error) {
+func (a *applier) isForOwner(c command.Command) (bool, error) {
 	var folder id.Folder
 	switch c := c.(type) {
 	case command.RollbackCmd:
@@ -117,7 +117,7 @@ func (t *txn) isForOwner(c command.Command) (bool, error) {
 	default:
 		return false, nil
 	}
-	f, _, err := reader{t}.folder(folder)
+	f, _, err := reader{a.txn}.folder(folder)
 	return f.IsMirror(), err
 }
 

@@ -29,7 +29,7 @@ func TestMirrorForgetsAnInterruptedCommand(t *testing.T) {
 	t.Parallel()
 	w := newMirrorWorld(t)
 	interrupted := newTxn(w.db, maxBatch)
-	_, err := interrupted.mirrorCmd(logEntry{}, command.MirrorCmd{Folder: w.folder, Pages: []command.MirrorPage{mirrorPage(1, "a"), mirrorPage(2, "b")}})
+	_, err := newApplier(interrupted, nil).revisions.mirrorCmd(logEntry{}, command.MirrorCmd{Folder: w.folder, Pages: []command.MirrorPage{mirrorPage(1, "a"), mirrorPage(2, "b")}})
 	interrupted.batch.Discard()
 	w.ok(err)
 	stored := func() int {

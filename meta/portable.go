@@ -46,25 +46,25 @@ type commitResult struct {
 }
 
 // commitCmd applies a commit, unless it is a repeat of a Portable one.
-func (t *txn) commitCmd(e logEntry, cmd command.CommitCmd) (result commitResult, err error) {
+func (w revisionWriter) commitCmd(e logEntry, cmd command.CommitCmd) (result commitResult, err error) {
 	var author carriedAuthor
 	var mirrored id.Revision
 	header := Commit{Folder: cmd.Folder, Origin: cmd.Origin, Message: cmd.Message}
-	result.Outcome, err = t.runCommit(e, header, func(c *commit) error {
+	result.Outcome, err = w.runCommit(e, header, func(c *commit) error {
 		var err error
 		if author, err = c.identify(cmd); err != nil {
 			return err
 		}
 		header.ID = c.header.ID
 		if cmd.Portable {
-			_, result.known, err = t.Get(commitIDKey(cmd.Folder, header.ID))
+			_, result.known, err = w.txn.Get(commitIDKey(cmd.Folder, header.ID))
 			if err != nil || result.known {
 				return err
 			}
 		}
 		if c.folder.IsMirror() {
 			mirrored = mirroredAt(c.base, cmd.Changes)
-			if !t.forked {
+			if !w.forked {
 				return c.checkOwnerAccepted(cmd)
 			}
 			result.known = mirrored != 0
@@ -81,15 +81,15 @@ func (t *txn) commitCmd(e logEntry, cmd command.CommitCmd) (result commitResult,
 		return result, err
 	}
 	if cmd.Portable && !result.known {
-		t.set(commitIDKey(cmd.Folder, header.ID), []byte{})
+		w.txn.set(commitIDKey(cmd.Folder, header.ID), []byte{})
 	}
-	if mirrored != 0 && !t.forked {
+	if mirrored != 0 && !w.forked {
 		result.Revision = mirrored
 		return result, nil
 	}
 	result.late = author.former
 	if result.late && result.Revision != 0 {
-		t.set(lateKey(cmd.Folder, result.Revision), []byte{})
+		w.txn.set(lateKey(cmd.Folder, result.Revision), []byte{})
 	}
 	return result, nil
 }

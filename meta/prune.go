@@ -11,25 +11,33 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/wire"
 )
 
+// eraser prunes and purges the history of folders.
+type eraser struct {
+	txn     *txn
+	actions *announcer
+	// afterPruneBatch is Machine.AfterPruneBatch. It may be nil.
+	afterPruneBatch func() error
+}
+
 // prune marks revisions as pruned and deletes the versions that are not visible at any retained
 // revision. The deletions reach the store before the log entry completes. That is safe because
 // they change no retained revision, and each batch includes a marker that makes views treat the
 // revisions as pruned.
-func (t *txn) prune(e logEntry, c command.PruneCmd) (Outcome, error) {
+func (w eraser) prune(e logEntry, c command.PruneCmd) (Outcome, error) {
 	if c.Folder != e.env.Lane || c.Folder.IsZero() {
 		return refused("a prune command must be proposed in its folder's lane"), nil
 	}
-	if f, ok, err := (reader{t}).folder(c.Folder); err != nil {
+	if f, ok, err := (reader{w.txn}).folder(c.Folder); err != nil {
 		return Outcome{}, err
 	} else if !ok || f.Removed {
 		return refused("unknown or removed folder"), nil
 	} else if f.Options[OptionRetention] != c.Policy {
 		return refused("the folder's retention policy has changed since the prune was planned"), nil
 	}
-	if err := t.flush(); err != nil {
+	if err := w.txn.flush(); err != nil {
 		return Outcome{}, err
 	}
-	d := reader{t.db}
+	d := reader{w.txn.db}
 	s, err := d.state(c.Folder)
 	if err != nil {
 		return Outcome{}, err
@@ -52,23 +60,24 @@ func (t *txn) prune(e logEntry, c command.PruneCmd) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if sweep, _ := unswept.split(c.SweepUntil); !sweep.empty() || !slices.Equal(before, after) {
-		if err := t.announce(e, Action{Kind: ActionPrune, Folder: c.Folder, Pruned: NewlyPruned(before, after), New: c.Policy}); err != nil {
+		if err := w.actions.announce(e, Action{Kind: ActionPrune, Folder: c.Folder, Pruned: NewlyPruned(before, after), New: c.Policy}); err != nil {
 			return Outcome{}, err
 		}
 	}
-	if changed, err := t.applyPrune(c, before, after); err != nil || !changed {
+	if changed, err := w.applyPrune(c, before, after); err != nil || !changed {
 		return Outcome{Kind: Unchanged}, err
 	}
 	return acceptedOutcome, nil
 }
 
 // applyPrune stores the folder's new pruned set and runs or defers the sweep as c requests.
-func (t *txn) applyPrune(c command.PruneCmd, before, after prunedSet) (changed bool, err error) {
-	deferred, err := reader{t.db}.unswept(c.Folder)
+func (w eraser) applyPrune(c command.PruneCmd, before, after prunedSet) (changed bool, err error) {
+	deferred, err := reader{w.txn.db}.unswept(c.Folder)
 	if err != nil {
 		return false, err
 	}
-	p := sweeper{t: t, folder: c.Folder, pruned: after, marker: packPruned(before, after, deferred)}
+	p := sweeper{t: w.txn, folder: c.Folder, pruned: after, afterBatch: w.afterPruneBatch}
+	p.marker = packPruned(before, after, deferred)
 	for _, run := range after {
 		first, ok := before.firstNew(run)
 		if !ok {
@@ -87,7 +96,7 @@ func (t *txn) applyPrune(c command.PruneCmd, before, after prunedSet) (changed b
 		err = p.sweep(part)
 	}
 	if changed {
-		t.set(folderKey(keyPruned, c.Folder), packPruned(after, nil, deferred))
+		w.txn.set(folderKey(keyPruned, c.Folder), packPruned(after, nil, deferred))
 	}
 	return changed, err
 }
@@ -161,6 +170,8 @@ type sweeper struct {
 	// batch.
 	marker []byte
 	b      *kv.Batch
+	// afterBatch may be nil.
+	afterBatch func() error
 }
 
 // sweep deletes the predecessors of the versions in u that are visible only at pruned
@@ -194,10 +205,10 @@ func (p *sweeper) commit() error {
 	if err != nil {
 		return err
 	}
-	if p.t.afterPruneBatch == nil {
+	if p.afterBatch == nil {
 		return nil
 	}
-	return p.t.afterPruneBatch()
+	return p.afterBatch()
 }
 
 // Position is a position in a folder's revision index.

@@ -44,7 +44,7 @@ func TestDeferredSweep(t *testing.T) {
 		s, err := reader{immediate}.state(w.folder)
 		c := command.PruneCmd{Folder: w.folder, Drop: ranges}
 		before, after, perr := reader{immediate}.planPrune(c, s)
-		_, derr := tx.applyPrune(c, before, after)
+		_, derr := eraser{txn: tx}.applyPrune(c, before, after)
 		if err := errors.Join(err, perr, derr, tx.flush()); err != nil {
 			r.Fatal(err)
 		}

@@ -29,8 +29,8 @@ type rowPurge struct {
 	Versions uint64 `codec:"v"`
 }
 
-func (t *txn) purge(e logEntry, c command.PurgeCmd) (_ Outcome, err error) {
-	f, ok, err := reader{t}.folder(c.Folder)
+func (w eraser) purge(e logEntry, c command.PurgeCmd) (_ Outcome, err error) {
+	f, ok, err := reader{w.txn}.folder(c.Folder)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -39,14 +39,14 @@ func (t *txn) purge(e logEntry, c command.PurgeCmd) (_ Outcome, err error) {
 	case c.Path.Check() != nil || len(c.Versions) > command.MaxPurge:
 		return refused("a purge needs a valid path and at most %d versions", command.MaxPurge), nil
 	}
-	s, err := reader{t}.state(f.ID)
+	s, err := reader{w.txn}.state(f.ID)
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := t.flush(); err != nil { // A Tree reads only the store.
+	if err := w.txn.flush(); err != nil { // A Tree reads only the store.
 		return Outcome{}, err
 	}
-	tree := history.Open(t.db, f.ID, id.Revision(s.Revision))
+	tree := history.Open(w.txn.db, f.ID, id.Revision(s.Revision))
 	defer func() { err = closeTree(tree, err) }()
 	for _, p := range c.Versions {
 		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && isCurrent(tree.Head(p.ID), x) {
@@ -56,19 +56,19 @@ func (t *txn) purge(e logEntry, c command.PurgeCmd) (_ Outcome, err error) {
 	if err := tree.Err(); err != nil {
 		return Outcome{}, err
 	}
-	if err := t.announce(e, Action{Kind: ActionPurge, Folder: f.ID, Path: c.Path, Versions: len(c.Versions)}); err != nil {
+	if err := w.actions.announce(e, Action{Kind: ActionPurge, Folder: f.ID, Path: c.Path, Versions: len(c.Versions)}); err != nil {
 		return Outcome{}, err
 	}
 	row := rowPurge{Path: []byte(c.Path), Time: e.time, Node: wire.PutFixed(e.env.Node), Revision: s.Revision}
 	for _, p := range c.Versions {
 		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && hasContent(x) {
-			tree.Purge(t.batch, x)
+			tree.Purge(w.txn.batch, x)
 			row.Versions++
 		}
 	}
 	f.Purges++
-	t.set(folderKey(keyFolder, f.ID), packRow(f.row()))
-	t.set(appendUint64(folderKey(keyPurge, f.ID), f.Purges), packRow(&row))
+	w.txn.set(folderKey(keyFolder, f.ID), packRow(f.row()))
+	w.txn.set(appendUint64(folderKey(keyPurge, f.ID), f.Purges), packRow(&row))
 	return acceptedOutcome, nil
 }
 

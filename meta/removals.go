@@ -32,8 +32,8 @@ func (v MemberView) Removal(n id.Node) (Removal, bool, error) {
 	return Removal{Name: row.Name, By: by}, err == nil, err
 }
 
-func (t *txn) recordRemoval(r command.NodeRecord, by id.Node) {
-	t.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: wire.PutFixed(by)}))
+func (w memberWriter) recordRemoval(r command.NodeRecord, by id.Node) {
+	w.txn.set(nodeKey(keyRemoval, r.ID), packRow(&rowRemoval{Name: r.Name, By: wire.PutFixed(by)}))
 }
 
 // RemoveOthers makes self the only member, even if it had been removed. Unlike after a RecoverCmd,
@@ -56,16 +56,17 @@ func (m *Machine) RemoveOthers(self command.NodeRecord) error {
 	defer release()
 	t := newTxn(db, m.limit)
 	defer func() { t.batch.Discard() }()
+	writer := newApplier(t, nil).members
 	for _, r := range append(members, lost...) {
 		t.delete(nodeKey(keyLost, r.ID))
 		if r.ID == self.ID {
 			self.Added = r.Added
 			continue
 		}
-		if err := t.deleteMember(r.ID); err != nil {
+		if err := writer.deleteMember(r.ID); err != nil {
 			return err
 		}
-		t.recordRemoval(r, self.ID)
+		writer.recordRemoval(r, self.ID)
 	}
 	for _, inv := range invites {
 		if inv.UsedBy.IsZero() {
@@ -73,7 +74,7 @@ func (m *Machine) RemoveOthers(self command.NodeRecord) error {
 			t.set(inviteKey(inv.Hash), packRow(inv.row()))
 		}
 	}
-	t.putNode(self)
+	writer.putNode(self)
 	t.endEntry(m.AppliedIndex())
 	return t.flush()
 }

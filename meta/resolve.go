@@ -17,12 +17,12 @@ type resolution struct {
 	changes        []entry.Change
 }
 
-func (t *txn) resolveCmd(e logEntry, cmd command.ResolveCmd) (Outcome, error) {
+func (w revisionWriter) resolveCmd(e logEntry, cmd command.ResolveCmd) (Outcome, error) {
 	header := Commit{Folder: cmd.Folder, Origin: command.OriginResolve, Message: cmd.Message}
 	if cmd.Keep == command.KeepMerged {
 		header.Origin = command.OriginMerge
 	}
-	return t.runCommit(e, header, func(c *commit) error { return c.applyResolution(cmd) })
+	return w.runCommit(e, header, func(c *commit) error { return c.applyResolution(cmd) })
 }
 
 func (c *commit) applyResolution(cmd command.ResolveCmd) error {

@@ -22,9 +22,9 @@ type rollback struct {
 	dirs map[id.Path]entry.ID
 }
 
-func (t *txn) rollbackCmd(e logEntry, cmd command.RollbackCmd) (Outcome, error) {
+func (w revisionWriter) rollbackCmd(e logEntry, cmd command.RollbackCmd) (Outcome, error) {
 	header := Commit{Folder: cmd.Folder, Origin: command.OriginRollback, Message: cmd.Message, Target: cmd.Target}
-	return t.runCommit(e, header, func(c *commit) error { return c.applyRollback(cmd) })
+	return w.runCommit(e, header, func(c *commit) error { return c.applyRollback(cmd) })
 }
 
 func (c *commit) applyRollback(cmd command.RollbackCmd) error {

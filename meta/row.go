@@ -136,7 +136,7 @@ type rowLane struct {
 	PartSession []byte `codec:"i,omitempty"`
 	// First is the lowest sequence whose outcome may still be stored.
 	First uint64 `codec:"f,omitempty"`
-	// AllowGap lets the next proposal skip sequence numbers; see txn.allowsGap.
+	// AllowGap lets the next proposal skip sequence numbers; see laneWriter.allowsGap.
 	AllowGap bool `codec:"j,omitempty"`
 }
 

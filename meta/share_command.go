@@ -19,19 +19,26 @@ const (
 	ReasonKeyTaken = "the key has been used by another machine or guest"
 )
 
-func (t *txn) shareCmd(e logEntry, c command.ShareCmd) (Outcome, error) {
+// shareWriter changes the records of shares, their indexes and their usage.
+type shareWriter struct {
+	txn       *txn
+	actions   *announcer
+	revisions revisionWriter // commits the saves of guests
+}
+
+func (w shareWriter) shareCmd(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if c.Quota < 0 {
 		return refused("a quota cannot be negative"), nil
 	}
 	switch c.Op {
 	case command.ShareAdd:
-		return t.addShare(e, c)
+		return w.addShare(e, c)
 	case command.ShareAccept:
-		return t.acceptShare(e, c)
+		return w.acceptShare(e, c)
 	case command.ShareSet, command.ShareRevoke:
-		return t.changeShare(e, c)
+		return w.changeShare(e, c)
 	case command.ShareSalt:
-		return t.saltShare(c)
+		return w.saltShare(c)
 	}
 	return refused("unknown share operation %d", c.Op), nil
 }
@@ -40,14 +47,14 @@ func (s Share) outcome(kind OutcomeKind) Outcome {
 	return Outcome{Kind: kind, Detail: wire.PutFixed(s.ID)}
 }
 
-func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
+func (w shareWriter) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if c.ID == (command.ShareID{}) || c.Invitation.IsZero() {
 		return refused("a share needs an ID and an invitation"), nil
 	}
 	if err := id.CheckName(c.Name); err != nil {
 		return refused("%v", err), nil
 	}
-	d := reader{t}
+	d := reader{w.txn}
 	folder, ok, err := d.folder(c.Folder)
 	if err != nil {
 		return Outcome{}, err
@@ -55,7 +62,7 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if !ok || folder.Removed {
 		return refused("unknown or removed folder"), nil
 	}
-	all, err := t.shares().records()
+	all, err := w.txn.shares().records()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -73,7 +80,7 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 		}
 		count++
 	}
-	members, err := t.members().Names()
+	members, err := w.txn.members().Names()
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -90,18 +97,18 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	problem, err := t.checkKind(c, id.Revision(state.Revision))
+	problem, err := w.checkKind(c, id.Revision(state.Revision))
 	if err != nil {
 		return Outcome{}, err
 	}
 	if problem != "" {
 		return refused("%s", problem), nil
 	}
-	if err := t.announce(e, Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind}); err != nil {
+	if err := w.actions.announce(e, Action{Kind: ActionShareAdd, Folder: c.Folder, NodeName: c.Name, Share: c.Kind}); err != nil {
 		return Outcome{}, err
 	}
 	// A later leader's clock must not bring back a link whose name or place has been given away.
-	if err := t.updateShares(func(s *Share) { s.Revoked = s.State(e.timestamp()) == ShareRevoked }); err != nil {
+	if err := w.updateShares(func(s *Share) { s.Revoked = s.State(e.timestamp()) == ShareRevoked }); err != nil {
 		return Outcome{}, err
 	}
 	s := Share{
@@ -111,15 +118,15 @@ func (t *txn) addShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	}
 	if s.Kind != command.ShareWithGuest {
 		s.Guest = c.Guest
-		t.set(guestKey(s.Guest), wire.PutFixed(s.ID))
+		w.txn.set(guestKey(s.Guest), wire.PutFixed(s.ID))
 	}
-	t.putShare(s)
-	t.set(invitationKey(s.Invitation), wire.PutFixed(s.ID))
+	w.putShare(s)
+	w.txn.set(invitationKey(s.Invitation), wire.PutFixed(s.ID))
 	return s.outcome(Accepted), nil
 }
 
-func (t *txn) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
-	s, ok, err := t.shares().shareOfKind(command.ShareWithGuest, invitationKey(c.Invitation))
+func (w shareWriter) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
+	s, ok, err := w.txn.shares().shareOfKind(command.ShareWithGuest, invitationKey(c.Invitation))
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -134,7 +141,7 @@ func (t *txn) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	case state != ShareInvited:
 		return refused(ReasonShareEnded), nil
 	}
-	taken, err := t.members().KnowsKey(c.Guest)
+	taken, err := w.txn.members().KnowsKey(c.Guest)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -143,13 +150,13 @@ func (t *txn) acceptShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	}
 	s.Guest = c.Guest
 	s.Salt = c.Salt
-	t.putShare(s)
-	t.set(guestKey(s.Guest), wire.PutFixed(s.ID))
+	w.putShare(s)
+	w.txn.set(guestKey(s.Guest), wire.PutFixed(s.ID))
 	return s.outcome(Accepted), nil
 }
 
-func (t *txn) changeShare(e logEntry, c command.ShareCmd) (Outcome, error) {
-	old, ok, err := t.shares().Get(c.ID)
+func (w shareWriter) changeShare(e logEntry, c command.ShareCmd) (Outcome, error) {
+	old, ok, err := w.txn.shares().Get(c.ID)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -158,7 +165,7 @@ func (t *txn) changeShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 	case !ok || old.Revoked:
 		return refused(ReasonShareEnded), nil
 	}
-	pruned, err := reader{t}.isPruned(old.Folder, old.Revision)
+	pruned, err := reader{w.txn}.isPruned(old.Folder, old.Revision)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -177,7 +184,7 @@ func (t *txn) changeShare(e logEntry, c command.ShareCmd) (Outcome, error) {
 		return s.outcome(Unchanged), nil
 	}
 	s.ChangedBy = e.env.Node
-	t.putShare(s)
+	w.putShare(s)
 	return s.outcome(Accepted), nil
 }
 
@@ -204,8 +211,8 @@ func (s Share) withSettings(c command.ShareCmd) Share {
 
 // updateShares lets update modify each share that is not revoked. A log entry may call it only once,
 // because it does not see the entry's own writes.
-func (t *txn) updateShares(update func(*Share)) error {
-	all, err := t.shares().records()
+func (w shareWriter) updateShares(update func(*Share)) error {
+	all, err := w.txn.shares().records()
 	if err != nil {
 		return err
 	}
@@ -213,15 +220,15 @@ func (t *txn) updateShares(update func(*Share)) error {
 		s := old
 		update(&s)
 		if s != old && !old.Revoked {
-			t.putShare(s)
+			w.putShare(s)
 		}
 	}
 	return nil
 }
 
 // suspendSharesOf suspends what a removed member has granted, because it may have been stolen.
-func (t *txn) suspendSharesOf(r command.NodeRecord) error {
-	return t.updateSharesOnDeparture(func(s *Share) {
+func (w shareWriter) suspendSharesOf(r command.NodeRecord) error {
+	return w.updateSharesOnDeparture(func(s *Share) {
 		if s.GrantedBy(r.ID) {
 			s.Suspended = true
 			s.SuspendedFor = r.Name
@@ -230,12 +237,12 @@ func (t *txn) suspendSharesOf(r command.NodeRecord) error {
 }
 
 // suspendAllShares is for a recovery, whose history may lack a revocation.
-func (t *txn) suspendAllShares() error {
-	return t.updateSharesOnDeparture(func(s *Share) { s.Suspended = true })
+func (w shareWriter) suspendAllShares() error {
+	return w.updateSharesOnDeparture(func(s *Share) { s.Suspended = true })
 }
 
-func (t *txn) revokeSharesOf(f id.Folder) error {
-	return t.updateShares(func(s *Share) {
+func (w shareWriter) revokeSharesOf(f id.Folder) error {
+	return w.updateShares(func(s *Share) {
 		if s.Folder == f {
 			s.Revoked = true
 		}
@@ -243,8 +250,8 @@ func (t *txn) revokeSharesOf(f id.Folder) error {
 }
 
 // transferShares keeps a member responsible for its shares when it gets a new key.
-func (t *txn) transferShares(old, newID id.Node) error {
-	return t.updateSharesOnDeparture(func(s *Share) {
+func (w shareWriter) transferShares(old, newID id.Node) error {
+	return w.updateSharesOnDeparture(func(s *Share) {
 		if s.CreatedBy == old {
 			s.CreatedBy = newID
 		}

@@ -21,7 +21,7 @@ func (s Share) hasLapsed(now time.Time) bool {
 }
 
 // checkKind returns the reason to refuse a ShareAdd for the fields that depend on its kind, or "".
-func (t *txn) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
+func (w shareWriter) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
 	isNarrowed := c.Root != entry.Root || c.Revision != 0
 	switch {
 	case c.Kind > command.ShareLink:
@@ -37,29 +37,29 @@ func (t *txn) checkKind(c command.ShareCmd, head id.Revision) (string, error) {
 	case c.Guest.IsZero():
 		return "a login or a link needs a key", nil
 	}
-	taken, err := t.members().KnowsKey(c.Guest)
+	taken, err := w.txn.members().KnowsKey(c.Guest)
 	if err != nil || taken {
 		return ReasonKeyTaken, err
 	}
-	return t.checkRoot(c, head)
+	return w.checkRoot(c, head)
 }
 
 // checkRoot is like checkKind, for the entry and the revision of a link.
-func (t *txn) checkRoot(c command.ShareCmd, head id.Revision) (string, error) {
-	pruned, err := reader{t}.isPruned(c.Folder, c.Revision)
+func (w shareWriter) checkRoot(c command.ShareCmd, head id.Revision) (string, error) {
+	pruned, err := reader{w.txn}.isPruned(c.Folder, c.Revision)
 	if err != nil || pruned || c.Revision > head {
 		return ReasonRootGone, err
 	}
 	if c.Root == entry.Root {
 		return "", nil
 	}
-	if err := t.flush(); err != nil { // A Tree reads only the store.
+	if err := w.txn.flush(); err != nil { // A Tree reads only the store.
 		return "", err
 	}
 	if c.Revision != 0 {
 		head = c.Revision
 	}
-	tree := history.Open(t.db, c.Folder, head)
+	tree := history.Open(w.txn.db, c.Folder, head)
 	root := tree.Head(c.Root)
 	if err := tree.Close(); err != nil {
 		return "", err

@@ -21,16 +21,16 @@ func (s Share) NeedsSalt() bool { return s.Salt.IsZero() || s.StaleSalt }
 
 // updateSharesOnDeparture is updateShares for an entry by which a key stops being a member's. Whoever has that
 // key knows every salt, so they all go stale. Entries of 0.3.0 keep their effect, because it had no salts.
-func (t *txn) updateSharesOnDeparture(update func(*Share)) error {
-	return t.updateShares(func(s *Share) {
+func (w shareWriter) updateSharesOnDeparture(update func(*Share)) error {
+	return w.updateShares(func(s *Share) {
 		s.StaleSalt = !s.Salt.IsZero()
 		update(s)
 	})
 }
 
 // saltShare leaves ChangedBy alone, because it grants nothing.
-func (t *txn) saltShare(c command.ShareCmd) (Outcome, error) {
-	s, ok, err := t.shares().Get(c.ID)
+func (w shareWriter) saltShare(c command.ShareCmd) (Outcome, error) {
+	s, ok, err := w.txn.shares().Get(c.ID)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -43,6 +43,6 @@ func (t *txn) saltShare(c command.ShareCmd) (Outcome, error) {
 	}
 	s.Salt = c.Salt
 	s.StaleSalt = false
-	t.putShare(s)
+	w.putShare(s)
 	return s.outcome(Accepted), nil
 }

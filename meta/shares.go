@@ -134,8 +134,8 @@ type rowUsage struct {
 }
 
 // putShare stores all of s but Used.
-func (t *txn) putShare(s Share) {
-	t.set(shareKey(keyShare, s.ID), packRow(&rowShare{
+func (w shareWriter) putShare(s Share) {
+	w.txn.set(shareKey(keyShare, s.ID), packRow(&rowShare{
 		Folder: wire.PutFixed(s.Folder), Name: s.Name, Invitation: wire.PutFixed(s.Invitation), Guest: wire.PutFixed(s.Guest),
 		Write: s.Write, First: uint64(s.First), Quota: s.Quota, Expires: wire.Nanos(s.Expires), Created: wire.Nanos(s.Created),
 		CreatedBy: wire.PutFixed(s.CreatedBy), ChangedBy: wire.PutFixed(s.ChangedBy),

@@ -190,7 +190,7 @@ func TestShareLimit(t *testing.T) {
 	w := newWorld(t)
 	tx := newTxn(w.db, maxBatch)
 	for i := range MaxShares - 1 {
-		tx.putShare(Share{ID: command.ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i)})
+		shareWriter{txn: tx}.putShare(Share{ID: command.ShareID{1, byte(i), byte(i >> 8)}, Folder: w.folder, Name: fmt.Sprint(i)})
 	}
 	tx.endEntry(w.index)
 	w.ok(tx.flush())

@@ -22,7 +22,7 @@ type timeRange struct{ first, last, saved int64 }
 
 // indexTime writes the index rows of the blocks that end at r. The header of r must already be
 // written.
-func (t *txn) indexTime(f id.Folder, r id.Revision) error {
+func indexTime(t *txn, f id.Folder, r id.Revision) error {
 	for level, size := byte(1), id.Revision(timeFanout); r%size == 0; level, size = level+1, size*timeFanout {
 		s, err := reader{t}.blockTimes(f, level-1, r)
 		if err != nil {

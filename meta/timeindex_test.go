@@ -120,7 +120,7 @@ func viewWithTimes(t *testing.T, times []time.Time) (*View, id.Folder, *countRea
 	f, tx := id.Folder{1}, newTxn(db, maxBatch)
 	for i := 1; i < len(times); i++ {
 		tx.set(commitKey(f, id.Revision(i)), packRow(Commit{Time: times[i]}.row()))
-		if err := tx.indexTime(f, id.Revision(i)); err != nil {
+		if err := indexTime(tx, f, id.Revision(i)); err != nil {
 			t.Fatal(err)
 		}
 		tx.endEntry(uint64(i))

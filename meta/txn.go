@@ -27,13 +27,6 @@ type txn struct {
 	recordsChanged bool
 	// limit is the write batch size in bytes.
 	limit int
-	// afterPruneBatch is Machine.AfterPruneBatch. It may be nil.
-	afterPruneBatch func() error
-	// observe, if set, receives the actions of the current entry, which has the given index.
-	observe func(Action) error
-	index   uint64
-	// forked is true if db is that of a Fork.
-	forked bool
 }
 
 type pointRow struct {
